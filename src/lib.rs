@@ -33,6 +33,7 @@ pub mod net;
 #[cfg(feature = "otlp")]
 pub mod otlp;
 pub mod routing;
+mod task;
 pub mod tls;
 pub mod tools;
 

@@ -17,6 +17,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("config", &["config"]),
     ("chance.rs", &[]),
     ("clock.rs", &["model"]),
+    ("task.rs", &[]),
     ("metrics.rs", &["model", "error"]),
     ("metrics", &["model", "error", "metrics"]),
     (
@@ -40,17 +41,20 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
     ("tls", &["model", "config", "tls"]),
     (
         "net",
-        &["model", "error", "config", "wire", "gossip", "net", "metrics", "clock", "chance", "tls"],
+        &[
+            "model", "error", "config", "wire", "gossip", "net", "metrics", "clock", "chance",
+            "task", "tls",
+        ],
     ),
     (
         "actors",
         &[
             "model", "error", "config", "wire", "gossip", "routing", "fleet", "net", "actors",
-            "metrics", "clock", "chance", "journal", "tls",
+            "metrics", "clock", "chance", "journal", "task", "tls",
         ],
     ),
     ("auth/core", &["model", "auth::core"]),
-    ("auth", &["model", "config", "clock", "tls", "auth"]),
+    ("auth", &["model", "config", "clock", "task", "tls", "auth"]),
     (
         "api",
         &[
@@ -66,6 +70,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
             "journal",
             "logging",
             "fleet",
+            "task",
             "tls",
             "api",
             "actors::gateway",
@@ -84,7 +89,7 @@ const MAY_IMPORT: &[(&str, &[&str])] = &[
         "broker",
         &[
             "model", "error", "config", "wire", "gossip", "net", "routing", "broker", "clock",
-            "chance", "tls",
+            "chance", "task", "tls",
         ],
     ),
 ];
@@ -154,7 +159,9 @@ fn sources() -> Vec<(String, String)> {
         for entry in fs::read_dir(folder).expect("a folder of the sources") {
             let path = entry.expect("an entry").path();
             if path.is_dir() {
-                pending.push(path);
+                if !path.ends_with("generated") {
+                    pending.push(path);
+                }
             } else if path.extension().is_some_and(|e| e == "rs") {
                 files.push(path);
             }

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use crate::clock::instant;
+use crate::task;
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -33,7 +34,7 @@ impl LoopLag {
         };
         if age >= PAUSE && !self.0.measuring.replace(true) {
             let last = Rc::clone(&self.0);
-            drop(actix_rt::spawn(async move {
+            drop(task::spawn_here(async move {
                 tokio::task::yield_now().await;
                 let end = instant();
                 last.turn.set(Some((end.saturating_duration_since(now), end)));

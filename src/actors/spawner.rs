@@ -16,6 +16,7 @@ use actix_rt::{Arbiter, ArbiterHandle, System};
 use tokio_util::sync::CancellationToken;
 
 use super::usage::Open;
+use crate::task;
 
 /// Starts actors on its places. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -80,9 +81,9 @@ impl Place {
     /// Polls `task` until it is ready or the place ends. To be called on the place.
     pub fn keep(&self, task: impl Future<Output = ()> + 'static) {
         match self {
-            Self::Arbiter(_) => drop(actix_rt::spawn(task)),
+            Self::Arbiter(_) => drop(task::spawn_here(task)),
             Self::Here(ended) => {
-                drop(actix_rt::spawn(ended.clone().run_until_cancelled_owned(task)));
+                drop(task::spawn_here(ended.clone().run_until_cancelled_owned(task)));
             }
         }
     }

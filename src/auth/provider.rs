@@ -14,6 +14,7 @@ use super::core::jwks::{self, Key};
 use super::core::keys::{KeyCache, Lookup};
 use super::core::tenants;
 use crate::clock::Clock;
+use crate::task;
 
 /// Questions for tenants that are under way, and those that wait.
 const ASKING_MAX: usize = 64;
@@ -192,7 +193,7 @@ async fn run(provider: Arc<Provider>, keys: Arc<Keys>, mut questions: mpsc::Rece
             Some(_) = asking.join_next() => false,
         };
         if fetch {
-            tokio::spawn(Fetch(Some(Arc::clone(&keys))).run(Arc::clone(&provider)));
+            task::spawn(Fetch(Some(Arc::clone(&keys))).run(Arc::clone(&provider)));
         }
     }
 }

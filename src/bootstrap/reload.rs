@@ -11,6 +11,7 @@ use crate::clock;
 use crate::config::{InForce, Reloaded};
 use crate::logging;
 use crate::metrics::{Exposition, Kind, Source};
+use crate::task;
 
 /// What monitoring tells of reloads.
 #[derive(Debug)]
@@ -40,7 +41,7 @@ pub(super) fn start(
     gateway: Gateway,
     authenticator: Option<Authenticator>,
 ) -> JoinHandle<()> {
-    actix_rt::spawn(async move {
+    task::spawn_here(async move {
         let every = force.config().reload.check_every;
         let mut seen = text(&force).await;
         loop {

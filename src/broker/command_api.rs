@@ -16,6 +16,7 @@ use super::partition::{Partition, Submission};
 use super::reply;
 use crate::model::{ErrorCode, Key, ValueType};
 use crate::net::{Handler, Message, Responder};
+use crate::task;
 use crate::wire::DecodeError;
 use crate::wire::sbe::{ExecuteCommandRequest, Header, Message as _};
 
@@ -82,22 +83,22 @@ impl Handler for CommandApi {
         if let Some(command) = directory::command(input.value_type, input.intent)
             && hub.search().is_some()
         {
-            tokio::spawn(directory::change(hub, partition, command, input.value, responder));
+            task::spawn(directory::change(hub, partition, command, input.value, responder));
             return;
         }
         if let Some(deed) = cluster_variables::deed(input.value_type, input.intent)
             && hub.search().is_some()
         {
             let deed = (deed, input.intent);
-            tokio::spawn(cluster_variables::change(hub, partition, deed, input.value, responder));
+            task::spawn(cluster_variables::change(hub, partition, deed, input.value, responder));
             return;
         }
         match batches::wish(input.value_type, input.intent) {
             _ if history::is_wanted(input.value_type, &input.value) => {
-                tokio::spawn(history::delete(hub, partition, message.payload, responder));
+                task::spawn(history::delete(hub, partition, message.payload, responder));
             }
             Some(wish) => {
-                tokio::spawn(batches::steer(hub, partition, wish, input.value, responder));
+                task::spawn(batches::steer(hub, partition, wish, input.value, responder));
             }
             None => self.partition.submit(Submission { input, responder }),
         }

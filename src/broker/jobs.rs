@@ -16,6 +16,7 @@ use super::reply::{self, unknown_sender};
 use super::streams::{Change, Consumer, Streams};
 use crate::model::{Key, MemberId, MemberState};
 use crate::net::{Membership, Message, Messenger, Responder};
+use crate::task;
 use crate::wire::DecodeError;
 use crate::wire::address::Address;
 use crate::wire::events::{
@@ -207,7 +208,7 @@ impl Jobs {
         let mut consumers = self.streams().consumers(stream);
         consumers.shuffle(&mut crate::chance::rng());
         let jobs = Arc::clone(self);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let payload = JobPush { key: key.0, record: *job }.to_bytes();
             for consumer in consumers {
                 match jobs.push_to(&consumer, &payload).await {

@@ -13,6 +13,7 @@ use super::hub::Hub;
 use crate::chance::{self, select};
 use crate::gossip::Event;
 use crate::net::{Members, RequestError};
+use crate::task;
 use crate::wire::configuration::{SYNC_SUBJECT, encode};
 use crate::wire::swim::Member;
 
@@ -39,7 +40,7 @@ pub async fn follow(hub: Arc<Hub>, mut events: mpsc::Receiver<Event>) {
             _ = sync.tick() => {
                 let members = hub.membership().members();
                 if let Some(known) = members.others.choose(&mut chance::rng()) {
-                    tokio::spawn(tell_configuration(Arc::clone(&hub), known.member.clone()));
+                    task::spawn(tell_configuration(Arc::clone(&hub), known.member.clone()));
                 }
             }
         }
@@ -50,8 +51,8 @@ fn react(hub: &Arc<Hub>, event: Event) {
     match event {
         Event::MemberAdded(member) => {
             log::info!("event=member_added id={} address={}", member.id, member.address);
-            tokio::spawn(recreate_streams(Arc::clone(hub), member.clone()));
-            tokio::spawn(tell_configuration(Arc::clone(hub), member));
+            task::spawn(recreate_streams(Arc::clone(hub), member.clone()));
+            task::spawn(tell_configuration(Arc::clone(hub), member));
         }
         Event::MemberRemoved(member) => {
             log::info!("event=member_removed id={} address={}", member.id, member.address);

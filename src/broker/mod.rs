@@ -62,6 +62,7 @@ pub use beegate_engine as engine;
 pub use beegate_feel as feel;
 
 use crate::config;
+use crate::task;
 use crate::wire::address::Address;
 use engine::{Engine, EngineConfig};
 use error::PARTITIONS_MAX;
@@ -172,7 +173,7 @@ pub async fn start_here(
     let sockets = server::Sockets::bind(config).await?;
     let server = server::Server::new(sockets, config, cluster, Limits::default(), &engines)?;
     let (hub, stop) = (Arc::clone(server.hub()), CancellationToken::new());
-    tokio::spawn(server.run(stop.clone()));
+    task::spawn(server.run(stop.clone()));
     Ok(BrokerHandle::new(hub, stop, None, None))
 }
 

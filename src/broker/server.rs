@@ -28,6 +28,7 @@ use crate::net::{
     Candidate, Endpoint, EndpointOptions, Handlers, Listener, MembershipOptions, Message,
     Messenger, MessengerOptions, Responder, ServeOptions,
 };
+use crate::task;
 use crate::tls::ClusterTls;
 use crate::wire::address::Address;
 use crate::wire::broker_info::PROPERTY;
@@ -184,15 +185,15 @@ impl<P: Processor> Server<P> {
         // Before anything is executed.
         self.hub.tell_engines().await;
         for task in self.tasks {
-            tokio::spawn(task.run());
+            task::spawn(task.run());
         }
         let (events, reactions) = mpsc::channel::<Event>(EVENTS_MAX);
-        tokio::spawn(member::follow(Arc::clone(&self.hub), reactions));
+        task::spawn(member::follow(Arc::clone(&self.hub), reactions));
         let batches = batches::run(Arc::clone(&self.hub));
-        tokio::spawn(stop.clone().run_until_cancelled_owned(batches));
+        task::spawn(stop.clone().run_until_cancelled_owned(batches));
         let messenger = self.hub.messenger().clone();
         let internal_endpoint = messenger.endpoint().clone();
-        tokio::spawn(self.candidate.run(self.membership, messenger, self.sockets.udp, events));
+        task::spawn(self.candidate.run(self.membership, messenger, self.sockets.udp, events));
         let command = self.sockets.command.serve(
             self.command_endpoint,
             Arc::new(self.command_handlers),

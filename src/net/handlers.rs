@@ -11,6 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
+use crate::task;
 use crate::wire::address::Address;
 use crate::wire::frame::{Status, Subject};
 
@@ -79,7 +80,7 @@ impl Handlers {
     {
         self.on(subject, move |message: Message, responder: Responder| {
             let answer = handler(message);
-            tokio::spawn(async move { responder.answer(answer.await) });
+            task::spawn(async move { responder.answer(answer.await) });
         });
     }
 

@@ -19,6 +19,7 @@ use super::peer::{MessengerOptions, Outgoing, Peer};
 use super::reply::{RequestError, outcome};
 use crate::clock::instant;
 use crate::metrics::messaging::{Asked, Outcome};
+use crate::task;
 use crate::wire::address::Address;
 use crate::wire::frame::Frame;
 
@@ -169,7 +170,7 @@ impl Messenger {
         peers.insert(address.clone(), queue);
         let Pool { endpoint, options, .. } = &*self.inner;
         let peer = Peer::new(endpoint.clone(), *options, address.clone(), messages);
-        tokio::spawn(peer.run());
+        task::spawn(peer.run());
         Ok(())
     }
 }

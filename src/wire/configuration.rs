@@ -13,7 +13,7 @@ pub mod groups;
 
 #[allow(missing_docs, reason = "generated; documented in proto/cluster.proto")]
 mod generated {
-    include!(concat!(env!("OUT_DIR"), "/cluster_configuration.rs"));
+    include!("proto/generated/cluster_configuration.rs");
 }
 
 pub use generated::*;

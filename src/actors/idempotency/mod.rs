@@ -39,6 +39,7 @@ use crate::metrics::{Exposition, Kind, Source};
 use crate::model::{Command, Millis};
 use crate::net::{Handlers, Message, Messenger, Responder};
 use crate::routing::idempotency::{Attempts, Begun, Bounds, Fingerprint, IdempotencyKey};
+use crate::task;
 use crate::wire::Address;
 
 /// Kind of this actor.
@@ -362,7 +363,7 @@ impl Creations {
         }
         self.asking.insert(*key);
         let (parts, cell) = (self.parts.clone(), Arc::clone(self.parts.mailbox.cell()));
-        actix_rt::spawn(supervise::guarded(cell, async move { parts.ask(others, asked).await }));
+        task::spawn_here(supervise::guarded(cell, async move { parts.ask(others, asked).await }));
     }
 
     /// Runs an attempt for longer than its client waits: a late answer is worth knowing.

@@ -11,6 +11,7 @@ use crate::model::{BrokerId, MemberId, Millis};
 use crate::net::RequestError;
 use crate::routing::job_streams::Effect;
 use crate::routing::versions;
+use crate::task;
 use crate::wire::record::{JobStreamMetadata, with_properties};
 use crate::wire::sbe::Message as _;
 use crate::wire::sbe::stream::{AddStreamRequest, AddStreamResponse, RemoveStreamRequest};
@@ -133,7 +134,7 @@ impl JobStreamActor {
         let subject = versions::subject(self.parts.shared.group(), subject, release);
         let (messenger, mailbox) = (self.parts.messenger.clone(), self.parts.mailbox.clone());
         self.parts.mailbox.cell().sent();
-        actix_rt::spawn(async move {
+        task::spawn_here(async move {
             let result = messenger.request(&address, &subject, payload, timeout).await;
             mailbox.send(ended(result));
         });

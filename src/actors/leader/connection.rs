@@ -27,6 +27,7 @@ use crate::model::{Millis, Route};
 use crate::net::{Connection, ConnectionError, KeepAlive, Stream};
 use crate::routing::health::{End, PING_AFTER};
 use crate::routing::{Concurrency, versions};
+use crate::task;
 use crate::wire::heartbeat::Role;
 
 /// Why a connection is not used any more.
@@ -251,7 +252,7 @@ fn spawn_pump(
     lost: impl Fn(String) + 'static,
 ) -> JoinHandle<()> {
     let pump = guarded(Arc::clone(cell), pump);
-    actix_rt::spawn(async move {
+    task::spawn_here(async move {
         let cause = match pump.await {
             Ok(error) => error.to_string(),
             Err(panic) => format!("internal failure: {panic}"),

@@ -33,6 +33,7 @@ use crate::net::Messenger;
 use crate::routing::management::{
     BrokerAnswer, ManagementError, Target, again, fold, locate, targets,
 };
+use crate::task;
 use crate::wire::Address;
 
 /// Kind of this actor.
@@ -143,7 +144,7 @@ impl Handler<Mail<Manage>> for Management {
         };
         let parts = self.parts.clone();
         let cell = Arc::clone(self.parts.mailbox.cell());
-        actix_rt::spawn(supervise::guarded(cell, async move {
+        task::spawn_here(supervise::guarded(cell, async move {
             let result = parts.carry_out(&operation, &asked_by).await;
             drop(running);
             reply.send(result).ok();

@@ -21,6 +21,7 @@ use crate::net::{
     Endpoint, EndpointOptions, Handlers, Listener, Message, Messenger, MessengerOptions, Responder,
     ServeOptions,
 };
+use crate::task;
 use crate::tls::{ClusterTls, TlsError};
 use crate::wire::Address;
 use crate::wire::address::InvalidAddress;
@@ -164,7 +165,7 @@ pub fn serve(
     candidate.register(&mut handlers);
     register_configuration(&mut handlers, &topology);
     let limits = ServeOptions::default();
-    actix_rt::spawn(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
+    task::spawn_here(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
     let swim = SwimConfig::from((&config.cluster.membership, config.limits.members));
     let id = member_id(&config.cluster.member_id);
     let points: Vec<_> = options.contact_points.iter().map(Address::to_string).collect();
@@ -179,13 +180,13 @@ pub fn serve(
     };
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
     let driving = candidate.run(options, messenger, udp, sender);
-    actix_rt::spawn(async move {
+    task::spawn_here(async move {
         select! {
             () = driving => log::error!("event=membership_ended"),
             () = stop.cancelled() => log::info!("event=cluster_member_leaves"),
         }
     });
-    actix_rt::spawn(async move {
+    task::spawn_here(async move {
         while let Some(event) = events.recv().await {
             topology.send(Gossip(event));
         }

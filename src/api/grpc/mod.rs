@@ -33,19 +33,19 @@ pub use server::{GrpcServer, ServeError, serve, serve_guarded};
 /// The messages and the service as generated from `proto/gateway.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
 pub mod proto {
-    tonic::include_proto!("gateway_protocol");
+    include!("../../../proto/generated/gateway_protocol.rs");
 
     /// The descriptors of the service and its messages.
     pub const FILE_DESCRIPTOR_SET: &[u8] =
-        include_bytes!(concat!(env!("OUT_DIR"), "/gateway_descriptor.bin"));
+        include_bytes!("../../../proto/generated/gateway_descriptor.bin");
 }
 
 /// The messages and the service as generated from `proto/fleet.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
 pub mod fleet_proto {
-    tonic::include_proto!("beegate.fleet.v1");
+    include!("../../../proto/generated/beegate.fleet.v1.rs");
 
     /// The descriptors of the service and its messages.
     pub const FILE_DESCRIPTOR_SET: &[u8] =
-        include_bytes!(concat!(env!("OUT_DIR"), "/fleet_descriptor.bin"));
+        include_bytes!("../../../proto/generated/fleet_descriptor.bin");
 }

@@ -34,6 +34,7 @@ use crate::config::{self, Config};
 use crate::metrics::connections::{Connections, Reason};
 use crate::metrics::grpc::GrpcMetrics;
 use crate::model::{Frontend, Principal};
+use crate::task;
 use crate::tls::TlsError;
 
 /// Pause after a failed accept, which usually means that file descriptors ran out.
@@ -240,7 +241,7 @@ impl Acceptor {
         grace: Duration,
     ) {
         let balance = Arc::clone(&self.pool).balance(self.config.clone(), self.shutdown.clone());
-        let balancing = tokio::spawn(balance);
+        let balancing = task::spawn(balance);
         loop {
             let accepted = tokio::select! {
                 accepted = listeners::accept(&listeners) => accepted,

@@ -19,6 +19,7 @@ use crate::broker::time::Time;
 use crate::broker::{reply, siblings};
 use crate::model::{BrokerId, ErrorCode, Millis, PartitionId};
 use crate::net::Responder;
+use crate::task;
 
 /// Inputs handled before other tasks get a turn.
 const BATCH: usize = 128;
@@ -247,7 +248,7 @@ impl<P: Processor> PartitionTask<P> {
             responder.reply(answer.clone());
         }
         self.hub.partitions_changed();
-        tokio::spawn(siblings::tell(Arc::clone(&self.hub), self.id, to));
+        task::spawn(siblings::tell(Arc::clone(&self.hub), self.id, to));
     }
 
     async fn forget_all(&mut self, barrier: &Barrier) {

@@ -20,6 +20,7 @@ use super::question::{Answer, BODY_BYTES, Question};
 use super::{Search, chance_text};
 use crate::broker::time::Time;
 use crate::model::{Millis, TENANTS_HEADER};
+use crate::task;
 
 /// Serves until the runtime ends; gives the address before all paths. What changes is dated by `time`.
 ///
@@ -29,7 +30,7 @@ pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
     let secret = format!("/{}", chance_text());
     let base = format!("http://{}{secret}", listener.local_addr()?);
-    tokio::spawn(async move {
+    task::spawn(async move {
         loop {
             let stream = match listener.accept().await {
                 Ok((stream, _)) => TokioIo::new(stream),
@@ -40,7 +41,7 @@ pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
                 }
             };
             let (search, secret, time) = (Arc::clone(&search), secret.clone(), time.clone());
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let answer = |request| {
                     let (search, secret, now) = (Arc::clone(&search), secret.clone(), time.now());
                     async move { Ok::<_, Infallible>(respond(&search, &secret, now, request).await) }

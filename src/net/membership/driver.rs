@@ -21,6 +21,7 @@ use crate::net::endpoint::Endpoint;
 use crate::net::handlers::Responder;
 use crate::net::messaging::Messenger;
 use crate::net::sockets::UdpSocket;
+use crate::task;
 use crate::wire::address::Address;
 use crate::wire::swim::{
     Datagram, GOSSIP_SUBJECT, Member, Request, Response, decode_gossip, encode_gossip,
@@ -207,7 +208,7 @@ impl Driver {
 impl Reach {
     fn ask(&self, to: Address, token: RequestToken, request: Request, timeout: Millis) {
         let (messenger, answers) = (self.messenger.clone(), self.answers.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let kind = request.kind();
             let timeout = Duration::from_millis(u64::try_from(timeout.0).unwrap_or(0));
             let payload = Bytes::from(request.encode());
@@ -224,7 +225,7 @@ impl Reach {
     }
 
     fn gossip(&self, to: Address, updates: &[Member]) {
-        tokio::spawn(self.tell(to, updates));
+        task::spawn(self.tell(to, updates));
     }
 
     /// Sends a datagram; resolving the name of the receiver may take a while.

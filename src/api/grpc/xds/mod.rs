@@ -28,5 +28,5 @@ pub use targets::{Endpoint, wanted};
 /// The messages and the service as generated from `proto/envoy`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
 pub mod proto {
-    include!(concat!(env!("OUT_DIR"), "/xds.rs"));
+    include!("../../../../proto/generated/xds.rs");
 }
