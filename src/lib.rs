@@ -13,29 +13,25 @@
 //!
 //! `docs/ARCHITECTURE.md` tells the invariants and who may import whom.
 
-#![forbid(unsafe_code)]
-
-pub mod actors;
-pub mod api;
-pub mod auth;
 pub mod bootstrap;
-pub mod broker;
-pub mod chance;
-pub mod clock;
-pub mod config;
-pub mod error;
-pub mod fleet;
-pub mod gossip;
-pub mod journal;
-pub mod logging;
-pub mod metrics;
-pub mod net;
-#[cfg(feature = "otlp")]
-pub mod otlp;
-pub mod routing;
-mod task;
-pub mod tls;
-pub mod tools;
 
+pub use beegate_actors as actors;
+pub use beegate_api as api;
+pub use beegate_auth as auth;
+pub use beegate_broker as broker;
+pub use beegate_config as config;
+pub use beegate_error as error;
+pub use beegate_fleet as fleet;
+pub use beegate_gossip as gossip;
+pub use beegate_journal as journal;
+pub use beegate_logging as logging;
+pub use beegate_metrics as metrics;
 pub use beegate_model as model;
+pub use beegate_net as net;
+#[cfg(feature = "otlp")]
+pub use beegate_otlp as otlp;
+pub use beegate_routing as routing;
+pub use beegate_runtime::{chance, clock};
+pub use beegate_tls as tls;
+pub use beegate_tools as tools;
 pub use beegate_wire as wire;

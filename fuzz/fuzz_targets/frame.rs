@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use beegate::wire::Address;
-use beegate::wire::frame::{
+use beegate_wire::Address;
+use beegate_wire::frame::{
     Frame, FrameDecoder, FrameEncoder, FrameError, Handshake, ProtocolVersion,
 };
 use bytes::BytesMut;

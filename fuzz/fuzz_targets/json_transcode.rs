@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use beegate::wire::msgpack::Reader;
-use beegate::wire::msgpack::json::{
+use beegate_wire::msgpack::Reader;
+use beegate_wire::msgpack::json::{
     JsonDialect, JsonError, document_from_json, json_to_msgpack, msgpack_to_json,
 };
 use libfuzzer_sys::fuzz_target;

@@ -2,9 +2,9 @@
 
 #![no_main]
 
-use beegate::wire::broker_info::BrokerInfo;
-use beegate::wire::kryo::{Basic, Reader};
-use beegate::wire::{configuration, events, heartbeat};
+use beegate_wire::broker_info::BrokerInfo;
+use beegate_wire::kryo::{Basic, Reader};
+use beegate_wire::{configuration, events, heartbeat};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {

@@ -3,8 +3,8 @@
 
 #![no_main]
 
-use beegate::wire::msgpack::Reader;
-use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+use beegate_wire::msgpack::Reader;
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 

@@ -2,7 +2,7 @@
 
 #![no_main]
 
-use beegate::wire::record::*;
+use beegate_wire::record::*;
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 

@@ -2,7 +2,7 @@
 
 #![no_main]
 
-use beegate::wire::sbe::{
+use beegate_wire::sbe::{
     CommandReply, ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse,
     ExecuteQueryRequest, ExecuteQueryResponse, Message, admin, backup, stream,
 };

@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use beegate::wire::frame::cluster_preamble;
-use beegate::wire::swim::{Datagram, RequestKind, decode_gossip, encode_gossip};
+use beegate_wire::frame::cluster_preamble;
+use beegate_wire::swim::{Datagram, RequestKind, decode_gossip, encode_gossip};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {

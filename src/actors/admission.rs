@@ -12,10 +12,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
-use crate::config::{Compatibility, Limits};
-use crate::error::GatewayError;
-use crate::model::CommandKind;
-use crate::routing::concurrency::{Class, Entered};
+use beegate_config::{Compatibility, Limits};
+use beegate_error::GatewayError;
+use beegate_model::CommandKind;
+use beegate_routing::concurrency::{Class, Entered};
 
 /// What units are taken for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -198,7 +198,6 @@ pub struct RequestBytes {
 
 impl RequestBytes {
     /// Of a budget of its own.
-    #[cfg(test)]
     #[must_use]
     pub fn of(limit: usize, purpose: Purpose) -> Self {
         let budget = Budget::with_reserve("limits.request_bytes", "bytes", limit);
@@ -414,7 +413,7 @@ impl Admission {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use beegate_config::Config;
 
     fn admission(change: impl FnOnce(&mut Limits)) -> Arc<Admission> {
         let mut limits = Config::defaults().limits;

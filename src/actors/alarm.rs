@@ -2,8 +2,8 @@
 
 use actix::{Actor, AsyncContext as _, Context, SpawnHandle};
 
-use crate::clock::Clock;
-use crate::model::Millis;
+use beegate_model::Millis;
+use beegate_runtime::clock::Clock;
 
 /// See the module. Whoever it wakes says so with [`Alarm::rang`] and sets it anew.
 #[derive(Debug, Default)]

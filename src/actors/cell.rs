@@ -12,8 +12,8 @@ use std::sync::{Arc, PoisonError, RwLock, Weak};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use serde_json::Value;
 
-use crate::clock::Clock;
-use crate::model::{ActorSnapshot, ActorState, Millis, RestartCounts};
+use beegate_model::{ActorSnapshot, ActorState, Millis, RestartCounts};
+use beegate_runtime::clock::Clock;
 
 /// Work waiting without the actor running for longer than this makes it count as stalled.
 pub const STALL_TIME: Millis = Millis(5_000);

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use crate::model::{Frontend, Principal};
+use beegate_model::{Frontend, Principal};
 
 /// What is known of a client when its connection opens.
 #[derive(Clone, Debug)]

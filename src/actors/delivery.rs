@@ -8,9 +8,9 @@ use std::fmt;
 
 use tokio::sync::mpsc;
 
-use crate::error::GatewayError;
-use crate::model::{Key, Millis};
-use crate::wire::record::JobRecord;
+use beegate_error::GatewayError;
+use beegate_model::{Key, Millis};
+use beegate_wire::record::JobRecord;
 
 /// An activated job.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 //! Sends each command to the leader of its partition, and decides what follows a failure.
 //!
 //! Session → **dispatcher** → leader connection. Reads the cluster view, never waits. Commands
-//! between two attempts rest in one queue with one timer. Rules: [`routing`](crate::routing).
+//! between two attempts rest in one queue with one timer. Rules: [`routing`](beegate_routing).
 //!
 //! Each data thread has a dispatcher, with leader connections of its own to the first partitions
 //! (`OWN`); the others have one connection each, for all threads. So no command leaves its thread where
@@ -25,11 +25,11 @@ use super::shared::{Shared, ViewChanged};
 use super::spawner::of_thread;
 use super::ticket::{Holder, Ticket};
 use super::{DISPATCHER, supervise};
-use crate::chance;
-use crate::clock::{instant, iso_duration};
-use crate::error::GatewayError;
-use crate::model::{ClusterView, CommandKind, PartitionId};
-use crate::routing::{CircuitBreaker, Next, QueueTime, RetryQueue, Router, Waited};
+use beegate_error::GatewayError;
+use beegate_model::{ClusterView, CommandKind, PartitionId};
+use beegate_routing::{CircuitBreaker, Next, QueueTime, RetryQueue, Router, Waited};
+use beegate_runtime::chance;
+use beegate_runtime::clock::{instant, iso_duration};
 
 /// Kind of this actor.
 pub const KIND: &str = Holder::Dispatcher.name();

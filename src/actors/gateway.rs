@@ -16,16 +16,16 @@ use super::quotas::{Held, Wanted};
 use super::session::{self, Close, Execute, Session, SessionState};
 use super::ticket::{Answered, Holder, ReplyTo, Ticket};
 use super::usage::Open;
-use crate::clock::whole_millis;
-use crate::config::Config;
-use crate::error::GatewayError;
-use crate::journal::{Client, Journal};
-use crate::metrics;
-use crate::model::management::{ManagementOperation, ManagementOutcome};
-use crate::model::{ActivateJobs, ActorSnapshot, ClusterView, Command, Course, Reply};
-use crate::model::{Millis, PartitionId, StreamJobs};
-use crate::net::{Handlers, Membership};
-use crate::routing::quota::Use;
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_journal::{Client, Journal};
+use beegate_metrics as metrics;
+use beegate_model::management::{ManagementOperation, ManagementOutcome};
+use beegate_model::{ActivateJobs, ActorSnapshot, ClusterView, Command, Course, Reply};
+use beegate_model::{Millis, PartitionId, StreamJobs};
+use beegate_net::{Handlers, Membership};
+use beegate_routing::quota::Use;
+use beegate_runtime::clock::whole_millis;
 
 pub use super::admission::{LimitUse, Purpose, RequestBytes};
 pub use super::client::SessionInfo;
@@ -38,8 +38,8 @@ pub use super::spawner::{Place, ServingThread};
 pub use super::start::Shutdown;
 pub use super::supervise::Fatal;
 pub use super::topology::{MemberOptions, StartError};
-use crate::routing::IdempotencyKey;
-pub use crate::routing::management::{ManagementError, Refusal};
+use beegate_routing::IdempotencyKey;
+pub use beegate_routing::management::{ManagementError, Refusal};
 
 /// Deliveries of a poll that wait for its client; what a full queue means is for job activation to say.
 const DELIVERIES_MAX: usize = 16;

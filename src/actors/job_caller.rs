@@ -5,7 +5,7 @@
 //! because its actor panicked, says so.
 
 use super::delivery::{DeliverySender, JobDelivery};
-use crate::error::GatewayError;
+use beegate_error::GatewayError;
 
 /// See the module.
 #[derive(Debug)]

@@ -10,9 +10,9 @@ use super::job_stream::{self, JobStreamActor, Open, Pushed, Recreate};
 use super::mailbox::Mailbox;
 use super::shared::{Retire, Shared};
 use super::submitter::Submitter;
-use crate::model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
-use crate::net::{Handlers, Message, Messenger, Responder};
-use crate::wire::events::{JOBS_AVAILABLE, decode_jobs_available};
+use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
+use beegate_net::{Handlers, Message, Messenger, Responder};
+use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
 
 /// The job actors. Cheap to clone.
 #[derive(Clone, Debug)]

@@ -8,8 +8,8 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use crate::clock::instant;
-use crate::task;
+use beegate_runtime::clock::instant;
+use beegate_runtime::task;
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(10);

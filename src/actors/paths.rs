@@ -19,10 +19,10 @@ use super::job_stream;
 use super::jobs::Jobs;
 use super::shared::{BrokerEvent, Shared};
 use super::submitter::Submitter;
-use crate::model::ClusterView;
-use crate::net::{Handlers, Message, Responder};
-use crate::wire::sbe::Message as _;
-use crate::wire::sbe::stream::PushStreamRequest;
+use beegate_model::ClusterView;
+use beegate_net::{Handlers, Message, Responder};
+use beegate_wire::sbe::Message as _;
+use beegate_wire::sbe::stream::PushStreamRequest;
 
 /// The actors that serve one partition group, the default one or another.
 #[derive(Debug)]

@@ -1,14 +1,14 @@
 //! Refuses commands that waited too long to be sent, and counts them. The rule is
-//! [`routing::queue_time`](crate::routing::queue_time); the queues are those in front of the dispatcher
+//! [`routing::queue_time`](beegate_routing::queue_time); the queues are those in front of the dispatcher
 //! and of each leader connection, with the time that their threads were busy.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use crate::error::GatewayError;
-use crate::metrics::{Exposition, Kind, Source};
-use crate::model::{CommandKind, Millis};
-use crate::routing::{Class, QueueTime};
+use beegate_error::GatewayError;
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::{CommandKind, Millis};
+use beegate_routing::{Class, QueueTime};
 
 /// Refused commands, by class.
 #[derive(Debug, Default)]

@@ -1,5 +1,5 @@
 //! What clients and tenants may use: asked by the door for each command, poll and job stream of a
-//! client, before anything is taken for it. The rules are [`routing::quota`](crate::routing::quota).
+//! client, before anything is taken for it. The rules are [`routing::quota`](beegate_routing::quota).
 //!
 //! Invariants: while no quota is configured nothing is looked up; a session finds its client's account
 //! without a lock, for it keeps it; commands of [`Class::Relief`] are only counted.
@@ -12,13 +12,13 @@ use arc_swap::ArcSwapOption;
 use serde_json::{Value, json};
 
 use super::client::SessionInfo;
-use crate::clock::instant;
-use crate::config::{self, Config};
-use crate::error::GatewayError;
-use crate::metrics::{Exposition, Kind, Source as MetricsSource};
-use crate::model::CommandKind;
-use crate::routing::Class;
-use crate::routing::quota::{Account, Accounts, Entered, MOST, Measure, Over, Source, Terms, Use};
+use beegate_config::{self as config, Config};
+use beegate_error::GatewayError;
+use beegate_metrics::{Exposition, Kind, Source as MetricsSource};
+use beegate_model::CommandKind;
+use beegate_routing::Class;
+use beegate_routing::quota::{Account, Accounts, Entered, MOST, Measure, Over, Source, Terms, Use};
+use beegate_runtime::clock::instant;
 
 /// When to try again where it depends on when a call ends.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -314,7 +314,7 @@ impl Side {
             let used = figures.admitted.saturating_add(figures.exempt);
             (std::cmp::Reverse((over, used)), account.name().to_owned())
         });
-        let used = |figures: &crate::routing::quota::Figures| {
+        let used = |figures: &beegate_routing::quota::Figures| {
             figures.admitted > 0 || figures.exempt > 0 || figures.over != [0; Measure::ALL.len()]
         };
         let busiest = all.iter().filter(|(_, figures)| used(figures)).take(SHOWN_MAX);

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// How long a late reply is recognised after its request was given up.
 pub const ORPHAN_TIME: Millis = Millis(60_000);

@@ -20,9 +20,9 @@ use super::shared::Shared;
 use super::supervise::{self, Policy};
 use super::ticket::{Holder, Ticket};
 use super::usage::Open;
-use crate::error::GatewayError;
-use crate::journal::Client;
-use crate::model::Frontend;
+use beegate_error::GatewayError;
+use beegate_journal::Client;
+use beegate_model::Frontend;
 
 /// Kind of this actor.
 pub const KIND: &str = Holder::Session.name();

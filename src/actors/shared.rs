@@ -14,16 +14,16 @@ use super::quotas::Quotas;
 use super::spawner::Spawner;
 use super::supervise::{Fatal, Policy, Supervision};
 use super::usage::Usage;
-use crate::clock::Clock;
-use crate::config::Config;
-use crate::error::GatewayError;
-use crate::gossip::Change;
-use crate::journal::Journal;
-use crate::metrics::{self, RequestMetrics};
-use crate::model::{
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_gossip::Change;
+use beegate_journal::Journal;
+use beegate_metrics::{self as metrics, RequestMetrics};
+use beegate_model::{
     BrokerId, ClusterView, CommandKind, DEFAULT_GROUP, Millis, PHYSICAL_TENANT, PartitionId, Reply,
 };
-use crate::routing::QueueTime;
+use beegate_routing::QueueTime;
+use beegate_runtime::clock::Clock;
 
 /// Gets the jobs of an activation that arrived after its poll was given up, so that they can be
 /// given back to their broker instead of being locked until their timeout.

@@ -16,7 +16,7 @@ use actix_rt::{Arbiter, ArbiterHandle, System};
 use tokio_util::sync::CancellationToken;
 
 use super::usage::Open;
-use crate::task;
+use beegate_runtime::task;
 
 /// Starts actors on its places. Cheap to clone.
 #[derive(Clone, Debug)]

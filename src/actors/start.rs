@@ -21,10 +21,10 @@ use super::submitter::Submitter;
 use super::supervise::{Fatal, install_panic_hook};
 use super::topology::{self, Joined, MemberOptions, StartError};
 use super::watchdog;
-use crate::config::{self, Config};
-use crate::metrics;
-use crate::model::ClusterView;
-use crate::net::{Endpoint, Handlers, Membership, Messenger, MessengerOptions};
+use beegate_config::{self as config, Config};
+use beegate_metrics as metrics;
+use beegate_model::ClusterView;
+use beegate_net::{Endpoint, Handlers, Membership, Messenger, MessengerOptions};
 
 /// Pause between two looks at what is still in flight while stopping.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
@@ -212,7 +212,7 @@ impl Shutdown {
 
     /// Stops: refuses new calls at once, waits up to `grace` for the commands in flight and for
     /// job streams, which end in batches, leaves the cluster, ends all actors; what is still in flight is answered with
-    /// [`GatewayError::ShuttingDown`](crate::error::GatewayError::ShuttingDown). Gives back how many
+    /// [`GatewayError::ShuttingDown`](beegate_error::GatewayError::ShuttingDown). Gives back how many
     /// commands that were.
     pub async fn stop(self, grace: Duration) -> usize {
         let admission = self.shared.admission();

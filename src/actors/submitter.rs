@@ -7,8 +7,8 @@ use super::dispatcher::{Dispatch, Dispatcher};
 use super::mailbox::Mailbox;
 use super::shared::Shared;
 use super::ticket::{Holder, ReplyTo, Ticket};
-use crate::clock::instant;
-use crate::model::Command;
+use beegate_model::Command;
+use beegate_runtime::clock::instant;
 
 /// Sends them. Cheap to clone.
 #[derive(Clone, Debug)]

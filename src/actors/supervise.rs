@@ -24,9 +24,9 @@ use tokio::time::Sleep;
 use super::cell::{ActorCell, Registry};
 use super::mailbox::Mailbox;
 use super::spawner::Place;
-use crate::chance;
-use crate::clock::instant;
-use crate::model::ActorState;
+use beegate_model::ActorState;
+use beegate_runtime::chance;
+use beegate_runtime::clock::instant;
 
 /// What happens after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

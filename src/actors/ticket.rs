@@ -12,10 +12,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use super::admission::{Budget, Permits, Purpose};
-use crate::clock::instant;
-use crate::error::GatewayError;
-use crate::model::{BrokerId, ClusterView, Command, Course, Millis, PartitionId, Reply};
-use crate::routing::{Candidates, Next, Throttle, after_failure, versions};
+use beegate_error::GatewayError;
+use beegate_model::{BrokerId, ClusterView, Command, Course, Millis, PartitionId, Reply};
+use beegate_routing::{Candidates, Next, Throttle, after_failure, versions};
+use beegate_runtime::clock::instant;
 
 /// What a command ends with.
 pub type CommandResult = Result<Reply, GatewayError>;
@@ -313,9 +313,9 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::actors::admission::Admission;
-    use crate::config::{Compatibility, Config};
-    use crate::model::{CommandKind, Key, Route, ValueType};
+    use crate::admission::Admission;
+    use beegate_config::{Compatibility, Config};
+    use beegate_model::{CommandKind, Key, Route, ValueType};
 
     fn admission() -> Arc<Admission> {
         Arc::new(Admission::new(&Config::defaults().limits, Compatibility { exact: false }))

@@ -27,6 +27,7 @@ pub fn start(registry: &Registry) -> io::Result<()> {
             look(&registry, &mut stalled);
             drop(registry);
             let_free_memory_go();
+            log::logger().flush();
             std::thread::sleep(INTERVAL);
         }
     };

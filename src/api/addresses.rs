@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The addresses of one frontend.
 #[derive(Debug)]
-pub(in crate::api) struct Addresses {
+pub(crate) struct Addresses {
     /// Most connections of each; 0 is no limit.
     most: usize,
     open: Mutex<BTreeMap<IpAddr, usize>>,
@@ -16,21 +16,21 @@ pub(in crate::api) struct Addresses {
 
 /// One of an address's connections, until this is dropped.
 #[derive(Debug)]
-pub(in crate::api) struct Counted(Option<(Arc<Addresses>, IpAddr)>);
+pub(crate) struct Counted(Option<(Arc<Addresses>, IpAddr)>);
 
 impl Addresses {
     /// Addresses that may have `most` connections each; 0 is no limit.
-    pub(in crate::api) fn new(most: usize) -> Arc<Self> {
+    pub(crate) fn new(most: usize) -> Arc<Self> {
         Arc::new(Self { most, open: Mutex::default() })
     }
 
     /// The limit.
-    pub(in crate::api) fn most(&self) -> usize {
+    pub(crate) fn most(&self) -> usize {
         self.most
     }
 
     /// Counts a connection from this address; `None` if it has as many as it may.
-    pub(in crate::api) fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Counted> {
+    pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Counted> {
         if self.most == 0 {
             return Some(Counted(None));
         }

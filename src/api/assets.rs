@@ -14,28 +14,28 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 
 /// A file as it is served, below `/page/`.
 #[derive(Debug)]
-pub(in crate::api) struct File {
-    pub(in crate::api) name: &'static str,
-    pub(in crate::api) body: &'static str,
+pub(crate) struct File {
+    pub(crate) name: &'static str,
+    pub(crate) body: &'static str,
 }
 
 /// These files of a folder beside the one that says it.
 macro_rules! files {
     ($folder:literal: $($name:literal),+ $(,)?) => {
-        &[$($crate::api::assets::File {
+        &[$($crate::assets::File {
             name: $name,
             body: include_str!(concat!($folder, "/", $name)),
         }),+]
     };
 }
-pub(in crate::api) use files;
+pub(crate) use files;
 
 const SHARED: &[File] =
     files!("assets": "dom.js", "format.js", "icon.svg", "page.css", "theme.js", "token.js");
 
 /// A page: its own files, of which the first is the page itself.
 #[derive(Debug)]
-pub(in crate::api) struct Page(pub(in crate::api) &'static [File]);
+pub(crate) struct Page(pub(crate) &'static [File]);
 
 impl File {
     fn media_type(&self) -> &'static str {
@@ -50,7 +50,7 @@ impl File {
 
 impl Page {
     /// The file at a path: the page itself is also at `/`, for whoever wants HTML.
-    pub(in crate::api) fn find(&self, path: &str, headers: &HeaderMap) -> Option<&'static File> {
+    pub(crate) fn find(&self, path: &str, headers: &HeaderMap) -> Option<&'static File> {
         if path == "/" {
             let accept = headers.get(header::ACCEPT)?.to_str().ok()?;
             return self.0.first().filter(|_| accept.contains("text/html"));
@@ -61,7 +61,7 @@ impl Page {
 }
 
 /// A file, unless the browser has it.
-pub(in crate::api) fn respond(file: &File, request: &HttpRequest) -> HttpResponse {
+pub(crate) fn respond(file: &File, request: &HttpRequest) -> HttpResponse {
     let tag = format!("\"{:016x}\"", fnv1a(file.body.as_bytes()));
     let known = request.headers().get(header::IF_NONE_MATCH).and_then(|known| known.to_str().ok());
     let unchanged = known.is_some_and(|known| {
@@ -98,7 +98,7 @@ const fn fnv1a(bytes: &[u8]) -> u64 {
 /// Holds a page to what all of them promise: it is small, names nothing foreign, and has every file that it
 /// names.
 #[cfg(test)]
-pub(in crate::api) fn check(page: &Page, size_max: usize) {
+pub(crate) fn check(page: &Page, size_max: usize) {
     let files: Vec<&File> = page.0.iter().chain(SHARED).collect();
     let size: usize = files.iter().map(|file| file.body.len()).sum();
     assert!(size < size_max, "{size} bytes");

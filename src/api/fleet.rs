@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::actors::gateway::{FleetDoor, Gateway};
-use crate::config::{Config, TopologyAddresses};
-use crate::fleet::{FleetMember, FleetView, Load, PartitionMapping, candidates};
-use crate::model::{ClusterView, Frontend};
+use beegate_actors::gateway::{FleetDoor, Gateway};
+use beegate_config::{Config, TopologyAddresses};
+use beegate_fleet::{FleetMember, FleetView, Load, PartitionMapping, candidates};
+use beegate_model::{ClusterView, Frontend};
 
 /// Longest text of a question, in bytes.
 const TEXT_MAX: usize = 256;
@@ -24,7 +24,7 @@ pub struct Fleet {
 
 /// What a client asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-pub(in crate::api) struct Question {
+pub(crate) struct Question {
     /// Who asks: the same text gets the same mapping.
     #[serde(default)]
     pub client: String,
@@ -38,14 +38,14 @@ pub(in crate::api) struct Question {
 
 /// The answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(in crate::api) struct FleetAnswer {
+pub(crate) struct FleetAnswer {
     pub gateways: Vec<Named>,
     pub mapping: Vec<Mapped>,
 }
 
 /// A gateway in an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(in crate::api) struct Named {
+pub(crate) struct Named {
     pub member_id: String,
     pub rack: Option<String>,
     pub grpc: String,
@@ -57,7 +57,7 @@ pub(in crate::api) struct Named {
 
 /// A partition in an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(in crate::api) struct Mapped {
+pub(crate) struct Mapped {
     pub partition: u16,
     pub broker: Option<i32>,
     pub gateway: String,
@@ -68,7 +68,7 @@ impl Question {
     ///
     /// # Errors
     /// What is wrong with it.
-    pub(in crate::api) fn of_query(query: &str) -> Result<Self, String> {
+    pub(crate) fn of_query(query: &str) -> Result<Self, String> {
         let question = actix_web::web::Query::<Self>::from_query(query);
         let question = question.map_err(|error| error.to_string())?.into_inner();
         question.check()?;
@@ -80,7 +80,7 @@ impl Question {
 
     /// # Errors
     /// A text is too long.
-    pub(in crate::api) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), String> {
         let long = [("client", &self.client), ("rack", &self.rack), ("format", &self.format)];
         match long.iter().find(|(_, text)| text.len() > TEXT_MAX) {
             Some((name, _)) => Err(format!("{name} has more than {TEXT_MAX} bytes")),
@@ -89,7 +89,7 @@ impl Question {
     }
 
     /// The same, asked from this address, which names a client that does not name itself.
-    pub(in crate::api) fn from(mut self, peer: Option<SocketAddr>) -> Self {
+    pub(crate) fn from(mut self, peer: Option<SocketAddr>) -> Self {
         if self.client.is_empty() {
             self.client = peer.map_or_else(String::new, |peer| peer.ip().to_string());
         }
@@ -115,17 +115,17 @@ impl Fleet {
     }
 
     /// The fleet itself.
-    pub(in crate::api) fn door(&self) -> &FleetDoor {
+    pub(crate) fn door(&self) -> &FleetDoor {
         &self.door
     }
 
     /// Whether each gateway is named.
-    pub(in crate::api) fn is_internal(&self) -> bool {
+    pub(crate) fn is_internal(&self) -> bool {
         self.internal
     }
 
     /// Answers a question.
-    pub(in crate::api) fn answer(&self, question: &Question) -> FleetAnswer {
+    pub(crate) fn answer(&self, question: &Question) -> FleetAnswer {
         let view = self.door.view();
         let mapping = self.door.mapping(&question.client, question.rack());
         let own = view.own().map(|own| own.told.member_id.as_str());
@@ -140,7 +140,7 @@ impl Fleet {
     }
 
     /// Addresses for gRPC that clients should use now, one per line.
-    pub(in crate::api) fn plain(&self, question: &Question) -> String {
+    pub(crate) fn plain(&self, question: &Question) -> String {
         let view = self.door.view();
         let named = self.named(&view, question);
         let any = named.iter().any(|one| one.is_usable());
@@ -164,7 +164,7 @@ impl Fleet {
 
     /// The cluster as Topology shows it to this client: with the addresses of brokers, or of the
     /// gateways to use instead.
-    pub(in crate::api) fn topology(
+    pub(crate) fn topology(
         &self,
         frontend: Frontend,
         peer: Option<SocketAddr>,

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use rustls::ServerConfig;
 
-use crate::config;
-use crate::metrics::Registry;
-use crate::metrics::tls::{Refusal, Surface};
-use crate::tls::{HANDSHAKE_TIMEOUT, Refused, ServerTls, refused};
+use beegate_config as config;
+use beegate_metrics::Registry;
+use beegate_metrics::tls::{Refusal, Surface};
+use beegate_tls::{HANDSHAKE_TIMEOUT, Refused, ServerTls, refused};
 
 /// What HTTP over TLS is called (RFC 7301, 6).
 const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];

@@ -16,7 +16,7 @@ const BACKLOG: i32 = 2048;
 ///
 /// # Errors
 /// None can be listened on, or somebody else has the port of one.
-pub(in crate::api) fn bind(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
+pub(crate) fn bind(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
     let mut addresses: Vec<SocketAddr> = (host, port).to_socket_addrs()?.collect();
     // To a JVM the wildcard of IPv4 is that of both. A socket of its own keeps addresses of IPv4 what they are.
     if addresses.iter().any(|address| address.ip() == Ipv4Addr::UNSPECIFIED) {
@@ -56,7 +56,7 @@ fn listen(address: SocketAddr, only_its_kind: bool) -> io::Result<TcpListener> {
 ///
 /// # Errors
 /// The system's.
-pub(in crate::api) async fn accept(
+pub(crate) async fn accept(
     listeners: &[tokio::net::TcpListener],
 ) -> io::Result<(TcpStream, SocketAddr)> {
     std::future::poll_fn(|cx| {
@@ -67,9 +67,7 @@ pub(in crate::api) async fn accept(
 }
 
 /// Ends listening. Gives those who have connected and were not accepted yet: the system would reset them.
-pub(in crate::api) async fn close(
-    listeners: Vec<tokio::net::TcpListener>,
-) -> Vec<(TcpStream, SocketAddr)> {
+pub(crate) async fn close(listeners: Vec<tokio::net::TcpListener>) -> Vec<(TcpStream, SocketAddr)> {
     // What the system knows is looked at only when the thread has nothing else to do.
     tokio::time::sleep(Duration::from_millis(1)).await;
     let mut late = Vec::new();

@@ -16,7 +16,7 @@ use actix_web::http::{Method, StatusCode};
 use actix_web::rt::net::TcpStream;
 use actix_web::{HttpRequest, HttpResponse};
 
-use crate::api::http::problem::Problem;
+use crate::http::problem::Problem;
 
 /// Names of hosts that nobody can own outside a private network (RFC 6761, 6762, 8375 and ICANN's
 /// `internal`).
@@ -26,20 +26,20 @@ const ASK_AGAIN: &str = "600";
 
 /// How a connection came; kept with it.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::api) struct Arrived {
+pub(crate) struct Arrived {
     /// From this machine, and not by a trusted proxy.
-    pub(in crate::api) over_loopback: bool,
+    pub(crate) over_loopback: bool,
 }
 
 impl Arrived {
     /// A connection to this address of ours.
-    pub(in crate::api) fn at(local: Option<SocketAddr>) -> Self {
+    pub(crate) fn at(local: Option<SocketAddr>) -> Self {
         let is_loopback = |at: SocketAddr| at.ip().to_canonical().is_loopback();
         Self { over_loopback: local.is_some_and(is_loopback) }
     }
 
     /// Remembers it for requests of a connection that actix-web accepted itself.
-    pub(in crate::api) fn note(io: &dyn Any, data: &mut Extensions) {
+    pub(crate) fn note(io: &dyn Any, data: &mut Extensions) {
         if let Some(stream) = io.downcast_ref::<TcpStream>() {
             data.insert(Self::at(stream.local_addr().ok()));
         }
@@ -48,7 +48,7 @@ impl Arrived {
 
 /// See the module. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(in crate::api) struct Pages {
+pub(crate) struct Pages {
     /// Origins whose pages may do what other clients may.
     allowed: Arc<[String]>,
     /// Whether callers have to know something that a page elsewhere does not.
@@ -106,7 +106,7 @@ fn is_private(host: &str) -> bool {
 
 impl Pages {
     /// For a port whose callers are asked for a proof or not, and of which these origins are clients.
-    pub(in crate::api) fn new(guarded: bool, allowed: &[String]) -> Self {
+    pub(crate) fn new(guarded: bool, allowed: &[String]) -> Self {
         let allowed = allowed.iter().map(|origin| origin.to_ascii_lowercase()).collect();
         Self { allowed, guarded }
     }
@@ -123,7 +123,7 @@ impl Pages {
 
     /// Why a request is not answered, if it is a page's. Reading is left to the browser: it shows a page
     /// nothing of another origin. `reads` is whether that is all that the request does.
-    pub(in crate::api) fn refusal(&self, request: &HttpRequest, reads: bool) -> Option<Problem> {
+    pub(crate) fn refusal(&self, request: &HttpRequest, reads: bool) -> Option<Problem> {
         self.judge(Signs::of(request), reads)
     }
 
@@ -146,7 +146,7 @@ impl Pages {
 
     /// The answer to a browser that asks whether a page may send a request, if it may. `methods` are those
     /// of the path.
-    pub(in crate::api) fn preflight(
+    pub(crate) fn preflight(
         &self,
         request: &HttpRequest,
         methods: impl FnOnce() -> Vec<Method>,
@@ -168,7 +168,7 @@ impl Pages {
     }
 
     /// Has the browser show the answer to a page that may see it.
-    pub(in crate::api) fn share(&self, request: &HttpRequest, response: &mut HttpResponse) {
+    pub(crate) fn share(&self, request: &HttpRequest, response: &mut HttpResponse) {
         if self.allowed.is_empty() {
             return;
         }

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use crate::actors::gateway::Gateway;
-use crate::model::DEFAULT_GROUP;
+use beegate_actors::gateway::Gateway;
+use beegate_model::DEFAULT_GROUP;
 
 /// The gRPC metadata that names one.
 pub const HEADER: &str = "camunda-physical-tenant";

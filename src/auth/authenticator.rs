@@ -12,8 +12,8 @@ use super::core::mapping::{Mapping, Rule, Who};
 use super::identity::{Identity, StartError, union};
 use super::passwords::Passwords;
 use super::tokens::Tokens;
-use crate::config::{AuthenticationMode, CertificateSource, Config, TenantRule};
-use crate::model::{Principal, PrincipalSource, Subject};
+use beegate_config::{AuthenticationMode, CertificateSource, Config, TenantRule};
+use beegate_model::{Principal, PrincipalSource, Subject};
 
 /// Authenticates calls. Clones are the same one.
 #[derive(Clone)]

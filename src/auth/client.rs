@@ -13,7 +13,7 @@ use hyper_util::client::legacy::Client as Pool;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
-use crate::tls::{self, TlsError};
+use beegate_tls::{self as tls, TlsError};
 
 /// Largest answer, in bytes.
 const ANSWER_MAX: usize = 1 << 20;

@@ -3,8 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
-use crate::model::{Millis, Subject};
-use crate::tls::TlsError;
+use beegate_model::{Millis, Subject};
+use beegate_tls::TlsError;
 
 /// Why authentication cannot start.
 #[derive(Debug, thiserror::Error)]

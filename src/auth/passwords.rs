@@ -23,9 +23,9 @@ use super::core::credentials::Credentials;
 use super::core::turns::Turns;
 use super::core::verdicts::{Digest, Verdicts};
 use super::identity::StartError;
-use crate::clock::{Clock, whole_millis};
-use crate::config::{Authentication, PasswordHash, User as Configured};
-use crate::model::Millis;
+use beegate_config::{Authentication, PasswordHash, User as Configured};
+use beegate_model::Millis;
+use beegate_runtime::clock::{Clock, whole_millis};
 
 /// Checks that wait for a thread.
 const WAITING_MAX: usize = 64;

@@ -13,8 +13,8 @@ use super::client::{Client, FetchError};
 use super::core::jwks::{self, Key};
 use super::core::keys::{KeyCache, Lookup};
 use super::core::tenants;
-use crate::clock::Clock;
-use crate::task;
+use beegate_runtime::clock::Clock;
+use beegate_runtime::task;
 
 /// Questions for tenants that are under way, and those that wait.
 const ASKING_MAX: usize = 64;

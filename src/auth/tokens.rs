@@ -23,9 +23,9 @@ use super::core::rules::{Rules, Verified};
 use super::core::tenants::{Freshness, Tenants};
 use super::identity::{Identity, StartError, union};
 use super::provider::{self, Keys, KeysAt, Provider, TenantsOf};
-use crate::clock::{self, Clock, whole_millis};
-use crate::config::{AuthenticationMode, Config, IdentityProvider};
-use crate::model::{Millis, Subject};
+use beegate_config::{AuthenticationMode, Config, IdentityProvider};
+use beegate_model::{Millis, Subject};
+use beegate_runtime::clock::{self, Clock, whole_millis};
 
 /// Longest pause between two warnings of the same kind, in milliseconds.
 const WARNING_PAUSE: i64 = 10_000;

@@ -5,13 +5,13 @@ use std::time::Duration;
 use tokio::signal::unix::Signal;
 use tokio::task::JoinHandle;
 
-use crate::actors::gateway::Gateway;
-use crate::auth::Authenticator;
-use crate::clock;
-use crate::config::{InForce, Reloaded};
-use crate::logging;
-use crate::metrics::{Exposition, Kind, Source};
-use crate::task;
+use beegate_actors::gateway::Gateway;
+use beegate_auth::Authenticator;
+use beegate_config::{InForce, Reloaded};
+use beegate_logging as logging;
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_runtime::clock;
+use beegate_runtime::task;
 
 /// What monitoring tells of reloads.
 #[derive(Debug)]

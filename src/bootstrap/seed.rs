@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 
-use crate::actors::gateway::{Gateway, SessionHandle, SessionInfo};
-use crate::config::Config;
-use crate::error::GatewayError;
-use crate::model::{
+use beegate_actors::gateway::{Gateway, SessionHandle, SessionInfo};
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_model::{
     Command, CommandKind, DEFAULT_TENANT, Frontend, Key, PartitionId, RejectionType, Reply, Route,
 };
-use crate::wire::msgpack::json::{JsonDialect, document_from_json};
-use crate::wire::record::{
+use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
+use beegate_wire::record::{
     AuthInfo, Binary, DeploymentRecord, DeploymentResource, ProcessInstanceCreationRecord,
     Record as _,
 };

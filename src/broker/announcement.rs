@@ -2,9 +2,9 @@
 
 use super::leadership::Leadership;
 use super::partition::Partition;
-use crate::model::{PartitionHealth, PartitionRole};
-use crate::wire::address::Address;
-use crate::wire::broker_info::{BrokerInfo, COMMAND_API};
+use beegate_model::{PartitionHealth, PartitionRole};
+use beegate_wire::address::Address;
+use beegate_wire::broker_info::{BrokerInfo, COMMAND_API};
 
 /// Version of the broker whose protocol this one speaks. Gateways pass on what came with it.
 pub const VERSION: &str = "8.10.0";

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use serde::Deserialize;
 
 use super::engine::Tenants;
-use crate::model::ANY_TENANT;
-use crate::wire::DecodeError;
-use crate::wire::record::{AuthInfo, Record};
+use beegate_model::ANY_TENANT;
+use beegate_wire::DecodeError;
+use beegate_wire::record::{AuthInfo, Record};
 
 /// Why an AuthInfo is refused.
 #[derive(Debug, thiserror::Error)]

@@ -13,17 +13,17 @@ use super::engine::Response;
 use super::hub::Hub;
 use super::reply;
 use super::search::{Change, Item, JobChanges, Outcome, Refused, Wish};
-use crate::model::intent::batch_operation_lifecycle_management as intents;
-use crate::model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
-use crate::net::{RequestError, Responder};
-use crate::wire::DecodeError;
-use crate::wire::msgpack::Reader;
-use crate::wire::record::{
+use beegate_model::intent::batch_operation_lifecycle_management as intents;
+use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_net::{RequestError, Responder};
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::record::{
     AuthInfo, IncidentRecord, JobRecord, MappingInstruction, MoveInstruction,
     ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,
     Record, property_bytes, with_properties,
 };
-use crate::wire::sbe::{CommandReply, ErrorResponse, ExecuteCommandRequest, Reply};
+use beegate_wire::sbe::{CommandReply, ErrorResponse, ExecuteCommandRequest, Reply};
 
 /// Commands that are under way at the same time.
 const AT_ONCE: usize = 64;

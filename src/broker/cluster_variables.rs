@@ -8,12 +8,12 @@ use super::engine::Response;
 use super::hub::Hub;
 use super::reply;
 use super::search::{ClusterVariable, Deed, NotDone};
-use crate::model::intent::cluster_variable as intents;
-use crate::model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
-use crate::net::Responder;
-use crate::wire::DecodeError;
-use crate::wire::msgpack::Reader;
-use crate::wire::msgpack::json::msgpack_to_json;
+use beegate_model::intent::cluster_variable as intents;
+use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_net::Responder;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::msgpack::json::msgpack_to_json;
 
 /// What a command does with such a variable, if it is such a command.
 #[must_use]

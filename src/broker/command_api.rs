@@ -14,11 +14,11 @@ use super::hub::Hub;
 use super::limits::Limits;
 use super::partition::{Partition, Submission};
 use super::reply;
-use crate::model::{ErrorCode, Key, ValueType};
-use crate::net::{Handler, Message, Responder};
-use crate::task;
-use crate::wire::DecodeError;
-use crate::wire::sbe::{ExecuteCommandRequest, Header, Message as _};
+use beegate_model::{ErrorCode, Key, ValueType};
+use beegate_net::{Handler, Message, Responder};
+use beegate_runtime::task;
+use beegate_wire::DecodeError;
+use beegate_wire::sbe::{ExecuteCommandRequest, Header, Message as _};
 
 /// Handles `command-api-P` of one partition.
 #[derive(Debug)]

@@ -13,9 +13,9 @@ use super::hub::Hub;
 use super::leadership::{Leader, Leadership};
 use super::partition::Partition;
 use super::reply::unknown_sender;
-use crate::model::PartitionId;
-use crate::net::{Handlers, Message, Responder};
-use crate::wire::configuration::{
+use beegate_model::PartitionId;
+use beegate_net::{Handlers, Message, Responder};
+use beegate_wire::configuration::{
     self, ChangeStatus, ClusterTopology, CompletedChange, Error, ExportersConfig, GOSSIP_SUBJECT,
     MemberState, PartitionConfig, PartitionState, RequestErrorCode, Response, SYNC_SUBJECT, State,
     Timestamp, response, subject,
@@ -133,7 +133,7 @@ mod tests {
     fn a_fresh_configuration_is_the_one_a_jvm_broker_gossips() {
         let recorded = "0a420801123e0a01301239120b0880a890a381e2f8c7ff011802220c08011208080210011a\
                         020a00220c08021208080210011a020a00220c08031208080210011a020a00";
-        let alone = Leadership::new(&crate::config::Config::defaults().broker);
+        let alone = Leadership::new(&beegate_config::Config::defaults().broker);
         let partitions = [1, 2, 3].map(PartitionId).into_iter();
         let told = configuration::encode(Some(&current(&alone, partitions, 0)));
         let hex: String = told.iter().map(|byte| format!("{byte:02x}")).collect();

@@ -9,9 +9,9 @@ use super::engine::Response;
 use super::hub::Hub;
 use super::reply;
 use super::search::{Deed, Members, NotDone, complete_task_listener};
-use crate::model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
-use crate::net::Responder;
-use crate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_net::Responder;
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
 
 const TYPES: [ValueType; 7] = [
     ValueType::User,

@@ -3,8 +3,8 @@
 use super::engine::{
     CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response, Tenants,
 };
-use crate::model::{CommandKind, Key, Millis, PartitionId};
-use crate::wire::record::{Binary, DeploymentRecord, DeploymentResource, Record};
+use beegate_model::{CommandKind, Key, Millis, PartitionId};
+use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, Record};
 
 /// Deploys resources, name and content each, to an engine of their own.
 ///

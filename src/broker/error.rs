@@ -4,9 +4,9 @@ use std::io;
 
 use super::export::ExportError;
 use super::led::LeadError;
-use crate::config;
-use crate::tls::TlsError;
-use crate::wire::address::Address;
+use beegate_config as config;
+use beegate_tls::TlsError;
+use beegate_wire::address::Address;
 
 /// Most partitions a broker can announce (cluster-protocol §4).
 pub(super) const PARTITIONS_MAX: u16 = 254;

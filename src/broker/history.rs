@@ -7,12 +7,12 @@ use bytes::Bytes;
 
 use super::hub::Hub;
 use super::reply;
-use crate::model::{ErrorCode, Key, PartitionId, RecordType, ValueType};
-use crate::net::Responder;
-use crate::wire::DecodeError;
-use crate::wire::msgpack::Reader;
-use crate::wire::record::{Record as _, ResourceDeletionRecord, property_bytes, with_properties};
-use crate::wire::sbe::{
+use beegate_model::{ErrorCode, Key, PartitionId, RecordType, ValueType};
+use beegate_net::Responder;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::record::{Record as _, ResourceDeletionRecord, property_bytes, with_properties};
+use beegate_wire::sbe::{
     CommandReply, ExecuteCommandRequest, ExecuteCommandResponse, Message as _, Reply,
 };
 

@@ -16,11 +16,11 @@ use super::onlookers::Onlookers;
 use super::partition::Partition;
 use super::search::Search;
 use super::time::Time;
-use crate::model::{BrokerId, Key, MemberId, PartitionId};
-use crate::net::{Membership, Messenger};
-use crate::wire::address::Address;
-use crate::wire::broker_info::{BrokerInfo, PROPERTY};
-use crate::wire::record::JobRecord;
+use beegate_model::{BrokerId, Key, MemberId, PartitionId};
+use beegate_net::{Membership, Messenger};
+use beegate_wire::address::Address;
+use beegate_wire::broker_info::{BrokerInfo, PROPERTY};
+use beegate_wire::record::JobRecord;
 
 /// Shared by all tasks of one broker.
 #[derive(Debug)]
@@ -137,7 +137,7 @@ impl Hub {
     ///
     /// # Errors
     /// There are more partitions than can be told.
-    pub fn announcement(&self) -> Result<String, crate::wire::broker_info::TooMany> {
+    pub fn announcement(&self) -> Result<String, beegate_wire::broker_info::TooMany> {
         broker_info(&self.leadership, &self.command_address, self.partitions()).to_property()
     }
 

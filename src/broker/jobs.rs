@@ -14,20 +14,20 @@ use super::limits::Limits;
 use super::partition::Partition;
 use super::reply::{self, unknown_sender};
 use super::streams::{Change, Consumer, Streams};
-use crate::model::{Key, MemberId, MemberState};
-use crate::net::{Membership, Message, Messenger, Responder};
-use crate::task;
-use crate::wire::DecodeError;
-use crate::wire::address::Address;
-use crate::wire::events::{
+use beegate_model::{Key, MemberId, MemberState};
+use beegate_net::{Membership, Message, Messenger, Responder};
+use beegate_runtime::task;
+use beegate_wire::DecodeError;
+use beegate_wire::address::Address;
+use beegate_wire::events::{
     JOBS_AVAILABLE, TOPICS_PROPERTY, encode_jobs_available, topics_from_property,
 };
-use crate::wire::record::{JobPush, JobRecord, Record};
-use crate::wire::sbe::stream::{
+use beegate_wire::record::{JobPush, JobRecord, Record};
+use beegate_wire::sbe::stream::{
     AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
     RemoveStreamRequest, RemoveStreamResponse, StreamError,
 };
-use crate::wire::sbe::{Header, Message as _};
+use beegate_wire::sbe::{Header, Message as _};
 
 /// Subject of pushed jobs.
 const PUSH_SUBJECT: &str = "stream-push";
@@ -50,7 +50,7 @@ enum PushError {
     #[error("{0} is not a member")]
     NotAMember(MemberId),
     #[error(transparent)]
-    Request(#[from] crate::net::RequestError),
+    Request(#[from] beegate_net::RequestError),
     #[error("refused: {0}")]
     Refused(String),
     #[error("unreadable answer: {0}")]
@@ -206,7 +206,7 @@ impl Jobs {
             return partition.push_failed(key);
         };
         let mut consumers = self.streams().consumers(stream);
-        consumers.shuffle(&mut crate::chance::rng());
+        consumers.shuffle(&mut beegate_runtime::chance::rng());
         let jobs = Arc::clone(self);
         task::spawn(async move {
             let payload = JobPush { key: key.0, record: *job }.to_bytes();

@@ -9,7 +9,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use super::store::Store;
-use crate::model::PartitionId;
+use beegate_model::PartitionId;
 
 /// Time between two attempts to write.
 const PAUSE: Duration = Duration::from_millis(250);

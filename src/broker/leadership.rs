@@ -8,8 +8,8 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
-use crate::config;
-use crate::model::{BrokerId, PartitionId};
+use beegate_config as config;
+use beegate_model::{BrokerId, PartitionId};
 
 /// The leader of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

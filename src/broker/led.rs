@@ -9,7 +9,7 @@ use super::journal::Journal;
 use super::leadership::Leadership;
 use super::store::{Kept, Store, StoreError};
 use super::time::since_2024;
-use crate::model::{Millis, PartitionId};
+use beegate_model::{Millis, PartitionId};
 
 /// What a partition runs: an [`Engine`], or a script in tests.
 pub trait Processor: Sized + Send + 'static {

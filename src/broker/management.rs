@@ -13,11 +13,11 @@ pub use super::exporting::ExportingMode;
 use super::hub::Hub;
 use super::partition::Partition;
 use super::reply;
-use crate::model::{AdminRequestType, ErrorCode};
-use crate::net::{Handler, Message, Responder};
-use crate::wire::sbe::admin::{AdminRequest, AdminResponse};
-use crate::wire::sbe::backup::BackupRequest;
-use crate::wire::sbe::{ExecuteQueryRequest, Header, Message as SbeMessage};
+use beegate_model::{AdminRequestType, ErrorCode};
+use beegate_net::{Handler, Message, Responder};
+use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
+use beegate_wire::sbe::backup::BackupRequest;
+use beegate_wire::sbe::{ExecuteQueryRequest, Header, Message as SbeMessage};
 
 const NO_BACKUP_STORE: &str = "Cannot process backup requests. No backup store is configured. To \
     use this feature, configure backup in broker configuration.";

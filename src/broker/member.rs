@@ -10,12 +10,12 @@ use tokio::sync::mpsc;
 pub use super::announcement::VERSION;
 use super::configuration;
 use super::hub::Hub;
-use crate::chance::{self, select};
-use crate::gossip::Event;
-use crate::net::{Members, RequestError};
-use crate::task;
-use crate::wire::configuration::{SYNC_SUBJECT, encode};
-use crate::wire::swim::Member;
+use beegate_gossip::Event;
+use beegate_net::{Members, RequestError};
+use beegate_runtime::chance::{self, select};
+use beegate_runtime::task;
+use beegate_wire::configuration::{SYNC_SUBJECT, encode};
+use beegate_wire::swim::Member;
 
 /// Subject that asks a gateway to register its job streams again.
 const RECREATE_SUBJECT: &str = "stream-recreate";

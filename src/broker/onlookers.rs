@@ -7,7 +7,7 @@ use tokio::sync::broadcast::{self, error::RecvError};
 
 use super::engine::Record;
 use super::export::records;
-use crate::model::PartitionId;
+use beegate_model::PartitionId;
 
 /// Records that wait for a reader; a slower one misses some, and is told how many.
 const WAITING_MAX: usize = 10_000;

@@ -3,9 +3,9 @@
 use bytes::{Bytes, BytesMut};
 
 use super::engine::Response;
-use crate::model::{ErrorCode, PartitionId, RecordType, RejectionType};
-use crate::net;
-use crate::wire::sbe::{ErrorResponse, ExecuteCommandResponse, Message};
+use beegate_model::{ErrorCode, PartitionId, RecordType, RejectionType};
+use beegate_net as net;
+use beegate_wire::sbe::{ErrorResponse, ExecuteCommandResponse, Message};
 
 /// One message as the payload of a reply.
 pub fn encode(message: &impl Message) -> Bytes {

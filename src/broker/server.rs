@@ -19,20 +19,21 @@ use super::management::{Kind, Management};
 use super::partition::{Engines, PartitionTask};
 use super::search::{Retention, Search};
 use super::{batches, configuration, member, siblings};
-use crate::chance;
-use crate::config;
-use crate::gossip::{Event, SwimConfig};
-use crate::model::{MemberId, PartitionId};
-use crate::net::sockets::UdpSocket;
-use crate::net::{
+use beegate_config as config;
+use beegate_gossip::Event;
+use beegate_model::{MemberId, PartitionId};
+use beegate_net::membership::swim_config;
+use beegate_net::sockets::UdpSocket;
+use beegate_net::{
     Candidate, Endpoint, EndpointOptions, Handlers, Listener, MembershipOptions, Message,
     Messenger, MessengerOptions, Responder, ServeOptions,
 };
-use crate::task;
-use crate::tls::ClusterTls;
-use crate::wire::address::Address;
-use crate::wire::broker_info::PROPERTY;
-use crate::wire::swim::{Properties, Version};
+use beegate_runtime::chance;
+use beegate_runtime::task;
+use beegate_tls::ClusterTls;
+use beegate_wire::address::Address;
+use beegate_wire::broker_info::PROPERTY;
+use beegate_wire::swim::{Properties, Version};
 
 /// Membership events that wait for the broker to react.
 const EVENTS_MAX: usize = 256;
@@ -68,7 +69,7 @@ impl Sockets {
             Ok((listener, port))
         };
         let internal = async {
-            let (listener, udp) = crate::net::bind(&config.host, config.internal_port).await?;
+            let (listener, udp) = beegate_net::bind(&config.host, config.internal_port).await?;
             let port = listener.local_addr()?.port();
             Ok((listener, udp, port))
         };
@@ -158,7 +159,7 @@ impl<P: Processor> Server<P> {
                 id: MemberId::new(node.to_string()),
                 version: Version::new(8, 6, 0),
                 properties: Properties::from([(PROPERTY.to_owned(), announcement)]),
-                config: SwimConfig::from((&cluster.membership, limits.members)),
+                config: swim_config(&cluster.membership, limits.members),
                 contact_points: siblings::addresses(config, &sockets.internal_address)?,
                 seed: chance::rng().random(),
             },

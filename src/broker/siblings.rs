@@ -10,17 +10,16 @@ use super::engine::PartitionMessage;
 use super::error::BrokerError;
 use super::hub::Hub;
 use super::reply::unknown_sender;
-use crate::config;
-use crate::model::{BrokerId, MemberId, PartitionId};
-use crate::net::{Handlers, Message, Responder};
-use crate::wire::address::Address;
+use beegate_config as config;
+use beegate_model::{BrokerId, MemberId, PartitionId};
+use beegate_net::HAND_OVER;
+use beegate_net::{Handlers, Message, Responder};
+use beegate_wire::address::Address;
 
 /// Subject of a message from one partition to another; nobody waits for an answer.
 const MESSAGE: &str = "beegate-partition-message";
 /// Subject that tells a broker that a partition is its own from now on.
 const LEAD: &str = "beegate-lead-partition";
-/// Subject that asks a leader to hand a partition over: `PARTITION BROKER`, in digits.
-pub const HAND_OVER: &str = "beegate-hand-over-partition";
 
 const PATIENCE: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(200);

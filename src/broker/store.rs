@@ -11,7 +11,7 @@ use std::time::Duration;
 use rusqlite::{Connection, ErrorCode, TransactionBehavior, params};
 
 use super::engine::JournalError;
-use crate::model::PartitionId;
+use beegate_model::PartitionId;
 
 /// Raise it when older releases cannot read what is written, and teach [`Store::open`] the older one.
 const FORMAT: u32 = 1;

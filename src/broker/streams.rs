@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::engine::{JobStream, StreamId};
-use crate::model::{MemberId, StreamErrorCode};
-use crate::wire::record::{JobStreamMetadata, Leasing, Record};
-use crate::wire::sbe::stream::{AddStreamRequest, StreamError};
+use beegate_model::{MemberId, StreamErrorCode};
+use beegate_wire::record::{JobStreamMetadata, Leasing, Record};
+use beegate_wire::sbe::stream::{AddStreamRequest, StreamError};
 
 /// The id that means "none": both halves are the smallest number (cluster-protocol §8.1).
 const NIL: Uuid = Uuid::from_u64_pair(i64::MIN as u64, i64::MIN as u64);

@@ -7,7 +7,7 @@ use tokio::sync::Barrier;
 use super::configuration;
 use super::hub::Hub;
 use super::time::Time;
-use crate::wire::configuration::{GOSSIP_SUBJECT, encode};
+use beegate_wire::configuration::{GOSSIP_SUBJECT, encode};
 
 /// Controls a broker. Cheap to clone.
 #[derive(Clone, Debug)]

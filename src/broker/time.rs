@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use crate::clock::Clock;
-use crate::model::Millis;
+use beegate_model::Millis;
+use beegate_runtime::clock::Clock;
 
 /// Milliseconds since the beginning of 2024: where numbers begin that have to be greater after each start.
 #[must_use]

@@ -220,7 +220,7 @@ impl Config {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Layers;
+    use crate::Layers;
 
     const HASH: &str = "$pbkdf2-sha256$i=10000$c2FsdHNhbHRzYWx0c2FsdA$\
                         YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE";

@@ -11,6 +11,9 @@ use super::{ConfigError, Layers, Loaded, jvm_file, text};
 /// Configuration file that is read when it exists and `--config` is not given.
 const DEFAULT_FILE: &str = "config.toml";
 
+const ABOUT: &str = "A gateway for Zeebe: gRPC and REST in front of the brokers, with an embedded \
+                     broker for development";
+
 const AFTER: &str = "\
 Without a command beegate serves, until SIGTERM or SIGINT. Without a configuration it is a gateway with a
 broker of its own, in memory, for development: gRPC on 26500, REST on 8080, monitoring on 9600, admin on
@@ -36,7 +39,7 @@ Exit codes: 0 fine, 1 failed, 78 the configuration cannot be used.";
 
 /// A gateway for Zeebe, with an embedded broker.
 #[derive(Debug, Parser)]
-#[command(version, about, after_help = AFTER)]
+#[command(name = "beegate", version, about = ABOUT, after_help = AFTER)]
 pub struct Arguments {
     /// Configuration file [default: `config.toml` in the working directory, if there is one].
     #[arg(long, value_name = "FILE", global = true)]

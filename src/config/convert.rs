@@ -152,7 +152,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::config::Layers;
+    use crate::Layers;
 
     const FILE: &str = r#"
 zeebe:

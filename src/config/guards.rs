@@ -129,7 +129,7 @@ mod tests {
     use toml::Value;
 
     use super::*;
-    use crate::config::{Layers, reload};
+    use crate::{Layers, reload};
 
     /// Texts and lists that open nothing when they are empty: the gateway is as closed as before, or does
     /// not start.

@@ -58,7 +58,7 @@ mod tests {
     use clap::Parser as _;
 
     use super::*;
-    use crate::config::Arguments;
+    use crate::Arguments;
 
     fn hinted(line: &str) -> Option<String> {
         let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();

@@ -263,7 +263,7 @@ pub(super) fn masked(key: &str, value: toml::Value) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{ConfigError, Layers};
+    use crate::{ConfigError, Layers};
 
     fn loaded(text: &str) -> Result<Loaded, Vec<String>> {
         let file = Some(("gate.toml".to_owned(), text.to_owned()));

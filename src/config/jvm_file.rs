@@ -129,7 +129,7 @@ fn location(name: &str, text: &str) -> Result<Location, ConfigError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{AuthenticationMode, Layers, Loaded};
+    use crate::{AuthenticationMode, Layers, Loaded};
 
     /// What the official chart 11 (8.6) gives its gateways with Identity and tenants.
     const CHART: &str = "

@@ -77,7 +77,7 @@ fn tables() -> String {
 
 #[test]
 fn the_manual_has_the_tables_of_the_code() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/CONFIGURATION.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/CONFIGURATION.md");
     let text = std::fs::read_to_string(&path).expect("docs/CONFIGURATION.md");
     let (before, rest) = text.split_once(BEGIN).expect("the begin mark");
     let (within, after) = rest.split_once(END).expect("the end mark");

@@ -66,7 +66,7 @@ pub fn not_bound(table: &str, name: &str, cause: &Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Config, Layers, Loaded};
+    use crate::{Config, Layers, Loaded};
 
     fn load(pairs: &[(&str, &str)]) -> Result<Loaded, ConfigError> {
         let command_line = pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn every_key_of_a_port_is_moved_or_told_to_others() {
-        let named = crate::config::reload::values(&Config::defaults());
+        let named = crate::reload::values(&Config::defaults());
         for key in named.keys().filter(|key| key.ends_with("port")) {
             assert!(PORTS.contains(&key.as_str()) || key.contains("advertised"), "{key}");
         }

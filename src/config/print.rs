@@ -74,7 +74,7 @@ impl Config {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::Layers;
+    use crate::Layers;
 
     #[test]
     fn passwords_in_addresses_are_hidden_as_at_the_admin_port() {

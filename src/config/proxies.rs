@@ -27,7 +27,7 @@ fn network(text: &str) -> Result<IpNet, String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::{Config, ProxyProtocol};
+    use crate::{Config, ProxyProtocol};
 
     #[test]
     fn networks_and_addresses_are_taken_and_nothing_else() {

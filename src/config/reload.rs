@@ -164,7 +164,7 @@ pub(super) fn values(config: &Config) -> BTreeMap<String, Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Layers;
+    use crate::Layers;
 
     fn loaded(text: &str) -> Loaded {
         let file = Some(("gate.toml".to_owned(), text.to_owned()));

@@ -33,7 +33,7 @@ fn the_manifest_configures_a_gateway_without_warnings() {
 
 #[test]
 fn the_threat_model_names_tests_that_exist() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let text = include_str!("../../docs/security.md");
     let named: Vec<&str> = text.split('`').filter(|word| word.ends_with(".rs")).collect();
     assert!(named.len() > 15);

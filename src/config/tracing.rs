@@ -143,7 +143,7 @@ impl Merge {
 #[cfg(all(test, feature = "otlp"))]
 mod tests {
     use super::*;
-    use crate::config::{Layers, Loaded};
+    use crate::{Layers, Loaded};
 
     fn load(pairs: &[(&str, &str)]) -> Loaded {
         let environment = pairs.iter().map(|(n, t)| ((*n).to_owned(), (*t).to_owned())).collect();

@@ -12,7 +12,7 @@ use bincode::{Decode, Encode};
 use serde::Serialize;
 
 use super::seal::Secret;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// Name of the property. Nobody but beegate uses it; brokers pass it on.
 pub const PROPERTY: &str = "beegateFleet";

@@ -32,8 +32,8 @@ fn weight(member_id: &str, key: &[u8]) -> [u8; 32] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fleet::Announcement;
-    use crate::model::{MemberId, Millis};
+    use crate::Announcement;
+    use beegate_model::{MemberId, Millis};
 
     fn view(names: &[&str]) -> FleetView {
         let member = |name: &&str| FleetMember {

@@ -4,7 +4,7 @@
 //! only when they changed notably, and not too often; everything else at once.
 
 use super::announcement::{Announcement, Load};
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// Something is said at least this often, so that others know that what they have is not stale.
 const SILENCE_MAX: Millis = Millis(30_000);

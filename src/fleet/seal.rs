@@ -9,7 +9,7 @@ use std::fmt;
 
 use ring::hmac;
 
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// Bytes of a seal.
 pub const SEAL: usize = TIME + CODE;

@@ -8,7 +8,7 @@
 //! goes on only until half of the margin is left, so that gateways do not pass clients to and fro.
 
 use super::view::FleetView;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// Most of its connections that a gateway lets go at once.
 const SHARE: f64 = 0.1;
@@ -85,7 +85,7 @@ mod tests {
     use super::super::pace::Pace;
     use super::super::view::FleetMember;
     use super::*;
-    use crate::model::MemberId;
+    use beegate_model::MemberId;
 
     fn member(name: usize, own: bool, connections: u32) -> FleetMember {
         let load = Load { connections, ..Load::default() };

@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::announcement::{Announcement, AnnouncementError, PROPERTY};
 use super::pace::Pace;
 use super::seal::{Secret, Unproven};
-use crate::model::{MemberId, MemberState, Millis};
+use beegate_model::{MemberId, MemberState, Millis};
 
 /// Gateways of one fleet; more are ignored.
 const MEMBERS_MAX: usize = 256;

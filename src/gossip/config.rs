@@ -1,6 +1,6 @@
 //! Timers and limits.
 
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// Timers and switches of the protocol; defaults are Zeebe's (cluster-protocol §3.5).
 #[derive(Clone, Debug, PartialEq, Eq)]

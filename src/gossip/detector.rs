@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ReplyToken, RequestToken};
-use crate::model::{MemberId, Millis};
+use beegate_model::{MemberId, Millis};
 
 /// What a request of ours is for.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{BrokerDirectory, Change, Configuration, Event};
-use crate::model::Millis;
-use crate::wire::broker_info::{self, PropertyError};
-use crate::wire::configuration::groups::{self, Routing};
-use crate::wire::configuration::{ConfigurationError, RoutingState};
+use beegate_model::Millis;
+use beegate_wire::broker_info::{self, PropertyError};
+use beegate_wire::configuration::groups::{self, Routing};
+use beegate_wire::configuration::{ConfigurationError, RoutingState};
 
 /// A broker that starts tells of its groups one after the other.
 const PATIENCE: Millis = Millis(5_000);
@@ -166,12 +166,12 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
-    use crate::model::{
+    use beegate_model::{
         BrokerId, MemberId, MemberState, PartitionHealth, PartitionId, PartitionRole,
     };
-    use crate::wire::broker_info::{BrokerInfo, property_of};
-    use crate::wire::configuration;
-    use crate::wire::swim::{Address, Member};
+    use beegate_wire::broker_info::{BrokerInfo, property_of};
+    use beegate_wire::configuration;
+    use beegate_wire::swim::{Address, Member};
 
     const NOW: Millis = Millis(1_000_000);
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::{Event, Limits};
-use crate::model::{MemberId, MemberState, Millis};
-use crate::wire::swim::{Address, Member, Properties};
+use beegate_model::{MemberId, MemberState, Millis};
+use beegate_wire::swim::{Address, Member, Properties};
 
 /// A member and what we make of it. Its state is never absent and never dead: the dead are removed.
 #[derive(Clone, Debug)]

@@ -10,8 +10,8 @@ use super::detector::{Outstanding, Purpose, Round};
 use super::members::{Counters, KnownMember, Members, Source};
 use super::targets::Targets;
 use super::{Event, Input, Output, ReplyToken, RequestToken, SwimConfig, SwimIdentity};
-use crate::model::{MemberId, MemberState, Millis};
-use crate::wire::swim::{Address, Member, Request, Response};
+use beegate_model::{MemberId, MemberState, Millis};
+use beegate_wire::swim::{Address, Member, Request, Response};
 
 /// One member's part in the protocol. Feed inputs with [`Swim::handle`], then drain
 /// [`Swim::poll_output`], then call again no later than [`Swim::poll_timeout`].

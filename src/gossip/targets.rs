@@ -7,8 +7,8 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 
 use super::members::Members;
-use crate::model::{MemberId, MemberState};
-use crate::wire::swim::{Address, Member};
+use beegate_model::{MemberId, MemberState};
+use beegate_wire::swim::{Address, Member};
 
 /// Bytes of a random member id.
 const ID_BYTES: usize = 16;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::*;
-use crate::model::MemberState;
+use beegate_model::MemberState;
 
 const START: Millis = Millis(1_700_000_000_000);
 

@@ -15,8 +15,8 @@ use super::Journal;
 use super::entry::{About, Client, Entry, Note, Operation, Status};
 use super::text::Short;
 use super::trace::Trace;
-use crate::clock::instant;
-use crate::model::{Frontend, Millis};
+use beegate_model::{Frontend, Millis};
+use beegate_runtime::clock::instant;
 
 /// Longest `tracestate` that is passed on, in bytes.
 const STATE_MAX: usize = 512;

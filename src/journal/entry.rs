@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use super::payload::Payload;
 use super::text::Short;
 use super::trace::Trace;
-use crate::metrics::grpc::CODES;
-use crate::model::{Course, Frontend, Key, Millis, PartitionId, Principal};
+use beegate_metrics::grpc::CODES;
+use beegate_model::{Course, Frontend, Key, Millis, PartitionId, Principal};
 
 /// Longest part of a user agent that is kept, in bytes.
 const AGENT_MAX: usize = 200;
@@ -262,7 +262,7 @@ impl Entry {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::model::{BrokerId, PrincipalSource};
+    use beegate_model::{BrokerId, PrincipalSource};
 
     /// An entry in which everything is known.
     pub fn full() -> Entry {

@@ -3,9 +3,9 @@
 
 use bytes::Bytes;
 
-use crate::wire::DecodeError;
-use crate::wire::msgpack::json::append_json;
-use crate::wire::msgpack::{Kind, Reader};
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::json::append_json;
+use beegate_wire::msgpack::{Kind, Reader};
 
 /// Longest text that is shown, in bytes.
 const SHOWN_MAX: usize = 1024;

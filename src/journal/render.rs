@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::entry::Entry;
-use crate::model::{Frontend, Millis};
+use beegate_model::{Frontend, Millis};
 
 /// The value of a member.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::entry::Entry;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// How long a slow call counts among the slowest, in milliseconds.
 const MEMORY: Millis = Millis(3_600_000);

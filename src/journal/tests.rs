@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use super::*;
-use crate::model::Key;
+use beegate_model::Key;
 
 const CREATE: Operation =
     Operation { verb: "", name: "CreateProcessInstance", waits: false, changes: true };

@@ -1,6 +1,6 @@
 //! Lets through so many events per period, and counts the others. Sans-IO: time is an input.
 
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// See the module.
 #[derive(Clone, Copy, Debug)]

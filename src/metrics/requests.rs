@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use super::histogram::Distribution;
 use super::{Exposition, Histogram, Kind, Source};
-use crate::error::GatewayError;
-use crate::model::{CommandKind, ErrorCode, PartitionId};
+use beegate_error::GatewayError;
+use beegate_model::{CommandKind, ErrorCode, PartitionId};
 
 const LATENCY: &str = "zeebe_gateway_request_latency";
 const REQUESTS: &str = "zeebe_gateway_total_requests_total";

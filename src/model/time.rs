@@ -1,6 +1,7 @@
 //! Time as the sans-IO cores see it: a number handed in by the caller.
 
 use std::ops::{Add, Sub};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +11,14 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(transparent)]
 pub struct Millis(pub i64);
+
+impl From<Duration> for Millis {
+    /// Whole milliseconds, at most `i64::MAX`.
+    #[inline]
+    fn from(span: Duration) -> Self {
+        Self(i64::try_from(span.as_millis()).unwrap_or(i64::MAX))
+    }
+}
 
 impl Add for Millis {
     type Output = Millis;

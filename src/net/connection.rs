@@ -13,8 +13,8 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::transport::Transport;
-use crate::wire::address::Address;
-use crate::wire::frame::{Frame, FrameDecoder, FrameEncoder, FrameError, Status};
+use beegate_wire::address::Address;
+use beegate_wire::frame::{Frame, FrameDecoder, FrameEncoder, FrameError, Status};
 
 /// Room made for reads, in bytes.
 const READ_CHUNK: usize = 16 << 10;

@@ -12,8 +12,8 @@ use super::resolve::Resolver;
 use super::sockets::{self, TcpStream};
 use super::stream::Stream;
 use super::transport::Transport;
-use crate::wire::address::Address;
-use crate::wire::frame::{
+use beegate_wire::address::Address;
+use beegate_wire::frame::{
     FrameDecoder, FrameEncoder, FrameError, Handshake, HandshakeError, ProtocolVersion,
 };
 

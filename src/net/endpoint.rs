@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::resolve::Resolver;
-use crate::clock::instant;
-use crate::metrics::messaging::Traffic;
-use crate::tls::ClusterTls;
-use crate::wire::address::Address;
-use crate::wire::frame::cluster_preamble;
+use beegate_metrics::messaging::Traffic;
+use beegate_runtime::clock::instant;
+use beegate_tls::ClusterTls;
+use beegate_wire::address::Address;
+use beegate_wire::frame::cluster_preamble;
 
 /// How often at most the log hears of peers that cannot be talked to.
 const COMPLAIN_EVERY: Duration = Duration::from_secs(10);

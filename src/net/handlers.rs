@@ -11,9 +11,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
-use crate::task;
-use crate::wire::address::Address;
-use crate::wire::frame::{Status, Subject};
+use beegate_runtime::task;
+use beegate_wire::address::Address;
+use beegate_wire::frame::{Status, Subject};
 
 /// A request from a peer.
 #[derive(Clone, Debug)]

@@ -1,14 +1,14 @@
 //! The heartbeat timers of one connection, in terms of frames and instants.
 //!
-//! Which side sends when, and who may be given up, is decided by [`crate::wire::heartbeat`].
+//! Which side sends when, and who may be given up, is decided by [`beegate_wire::heartbeat`].
 
 use std::time::{Duration, Instant};
 
-use crate::model::Millis;
-use crate::wire::frame::Frame;
-use crate::wire::heartbeat::{self, Heartbeat, Role};
+use beegate_model::Millis;
+use beegate_wire::frame::Frame;
+use beegate_wire::heartbeat::{self, Heartbeat, Role};
 
-pub use crate::wire::heartbeat::HEARTBEAT_SUBJECT;
+pub use beegate_wire::heartbeat::HEARTBEAT_SUBJECT;
 
 /// Silence after which a peer that takes part in heartbeats counts as gone.
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(heartbeat::TIMEOUT.0 as u64);
@@ -92,7 +92,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::wire::frame::Status;
+    use beegate_wire::frame::Status;
 
     #[test]
     fn frames_about_heartbeats_are_swallowed_and_start_the_watch() {

@@ -24,11 +24,11 @@ use super::resolve::Resolver;
 use super::sockets::{self, TcpListener, TcpStream};
 use super::stream::Stream;
 use super::transport::Transport;
-use crate::chance::select;
-use crate::clock::instant;
-use crate::wire::address::Address;
-use crate::wire::frame::{Frame, FrameError, Handshake, HandshakeError, Status};
-use crate::wire::heartbeat::Role;
+use beegate_runtime::chance::select;
+use beegate_runtime::clock::instant;
+use beegate_wire::address::Address;
+use beegate_wire::frame::{Frame, FrameError, Handshake, HandshakeError, Status};
+use beegate_wire::heartbeat::Role;
 
 /// Pause after a failed accept, for example while the process has no free file descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);

@@ -16,12 +16,12 @@ use tokio::sync::{mpsc, oneshot};
 use super::connection::{Connection, ConnectionError};
 use super::endpoint::Endpoint;
 use super::peer::{MessengerOptions, Outgoing, Peer};
-use super::reply::{RequestError, outcome};
-use crate::clock::instant;
-use crate::metrics::messaging::{Asked, Outcome};
-use crate::task;
-use crate::wire::address::Address;
-use crate::wire::frame::Frame;
+use super::reply::{RequestError, counted_as, outcome};
+use beegate_metrics::messaging::{Asked, Outcome};
+use beegate_runtime::clock::instant;
+use beegate_runtime::task;
+use beegate_wire::address::Address;
+use beegate_wire::frame::Frame;
 
 /// Sends messages to peers. Cheap to clone; clones share the pool. Its methods must be called
 /// within a tokio runtime, which then also runs the connections.
@@ -139,7 +139,7 @@ impl Messenger {
             for frame in frames.drain(..) {
                 match frame {
                     Frame::Reply { id, status, payload } if id == asked => {
-                        ended(status.into());
+                        ended(counted_as(status));
                         return outcome(address, subject, status, payload);
                     }
                     // Heartbeats of the peer.

@@ -19,14 +19,14 @@ use super::connection::{Connection, ConnectionError, FramedWriter};
 use super::endpoint::Endpoint;
 use super::keep_alive::{Due, HEARTBEAT_SUBJECT, HEARTBEAT_TIMEOUT, KeepAlive};
 use super::listen::sleep_until;
-use super::reply::{RequestError, outcome};
+use super::reply::{RequestError, counted_as, outcome};
 use super::stream::Stream;
-use crate::chance::select;
-use crate::clock::instant;
-use crate::metrics::messaging::{Asked, Outcome};
-use crate::wire::address::Address;
-use crate::wire::frame::{Frame, FrameError};
-use crate::wire::heartbeat::Role;
+use beegate_metrics::messaging::{Asked, Outcome};
+use beegate_runtime::chance::select;
+use beegate_runtime::clock::instant;
+use beegate_wire::address::Address;
+use beegate_wire::frame::{Frame, FrameError};
+use beegate_wire::heartbeat::Role;
 
 /// Messages encoded into one burst.
 const MESSAGES_PER_BURST: usize = 256;
@@ -271,7 +271,7 @@ impl Peer {
         let Frame::Reply { id, status, payload } = frame else { return };
         if let Some(pending) = self.pending.remove(&id) {
             let result = outcome(&self.address, &pending.subject, status, payload);
-            pending.settle(result, status.into());
+            pending.settle(result, counted_as(status));
         }
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::dial::DialError;
-use crate::metrics::messaging::Outcome;
-use crate::wire::address::Address;
-use crate::wire::frame::{FrameError, Status};
+use beegate_metrics::messaging::Outcome;
+use beegate_wire::address::Address;
+use beegate_wire::frame::{FrameError, Status};
 
 /// Why a request has no result.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -59,14 +59,14 @@ pub enum RequestError {
     },
 }
 
-impl From<Status> for Outcome {
-    fn from(status: Status) -> Self {
-        match status {
-            Status::Ok => Self::Success,
-            Status::NoHandler => Self::NoHandler,
-            Status::HandlerException => Self::HandlerFailure,
-            Status::ProtocolException => Self::Protocol,
-        }
+/// How a reply is counted.
+#[must_use]
+pub fn counted_as(status: Status) -> Outcome {
+    match status {
+        Status::Ok => Outcome::Success,
+        Status::NoHandler => Outcome::NoHandler,
+        Status::HandlerException => Outcome::HandlerFailure,
+        Status::ProtocolException => Outcome::Protocol,
     }
 }
 

@@ -13,9 +13,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::sockets;
-use crate::clock::instant;
-use crate::metrics::messaging::Lookups;
-use crate::wire::address::Address;
+use beegate_metrics::messaging::Lookups;
+use beegate_runtime::clock::instant;
+use beegate_wire::address::Address;
 
 /// How long an answer is used.
 const FRESH: Duration = Duration::from_secs(5);

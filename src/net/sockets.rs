@@ -70,7 +70,7 @@ mod simulated {
     use turmoil::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
     pub use turmoil::net::{TcpStream, UdpSocket};
 
-    use crate::net::transport::Transport;
+    use crate::transport::Transport;
 
     /// The address of a simulated host.
     ///

@@ -11,8 +11,8 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::sockets::TcpStream;
 use super::transport::Transport;
-use crate::tls::ClusterTls;
-use crate::wire::address::Address;
+use beegate_tls::ClusterTls;
+use beegate_wire::address::Address;
 
 /// Stands for names that TLS cannot say; nobody looks at them.
 const ANY_NAME: &str = "zeebe";

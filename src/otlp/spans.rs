@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::config::Tracing;
-use crate::journal::{Entry, SpanId, Status, Value as Member};
-use crate::model::Frontend;
+use beegate_config::Tracing;
+use beegate_journal::{Entry, SpanId, Status, Value as Member};
+use beegate_model::Frontend;
 
 /// Kinds of spans.
 const INTERNAL: u8 = 1;

@@ -1,6 +1,6 @@
 //! Correlation key → partition (command-api §3.3).
 
-use crate::model::PartitionId;
+use beegate_model::PartitionId;
 
 /// The partition that messages with this correlation key go to in a cluster of `partitions`, or
 /// nothing when it has none. All gateways and brokers must agree on it.

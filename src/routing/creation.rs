@@ -1,6 +1,6 @@
 //! The partitions one instance creation tries, in order (command-api §3.4).
 
-use crate::model::{ClusterView, PartitionId};
+use beegate_model::{ClusterView, PartitionId};
 
 /// Walks once around the partitions that take creations, beginning with the one that the round robin
 /// chose.

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use sha2::{Digest, Sha256};
 
-use crate::error::GatewayError;
-use crate::model::{Command, Millis, Release, Reply};
+use beegate_error::GatewayError;
+use beegate_model::{Command, Millis, Release, Reply};
 
 /// Longest key a client may name, in bytes.
 const KEY_MAX: usize = 255;
@@ -288,7 +288,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::model::{Key, PartitionId, ValueType};
+    use beegate_model::{Key, PartitionId, ValueType};
 
     const BOUNDS: Bounds = Bounds { ttl: Millis(1000), keys: 4, bytes: 100 };
 

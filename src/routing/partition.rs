@@ -1,8 +1,8 @@
 //! The partition of a command (command-api §3.2 and §3.6).
 
 use super::{Candidates, RoundRobin, correlation_partition};
-use crate::error::GatewayError;
-use crate::model::{ClusterView, Command, PartitionId, PartitionView, Route};
+use beegate_error::GatewayError;
+use beegate_model::{ClusterView, Command, PartitionId, PartitionView, Route};
 
 /// Partition that a command without a partition of its own falls back to when none has a leader.
 const FALLBACK: PartitionId = PartitionId(1);
@@ -123,7 +123,7 @@ fn check_active(partition: &PartitionView) -> Result<(), GatewayError> {
 /// A view with these partitions and their leaders.
 #[cfg(test)]
 pub(super) fn test_view(partitions: &[(u16, Option<i32>)]) -> ClusterView {
-    use crate::model::{BrokerId, Millis};
+    use beegate_model::{BrokerId, Millis};
 
     let view = |&(id, leader): &(u16, Option<i32>)| PartitionView {
         id: PartitionId(id),
@@ -147,7 +147,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::model::{BrokerId, CommandKind, Key};
+    use beegate_model::{BrokerId, CommandKind, Key};
 
     fn command(route: Route) -> Command {
         Command {

@@ -14,8 +14,7 @@
 use std::time::Duration;
 
 use super::Class;
-use crate::clock::whole_millis;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// So few commands in a stretch are no overload, however long they waited.
 const ENOUGH: u32 = 16;
@@ -83,7 +82,7 @@ impl QueueTime {
             return;
         }
         // After a pause in which nobody waited nothing is known.
-        let late = Millis(whole_millis(waited));
+        let late = Millis::from(waited);
         let known =
             elapsed.is_some_and(|elapsed| elapsed - late < Millis(length.0.saturating_mul(2)));
         for (class, refusing) in REFUSED.into_iter().zip(&mut self.refusing) {

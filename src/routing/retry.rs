@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::error::GatewayError;
-use crate::model::{Command, ErrorCode, Millis, PartitionId, Route};
+use beegate_error::GatewayError;
+use beegate_model::{Command, ErrorCode, Millis, PartitionId, Route};
 
 /// Time between two attempts of a transport retry.
 pub const RETRY_DELAY: Millis = Millis(10);
@@ -159,7 +159,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::model::{CommandKind, Key};
+    use beegate_model::{CommandKind, Key};
 
     fn command(route: Route, transport_retry: bool) -> Command {
         Command {

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use crate::model::{ClusterView, PartitionId};
+use beegate_model::{ClusterView, PartitionId};
 
 /// One counter, for any number of threads. The gateway has one for instance creation and one for all other
 /// commands without a partition.

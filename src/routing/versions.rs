@@ -4,9 +4,9 @@
 //! A broker that does not know a command's intent stays silent until the timeout, so the gateway
 //! looks at the version that the leader told by gossip (command-api §7.1). Unknown texts count as new.
 
-use crate::error::GatewayError;
-use crate::model::{ClusterView, Command, CommandKind, DEFAULT_GROUP, PartitionId, Release};
-use crate::wire::record::{JobRecord, Record as _};
+use beegate_error::GatewayError;
+use beegate_model::{ClusterView, Command, CommandKind, DEFAULT_GROUP, PartitionId, Release};
+use beegate_wire::record::{JobRecord, Record as _};
 
 /// The name under which a broker of this release listens for `name` of a partition group. For the default
 /// one those of 8.9 and 8.10 know both forms; older ones have no other.
@@ -69,7 +69,7 @@ mod tests {
 
     use super::super::partition::test_view;
     use super::*;
-    use crate::model::{Authorization, BrokerId, BrokerView, Key, PartitionView, Route};
+    use beegate_model::{Authorization, BrokerId, BrokerView, Key, PartitionView, Route};
 
     fn view(version: &str) -> ClusterView {
         let broker = BrokerView {

@@ -19,7 +19,7 @@ use super::material::{self, Material, Part, Problem};
 use super::provider;
 use super::server::Own;
 use super::watch::{Contents, Files, InForce, Reloading, TlsError};
-use crate::config;
+use beegate_config as config;
 
 /// TLS of a member. Cheap to clone; clones share what is in force.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
-use crate::model::{Principal, PrincipalSource};
+use beegate_model::{Principal, PrincipalSource};
 
 /// Longest name that is taken; a SPIFFE id has at most as many bytes.
 const NAME_MAX: usize = 2048;

@@ -16,7 +16,7 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use super::material::{self, Material, Part, Problem};
 use super::provider;
 use super::watch::{Contents, Files, Reloading, TlsError};
-use crate::config::{self, ClientCertificates};
+use beegate_config::{self as config, ClientCertificates};
 
 /// How long a client may take for its handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);

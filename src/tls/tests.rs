@@ -11,8 +11,8 @@ use rustls::server::ServerConnection;
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 
 use super::{ClusterTls, ServerTls, check, principal, provider};
-use crate::config::{ClientCertificates, Config};
-use crate::model::PrincipalSource;
+use beegate_config::{ClientCertificates, Config};
+use beegate_model::PrincipalSource;
 use certificates::{Authority, Issued};
 
 #[path = "../../tests/support/certificates.rs"]

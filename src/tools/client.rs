@@ -16,8 +16,8 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
-use crate::config::GatewayArguments;
-use crate::tls::{self, TlsError};
+use beegate_config::GatewayArguments;
+use beegate_tls::{self as tls, TlsError};
 
 /// Exit code when there is no answer.
 const NO_ANSWER: u8 = 2;
@@ -198,8 +198,8 @@ pub(super) fn printable(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::grpc::proto::TopologyRequest;
-    use crate::api::grpc::proto::gateway_client::GatewayClient;
+    use beegate_proto::gateway::TopologyRequest;
+    use beegate_proto::gateway::gateway_client::GatewayClient;
 
     #[test]
     fn a_port_of_rest_is_told_from_one_of_grpc() {

@@ -13,7 +13,7 @@ use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
 
 use super::client::{CallError, bearer, causes, no_answer, printable};
-use crate::config::EventsArguments;
+use beegate_config::EventsArguments;
 
 const PATH: &str = "/broker/events";
 /// How long the beginning of the answer may take.

@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use super::client::{CallError, ask, connect, failed, no_answer, request};
 use super::table::{json, listed, table};
-use crate::api::grpc::fleet_proto::fleet_client::FleetClient;
-use crate::api::grpc::fleet_proto::{self as pb, GatewaysRequest, GatewaysResponse};
-use crate::config::{GatewayArguments, StatusArguments};
+use beegate_config::{GatewayArguments, StatusArguments};
+use beegate_proto::fleet::fleet_client::FleetClient;
+use beegate_proto::fleet::{self as pb, GatewaysRequest, GatewaysResponse};
 
 /// Who the mapping is made for: that of the admin page.
 const OPERATOR: &str = "operator";

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs 
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::config::{Config, HealthArguments};
+use beegate_config::{Config, HealthArguments};
 
 /// Longest answer that is looked at, in bytes; its first line is what counts.
 const ANSWER_MAX: u64 = 64 << 10;

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use crate::broker::dry_run;
-use crate::clock::Clock;
-use crate::config;
+use beegate_broker::dry_run;
+use beegate_config as config;
+use beegate_runtime::clock::Clock;
 
 /// Prints the refusal with the line of each element, and fails when there is one.
 #[must_use]

@@ -8,10 +8,10 @@ use serde::Serialize;
 use super::client::{CallError, ask, connect, failed, no_answer, printable, request};
 use super::fleet;
 use super::table::{json, listed, table};
-use crate::api::grpc::proto::gateway_client::GatewayClient;
-use crate::api::grpc::proto::partition::{PartitionBrokerHealth as Health, PartitionBrokerRole};
-use crate::api::grpc::proto::{BrokerInfo, TopologyRequest, TopologyResponse};
-use crate::config::{GatewayArguments, StatusArguments};
+use beegate_config::{GatewayArguments, StatusArguments};
+use beegate_proto::gateway::gateway_client::GatewayClient;
+use beegate_proto::gateway::partition::{PartitionBrokerHealth as Health, PartitionBrokerRole};
+use beegate_proto::gateway::{BrokerInfo, TopologyRequest, TopologyResponse};
 
 /// A cluster as a gateway sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -189,7 +189,7 @@ impl Partition {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::grpc::proto as pb;
+    use beegate_proto::gateway as pb;
 
     fn replica(id: i32, role: PartitionBrokerRole, health: Health) -> pb::Partition {
         pb::Partition { partition_id: id, role: role as i32, health: health as i32 }

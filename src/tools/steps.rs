@@ -6,17 +6,17 @@ use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use super::client::{CallError, ask, connect, failed, no_answer, request};
-use crate::api::grpc::proto::deployment::Metadata;
-use crate::api::grpc::proto::gateway_client::GatewayClient;
-use crate::api::grpc::proto::{
+use beegate_config::{
+    DeployArguments, JobsArguments, PublishArguments, ResolveArguments, StartArguments,
+};
+use beegate_proto::gateway::deployment::Metadata;
+use beegate_proto::gateway::gateway_client::GatewayClient;
+use beegate_proto::gateway::{
     ActivateJobsRequest, ActivatedJob, CompleteJobRequest, CreateProcessInstanceRequest,
     CreateProcessInstanceWithResultRequest, DeployResourceRequest, Deployment,
     PublishMessageRequest, ResolveIncidentRequest, Resource, UpdateJobRetriesRequest,
 };
-use crate::clock::whole_millis;
-use crate::config::{
-    DeployArguments, JobsArguments, PublishArguments, ResolveArguments, StartArguments,
-};
+use beegate_runtime::clock::whole_millis;
 
 /// What can be deployed, by the end of its name.
 const KINDS: [&str; 4] = ["bpmn", "dmn", "form", "rpa"];

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use beegate::api::grpc::proto as pb;
+use beegate_proto::gateway as pb;
 use pb::gateway_client::GatewayClient;
 use tonic::transport::Channel;
 

@@ -4,10 +4,10 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use bytes::Bytes;
 
-use crate::actors::gateway::ActivatedJob;
-use crate::error::GatewayError;
-use crate::model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
-use crate::wire::record::{JobBatchRecord, Record as _, with_properties};
+use crate::gateway::ActivatedJob;
+use beegate_error::GatewayError;
+use beegate_model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
+use beegate_wire::record::{JobBatchRecord, Record as _, with_properties};
 
 /// The jobs in a reply, and whether the broker left some out for size.
 pub(super) fn read(reply: &Reply) -> Result<(Vec<ActivatedJob>, bool), GatewayError> {

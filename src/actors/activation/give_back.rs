@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use crate::actors::gateway::{ActivatedJob, OnUnconfirmed, Unconfirmed};
-use crate::actors::submitter::Submitter;
-use crate::actors::ticket::ReplyTo;
-use crate::metrics::{Exposition, Kind, Source};
-use crate::model::{Command, CommandKind, Key, Millis, PartitionId, Reply, Route};
-use crate::wire::record::{AuthInfo, JobBatchRecord, JobRecord, Record};
+use crate::gateway::{ActivatedJob, OnUnconfirmed, Unconfirmed};
+use crate::submitter::Submitter;
+use crate::ticket::ReplyTo;
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::{Command, CommandKind, Key, Millis, PartitionId, Reply, Route};
+use beegate_wire::record::{AuthInfo, JobBatchRecord, JobRecord, Record};
 
 /// The reason when the client went away (command-api §4.1).
 pub const NOT_SENT: &str = "Failed to send activated jobs to client";

@@ -32,17 +32,17 @@ use super::shared::{Retire, Shared, ViewChanged};
 use super::submitter::Submitter;
 use super::ticket::{CommandResult, ReplyTo};
 use super::{JOB_ACTIVATION, supervise};
-use crate::clock::whole_millis;
-use crate::config::Config;
-use crate::error::GatewayError;
-use crate::metrics::polls::{WaitingPolls, Waits};
-use crate::model::{
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_metrics::polls::{WaitingPolls, Waits};
+use beegate_model::{
     ActivateJobs, Authorization, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route,
 };
-use crate::routing::long_poll::{
+use beegate_routing::long_poll::{
     AskId, LongPolls, NewPoll, Output, PartitionAnswer, PollId, QueueKey, Settings, Share,
 };
-use crate::wire::Address;
+use beegate_runtime::clock::whole_millis;
+use beegate_wire::Address;
 
 /// Kind of this actor.
 pub const KIND: &str = "job-activation";

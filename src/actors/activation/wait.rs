@@ -1,9 +1,9 @@
 //! How long a poll waits for jobs.
 
-use crate::clock::whole_millis;
-use crate::config::LongPolling;
-use crate::model::Millis;
-use crate::routing::long_poll::Wait;
+use beegate_config::LongPolling;
+use beegate_model::Millis;
+use beegate_routing::long_poll::Wait;
+use beegate_runtime::clock::whole_millis;
 
 /// What a request's timeout means: 0 is the configured time, a negative one no waiting at all
 /// (command-api §4.4).
@@ -19,7 +19,7 @@ pub(super) fn wait(config: &LongPolling, request_timeout_ms: i64) -> Wait {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use beegate_config::Config;
 
     #[test]
     fn timeouts_mean_what_they_mean_to_the_jvm_gateway() {

@@ -7,8 +7,8 @@ use arc_swap::ArcSwapOption;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::actors::cell::Observe;
-use crate::fleet::FleetView;
+use crate::cell::Observe;
+use beegate_fleet::FleetView;
 
 /// Where clients reach this gateway, each as `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,11 +7,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::watch;
 
 use super::board::{Board, Listeners};
-use crate::actors::shared::Shared;
-use crate::actors::usage::Open;
-use crate::config::{Advertised, BrokerRacks};
-use crate::fleet::{self, FleetView, PartitionMapping};
-use crate::model::{BrokerId, BrokerView, Millis};
+use crate::shared::Shared;
+use crate::usage::Open;
+use beegate_config::{Advertised, BrokerRacks};
+use beegate_fleet::{self as fleet, FleetView, PartitionMapping};
+use beegate_model::{BrokerId, BrokerView, Millis};
 
 /// A client's connection that was told to go, until this is dropped: it is no load that stays.
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 //! Beside the path of a command: the members' properties come from gossip, what this gateway is and has
 //! to do from the frontends and the sessions' counts; the view goes out through the
 //! [door](door::FleetDoor), our announcement as a property of our gossip member. Rules:
-//! [`crate::fleet`].
+//! [`beegate_fleet`].
 //!
 //! Invariant: the view follows from the members' properties, so a restarted actor comes to the same.
 
@@ -24,10 +24,10 @@ pub use door::{FleetDoor, Leaving};
 use super::mailbox::{Mail, Mailbox};
 use super::shared::Shared;
 use super::{FLEET, supervise};
-use crate::clock::whole_millis;
-use crate::fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, place};
-use crate::model::{MemberId, Millis};
-use crate::net::membership::Membership;
+use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, place};
+use beegate_model::{MemberId, Millis};
+use beegate_net::membership::Membership;
+use beegate_runtime::clock::whole_millis;
 use board::Board;
 
 /// Kind of this actor.
@@ -168,7 +168,7 @@ impl FleetParts {
     }
 }
 
-fn log_changes(old: &crate::fleet::FleetView, new: &crate::fleet::FleetView) {
+fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
     for member in new.members.iter().filter(|member| !member.own) {
         let Announcement { member_id: id, rack, grpc, draining, .. } = &member.told;
         match old.member(id) {
@@ -184,7 +184,7 @@ fn log_changes(old: &crate::fleet::FleetView, new: &crate::fleet::FleetView) {
         log::info!("event=fleet_member_left id={}", gone.told.member_id);
     }
     for stranger in new.strangers.iter().filter(|one| !old.strangers.contains(one)) {
-        let crate::fleet::Stranger { member_id: id, gossip_id, grpc, because } = stranger;
+        let beegate_fleet::Stranger { member_id: id, gossip_id, grpc, because } = stranger;
         log::warn!(
             "event=fleet_stranger id={id} gossip_id={} grpc={grpc} cause=\"{because}\"",
             gossip_id.as_str()

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::actors::gateway::{Gateway, MemberOptions, SessionHandle, SessionInfo, Shutdown};
-use crate::actors::supervise::Fatal;
-use crate::actors::tests::{PATIENCE, eventually};
-use crate::config::Config;
-use crate::metrics;
-use crate::model::Frontend;
-use crate::wire::Address;
+use crate::gateway::{Gateway, MemberOptions, SessionHandle, SessionInfo, Shutdown};
+use crate::supervise::Fatal;
+use crate::tests::{PATIENCE, eventually};
+use beegate_config::Config;
+use beegate_metrics as metrics;
+use beegate_model::Frontend;
+use beegate_wire::Address;
 
 async fn gateway(cluster_id: &str, rack: &str, contact: &Address) -> (Gateway, Shutdown) {
     let mut config = Config::defaults();

@@ -5,7 +5,7 @@
 //! here first. In a fleet one gateway keeps a key, and the others send it what they get (`peers`), each
 //! with a proof that it is of the fleet (`proof`).
 //! Invariant: what waits here is bounded by the permits of those who wait. The rules are in
-//! [`routing::idempotency`](crate::routing::idempotency). Keys live as long as this actor: a restart
+//! [`routing::idempotency`](beegate_routing::idempotency). Keys live as long as this actor: a restart
 //! forgets them.
 
 mod peers;
@@ -25,22 +25,22 @@ use relay::{Asked, encode_answer};
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
-use crate::actors::admission::Permits;
-use crate::actors::cell::Observe;
-use crate::actors::fleet::FleetDoor;
-use crate::actors::mailbox::{Mail, Mailbox};
-use crate::actors::shared::Shared;
-use crate::actors::submitter::Submitter;
-use crate::actors::ticket::{CommandResult, ReplyTo};
-use crate::actors::{IDEMPOTENCY, supervise};
-use crate::config;
-use crate::error::GatewayError;
-use crate::metrics::{Exposition, Kind, Source};
-use crate::model::{Command, Millis};
-use crate::net::{Handlers, Message, Messenger, Responder};
-use crate::routing::idempotency::{Attempts, Begun, Bounds, Fingerprint, IdempotencyKey};
-use crate::task;
-use crate::wire::Address;
+use crate::admission::Permits;
+use crate::cell::Observe;
+use crate::fleet::FleetDoor;
+use crate::mailbox::{Mail, Mailbox};
+use crate::shared::Shared;
+use crate::submitter::Submitter;
+use crate::ticket::{CommandResult, ReplyTo};
+use crate::{IDEMPOTENCY, supervise};
+use beegate_config as config;
+use beegate_error::GatewayError;
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::{Command, Millis};
+use beegate_net::{Handlers, Message, Messenger, Responder};
+use beegate_routing::idempotency::{Attempts, Begun, Bounds, Fingerprint, IdempotencyKey};
+use beegate_runtime::task;
+use beegate_wire::Address;
 
 /// Kind of this actor.
 pub const KIND: &str = "idempotency";

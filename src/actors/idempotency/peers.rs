@@ -13,15 +13,15 @@ use futures::stream::FuturesUnordered;
 
 use super::proof::{Proof, Question};
 use super::relay::{Asked, decode_answer};
-use crate::actors::fleet::FleetDoor;
-use crate::actors::shared::Shared;
-use crate::actors::ticket::CommandResult;
-use crate::error::GatewayError;
-use crate::fleet::{FleetView, keepers};
-use crate::model::{CommandKind, Millis};
-use crate::net::{Messenger, RequestError};
-use crate::routing::idempotency::IdempotencyKey;
-use crate::wire::Address;
+use crate::fleet::FleetDoor;
+use crate::shared::Shared;
+use crate::ticket::CommandResult;
+use beegate_error::GatewayError;
+use beegate_fleet::{FleetView, keepers};
+use beegate_model::{CommandKind, Millis};
+use beegate_net::{Messenger, RequestError};
+use beegate_routing::idempotency::IdempotencyKey;
+use beegate_wire::Address;
 
 /// Subject of a creation for who keeps its key. In another partition group than the default one it ends with
 /// the group, so that a gateway which does not know that carries out nothing.
@@ -162,7 +162,7 @@ impl Changes {
     pub fn ask(&mut self, peers: &Peers, ttl: Millis, now: Millis) -> Vec<Address> {
         let view = peers.fleet.view();
         if view.shape != self.shape {
-            let id = |member: &crate::fleet::FleetMember| Arc::clone(&member.gossip_id.0);
+            let id = |member: &beegate_fleet::FleetMember| Arc::clone(&member.gossip_id.0);
             let members = view.members.iter().filter(|one| !one.suspect && one.proven);
             let members = members.map(id).collect();
             if members != self.members {

@@ -3,10 +3,10 @@
 
 use bytes::Bytes;
 
-use crate::actors::shared::Shared;
-use crate::fleet::{SEAL, Secret, Unproven};
-use crate::net::Message;
-use crate::wire::Address;
+use crate::shared::Shared;
+use beegate_fleet::{SEAL, Secret, Unproven};
+use beegate_net::Message;
+use beegate_wire::Address;
 
 /// See the module. Cheap to clone.
 #[derive(Clone, Debug)]

@@ -9,14 +9,14 @@ use std::time::Duration;
 use bincode::{BorrowDecode, Encode};
 use bytes::Bytes;
 
-use crate::actors::ticket::CommandResult;
-use crate::error::GatewayError;
-use crate::model::{
+use crate::ticket::CommandResult;
+use beegate_error::GatewayError;
+use beegate_model::{
     Command, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Release, Reply, Route,
     ValueType,
 };
-use crate::routing::idempotency::{Fingerprint, IdempotencyKey};
-use crate::wire::record::{AuthInfo, CreatedNames, Record as _};
+use beegate_routing::idempotency::{Fingerprint, IdempotencyKey};
+use beegate_wire::record::{AuthInfo, CreatedNames, Record as _};
 
 /// The form written, and the only one read.
 const VERSION: u8 = 1;

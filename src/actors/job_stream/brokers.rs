@@ -7,14 +7,14 @@ use uuid::Uuid;
 
 use super::messages::{ADD, REMOVE, REMOVE_ALL, encoded};
 use super::{Ended, JobStreamActor, Peer};
-use crate::model::{BrokerId, MemberId, Millis};
-use crate::net::RequestError;
-use crate::routing::job_streams::Effect;
-use crate::routing::versions;
-use crate::task;
-use crate::wire::record::{JobStreamMetadata, with_properties};
-use crate::wire::sbe::Message as _;
-use crate::wire::sbe::stream::{AddStreamRequest, AddStreamResponse, RemoveStreamRequest};
+use beegate_model::{BrokerId, MemberId, Millis};
+use beegate_net::RequestError;
+use beegate_routing::job_streams::Effect;
+use beegate_routing::versions;
+use beegate_runtime::task;
+use beegate_wire::record::{JobStreamMetadata, with_properties};
+use beegate_wire::sbe::Message as _;
+use beegate_wire::sbe::stream::{AddStreamRequest, AddStreamResponse, RemoveStreamRequest};
 
 /// How long a broker has to answer a request (cluster-protocol §8.1).
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

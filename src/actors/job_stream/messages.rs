@@ -2,9 +2,9 @@
 
 use bytes::{Bytes, BytesMut};
 
-use crate::model::StreamErrorCode;
-use crate::wire::sbe::Message;
-use crate::wire::sbe::stream::{StreamError, StreamErrorDetail};
+use beegate_model::StreamErrorCode;
+use beegate_wire::sbe::Message;
+use beegate_wire::sbe::stream::{StreamError, StreamErrorDetail};
 
 pub(super) const ADD: &str = "stream-add";
 pub(super) const REMOVE: &str = "stream-remove";

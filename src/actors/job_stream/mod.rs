@@ -33,16 +33,16 @@ use super::job_caller::JobCaller;
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{BrokerEvent, Retire, Shared};
 use super::{JOB_ACTIVATION, supervise};
-use crate::chance;
-use crate::error::GatewayError;
-use crate::model::{BrokerId, Key, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
-use crate::net::{Messenger, Responder};
-use crate::routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed, Window};
-use crate::wire::Address;
-use crate::wire::address::InvalidAddress;
-use crate::wire::record::{JobPush, Record as _};
-use crate::wire::sbe::Message;
-use crate::wire::sbe::stream::{PushStreamRequest, PushStreamResponse, RemoveStreamRequest};
+use beegate_error::GatewayError;
+use beegate_model::{BrokerId, Key, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
+use beegate_net::{Messenger, Responder};
+use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed, Window};
+use beegate_runtime::chance;
+use beegate_wire::Address;
+use beegate_wire::address::InvalidAddress;
+use beegate_wire::record::{JobPush, Record as _};
+use beegate_wire::sbe::Message;
+use beegate_wire::sbe::stream::{PushStreamRequest, PushStreamResponse, RemoveStreamRequest};
 
 /// Kind of this actor.
 pub const KIND: &str = "job-streams";

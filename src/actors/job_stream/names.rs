@@ -6,8 +6,8 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use rand::Rng as _;
 use uuid::Uuid;
 
-use crate::chance;
-use crate::model::DEFAULT_GROUP;
+use beegate_model::DEFAULT_GROUP;
+use beegate_runtime::chance;
 
 /// Where that stands in the id. Before it are the version and the variant.
 const MARK: std::ops::Range<usize> = 9..16;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::JobStreamActor;
-use crate::model::{MemberId, Millis};
+use beegate_model::{MemberId, Millis};
 
 /// Streams shown on the admin endpoint.
 const SHOWN: usize = 100;

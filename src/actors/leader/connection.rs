@@ -17,18 +17,18 @@ use super::health::HealthCheck;
 use super::mux::{Mux, Request, note, read, write};
 use super::partition::Partition;
 use super::target::{Target, is_suspected};
-use crate::actors::cell::ActorCell;
-use crate::actors::supervise::guarded;
-use crate::actors::ticket::Ticket;
-use crate::clock::{instant, iso_duration};
-use crate::error::GatewayError;
-use crate::metrics::messaging::Outcome;
-use crate::model::{Millis, Route};
-use crate::net::{Connection, ConnectionError, KeepAlive, Stream};
-use crate::routing::health::{End, PING_AFTER};
-use crate::routing::{Concurrency, versions};
-use crate::task;
-use crate::wire::heartbeat::Role;
+use crate::cell::ActorCell;
+use crate::supervise::guarded;
+use crate::ticket::Ticket;
+use beegate_error::GatewayError;
+use beegate_metrics::messaging::Outcome;
+use beegate_model::{Millis, Route};
+use beegate_net::{Connection, ConnectionError, KeepAlive, Stream};
+use beegate_routing::health::{End, PING_AFTER};
+use beegate_routing::{Concurrency, versions};
+use beegate_runtime::clock::{instant, iso_duration};
+use beegate_runtime::task;
+use beegate_wire::heartbeat::Role;
 
 /// Why a connection is not used any more.
 #[derive(Clone, Copy, Debug)]

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::target::Target;
-use crate::net::Endpoint;
+use beegate_net::Endpoint;
 
 /// What all leader connections need to connect.
 #[derive(Clone)]

@@ -8,11 +8,11 @@ use actix::{ActorFutureExt, AsyncContext, Context};
 use super::connection::{Ending, OpenConnection};
 use super::target::Target;
 use super::{ConnectionLost, LeaderConnection, STEADY, State};
-use crate::actors::RECONNECT;
-use crate::clock::instant;
-use crate::error::GatewayError;
-use crate::net::{Connection, DialError, Stream};
-use crate::routing::Fault;
+use crate::RECONNECT;
+use beegate_error::GatewayError;
+use beegate_net::{Connection, DialError, Stream};
+use beegate_routing::Fault;
+use beegate_runtime::clock::instant;
 
 impl LeaderConnection {
     pub(super) fn dial(&mut self, context: &mut Context<Self>) {

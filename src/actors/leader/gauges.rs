@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use arc_swap::ArcSwap;
 use serde_json::{Value, json};
 
-use crate::actors::cell::Observe;
-use crate::model::Millis;
-use crate::routing::{CircuitBreaker, Throttle};
+use crate::cell::Observe;
+use beegate_model::Millis;
+use beegate_routing::{CircuitBreaker, Throttle};
 
 /// Least time between two hints to the topology.
 const HINT_INTERVAL: Millis = Millis(100);

@@ -3,9 +3,9 @@
 use std::cell::{Cell, RefCell};
 
 use super::partition::Partition;
-use crate::model::{CommandKind, Millis};
-use crate::routing::FailureDetector;
-use crate::routing::health::{End, is_prompt};
+use beegate_model::{CommandKind, Millis};
+use beegate_routing::FailureDetector;
+use beegate_routing::health::{End, is_prompt};
 
 /// See the module.
 pub(super) struct HealthCheck {

@@ -34,10 +34,10 @@ use super::shared::{Shared, ViewChanged};
 use super::spawner::of_thread;
 use super::ticket::{Holder, Ticket};
 use super::{LEADER_CONNECTION, supervise};
-use crate::error::GatewayError;
-use crate::model::{Millis, PartitionId};
-use crate::routing::health::{HealthLog, PING_AFTER};
-use crate::routing::{CircuitBreaker, Throttle};
+use beegate_error::GatewayError;
+use beegate_model::{Millis, PartitionId};
+use beegate_routing::health::{HealthLog, PING_AFTER};
+use beegate_routing::{CircuitBreaker, Throttle};
 
 use connection::OpenConnection;
 pub use connector::{Connector, Evidence, LeaderHint};

@@ -19,20 +19,22 @@ use super::health::HealthCheck;
 use super::partition::{Attempt, Partition};
 use super::reply::interpret;
 use super::target::Target;
-use crate::actors::request_table::{Completion, RequestTable};
-use crate::actors::ticket::{CommandResult, Ticket};
-use crate::chance::select;
-use crate::clock::instant;
-use crate::error::GatewayError;
-use crate::metrics::messaging::{Asked, Outcome, Row};
-use crate::model::{CommandKind, ErrorCode, Millis};
-use crate::net::keep_alive::{Due, HEARTBEAT_TIMEOUT};
-use crate::net::{ConnectionError, FramedReader, FramedWriter, HEARTBEAT_SUBJECT, KeepAlive};
-use crate::routing::QueueTime;
-use crate::routing::concurrency::{Concurrency, Sign};
-use crate::routing::health::{End, is_prompt};
-use crate::wire::frame::{Frame, Status};
-use crate::wire::sbe::{ExecuteCommandRequest, Message};
+use crate::request_table::{Completion, RequestTable};
+use crate::ticket::{CommandResult, Ticket};
+use beegate_error::GatewayError;
+use beegate_metrics::messaging::{Asked, Outcome, Row};
+use beegate_model::{CommandKind, ErrorCode, Millis};
+use beegate_net::keep_alive::{Due, HEARTBEAT_TIMEOUT};
+use beegate_net::{
+    ConnectionError, FramedReader, FramedWriter, HEARTBEAT_SUBJECT, KeepAlive, counted_as,
+};
+use beegate_routing::QueueTime;
+use beegate_routing::concurrency::{Concurrency, Sign};
+use beegate_routing::health::{End, is_prompt};
+use beegate_runtime::chance::select;
+use beegate_runtime::clock::instant;
+use beegate_wire::frame::{Frame, Status};
+use beegate_wire::sbe::{ExecuteCommandRequest, Message};
 
 /// A burst is flushed when it has this size, in bytes; the rest follows in the next one.
 const BURST_BYTES: usize = 256 << 10;
@@ -231,7 +233,7 @@ impl Mux {
         let completed = self.table.borrow_mut().complete(id);
         match completed {
             Completion::Waiting(mut request) => {
-                request.count(status.into());
+                request.count(counted_as(status));
                 gauges.received.fetch_add(1, Relaxed);
                 let kind = request.ticket.command().kind;
                 self.health.ended(kind, self.now(), End::Answered);

@@ -6,14 +6,14 @@ use std::time::{Duration, Instant};
 use super::connector::{Connector, Evidence, LeaderHint};
 use super::gauges::Gauges;
 use super::target::Target;
-use crate::actors::cell::ActorCell;
-use crate::actors::shared::Shared;
-use crate::actors::ticket::{CommandResult, Ticket};
-use crate::clock::instant;
-use crate::error::GatewayError;
-use crate::metrics::requests::PartitionRequests;
-use crate::model::{CommandKind, ErrorCode, Millis, PartitionId};
-use crate::routing::{Fault, Next};
+use crate::cell::ActorCell;
+use crate::shared::Shared;
+use crate::ticket::{CommandResult, Ticket};
+use beegate_error::GatewayError;
+use beegate_metrics::requests::PartitionRequests;
+use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId};
+use beegate_routing::{Fault, Next};
+use beegate_runtime::clock::instant;
 
 /// An attempt that was made over a connection.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Attempt<'a> {
 }
 
 /// Takes back a command whose attempt failed with this, because another attempt may follow.
-pub(in crate::actors) type Retry = Arc<dyn Fn(Ticket, GatewayError) + Send + Sync>;
+pub(crate) type Retry = Arc<dyn Fn(Ticket, GatewayError) + Send + Sync>;
 
 /// A partition, as its leader connection knows and tells of it. It outlives restarts of the actor.
 #[derive(Clone)]
@@ -85,7 +85,7 @@ impl Partition {
     }
 
     /// Publishes what is wrong with the leader, if anything is; `busy` as for
-    /// [`CircuitBreaker::set`](crate::routing::CircuitBreaker::set).
+    /// [`CircuitBreaker::set`](beegate_routing::CircuitBreaker::set).
     pub fn set_health(&self, fault: Option<Fault>, busy: bool) {
         if self.gauges.breaker.set(self.shared.clock().now(), fault, busy) {
             self.requests.set_ejected(fault.is_some());

@@ -3,11 +3,11 @@
 use bytes::Bytes;
 
 use super::target::Target;
-use crate::actors::ticket::CommandResult;
-use crate::error::GatewayError;
-use crate::model::{CommandKind, ErrorCode, PartitionId, RecordType, Reply};
-use crate::wire::frame::Status;
-use crate::wire::sbe::{CommandReply, ErrorResponse, ExecuteCommandResponse};
+use crate::ticket::CommandResult;
+use beegate_error::GatewayError;
+use beegate_model::{CommandKind, ErrorCode, PartitionId, RecordType, Reply};
+use beegate_wire::frame::Status;
+use beegate_wire::sbe::{CommandReply, ErrorResponse, ExecuteCommandResponse};
 
 /// Turns a reply frame into the answer to a command of this kind that was sent to `subject` at the
 /// target. Failures name the partition; the JVM gateway's texts come first.
@@ -80,7 +80,7 @@ fn accept(kind: CommandKind, response: ExecuteCommandResponse) -> CommandResult 
     }
     Ok(Reply {
         partition: PartitionId(response.partition),
-        key: crate::model::Key(response.key),
+        key: beegate_model::Key(response.key),
         value_type: response.value_type,
         intent: response.intent,
         value: response.value,
@@ -92,9 +92,9 @@ mod tests {
     use bytes::BytesMut;
 
     use super::*;
-    use crate::model::{BrokerId, Key, RejectionType, ValueType, intent};
-    use crate::wire::Address;
-    use crate::wire::sbe::Message;
+    use beegate_model::{BrokerId, Key, RejectionType, ValueType, intent};
+    use beegate_wire::Address;
+    use beegate_wire::sbe::Message;
 
     fn response() -> ExecuteCommandResponse {
         ExecuteCommandResponse {
@@ -111,7 +111,7 @@ mod tests {
 
     fn target(partition: u16, host: &str) -> Target {
         Target {
-            release: crate::model::Release::V8_6,
+            release: beegate_model::Release::V8_6,
             partition: PartitionId(partition),
             broker: BrokerId(0),
             address: Address::new(host, 26501),

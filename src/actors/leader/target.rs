@@ -1,7 +1,7 @@
 //! Who leads a partition, as a leader connection sees it.
 
-use crate::model::{BrokerId, ClusterView, MemberState, PartitionId, Release};
-use crate::wire::Address;
+use beegate_model::{BrokerId, ClusterView, MemberState, PartitionId, Release};
+use beegate_wire::Address;
 
 /// A leadership as the view has it.
 #[derive(Clone, Debug, PartialEq, Eq)]

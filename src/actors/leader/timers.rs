@@ -7,10 +7,10 @@ use actix::{AsyncContext as _, Context};
 
 use super::connection::Ending;
 use super::{LeaderConnection, Retiring, SWEEP, State};
-use crate::actors::ticket::Ticket;
-use crate::clock::iso_duration;
-use crate::error::GatewayError;
-use crate::model::Millis;
+use crate::ticket::Ticket;
+use beegate_error::GatewayError;
+use beegate_model::Millis;
+use beegate_runtime::clock::iso_duration;
 
 /// How long a broker that lost the leadership may still answer what it was sent: what is on the wire
 /// already. The new leader does not know who asked, so nothing comes later.

@@ -5,19 +5,19 @@ use bytes::{Bytes, BytesMut};
 use serde_json::value::RawValue;
 
 use super::configuration;
-use crate::model::management::{ExportingMode, ManagementOperation, PartitionBackup};
-use crate::model::{
+use beegate_model::management::{ExportingMode, ManagementOperation, PartitionBackup};
+use beegate_model::{
     AdminRequestType, BackupRequestType, BackupStatusCode, DEFAULT_GROUP, Key, PartitionId,
     RecordType, ValueType, intent,
 };
-use crate::net::RequestError;
-use crate::routing::management::{BrokerAnswer, Destination, ManagementError, Target};
-use crate::routing::versions::subject;
-use crate::wire::DecodeError;
-use crate::wire::record::{CheckpointRecord, Record as _};
-use crate::wire::sbe::admin::{AdminRequest, AdminResponse};
-use crate::wire::sbe::backup::{BackupListResponse, BackupRequest, BackupStatusResponse};
-use crate::wire::sbe::{ExecuteCommandResponse, Message, Reply};
+use beegate_net::RequestError;
+use beegate_routing::management::{BrokerAnswer, Destination, ManagementError, Target};
+use beegate_routing::versions::subject;
+use beegate_wire::DecodeError;
+use beegate_wire::record::{CheckpointRecord, Record as _};
+use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
+use beegate_wire::sbe::backup::{BackupListResponse, BackupRequest, BackupStatusResponse};
+use beegate_wire::sbe::{ExecuteCommandResponse, Message, Reply};
 
 /// What a request for the list has for an id.
 const NO_BACKUP: i64 = -1;

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::model::management::{
+use beegate_model::management::{
     ChangeStep, ClusterConfiguration, ConfigurationRequest, ConfiguredBroker, ConfiguredPartition,
     Exporter, Exporting, FinishedChange, ManagementOutcome, MessageCorrelation,
     PartitionConfiguration, PendingChange, PlannedChange, RequestHandling, Routing,
 };
-use crate::model::{MemberId, Release};
-use crate::routing::management::{ManagementError, Refusal};
-use crate::wire::configuration::{
+use beegate_model::{MemberId, Release};
+use beegate_routing::management::{ManagementError, Refusal};
+use beegate_wire::configuration::{
     self as wire, ChangeStatus, ClusterTopology, ExporterStatus, MemberState, Operation,
     PartitionState, RequestErrorCode, Requests, State, Timestamp, TopologyChangeResponse,
     message_correlation::Correlation, operation::Step, response, subject,

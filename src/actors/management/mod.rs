@@ -7,7 +7,7 @@
 //!
 //! Invariant: at most `RUNNING_MAX` operations at a time, each of which ends by its deadline.
 //!
-//! [`routing::management`]: crate::routing::management
+//! [`routing::management`]: beegate_routing::management
 
 mod codec;
 mod configuration;
@@ -28,13 +28,13 @@ use super::cell::Observe;
 use super::mailbox::{Mail, Mailbox};
 use super::shared::Shared;
 use super::{MANAGEMENT, supervise};
-use crate::model::management::{ManagementOperation, ManagementOutcome};
-use crate::net::Messenger;
-use crate::routing::management::{
+use beegate_model::management::{ManagementOperation, ManagementOutcome};
+use beegate_net::Messenger;
+use beegate_routing::management::{
     BrokerAnswer, ManagementError, Target, again, fold, locate, targets,
 };
-use crate::task;
-use crate::wire::Address;
+use beegate_runtime::task;
+use beegate_wire::Address;
 
 /// Kind of this actor.
 pub const KIND: &str = "management";

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use serde_json::json;
 
 use super::*;
-use crate::model::management::{ConfigurationRequest as R, ExportingMode};
-use crate::model::{BrokerId, Key, MemberId, PartitionId, Release};
-use crate::routing::management::{Destination, Refusal};
+use beegate_model::management::{ConfigurationRequest as R, ExportingMode};
+use beegate_model::{BrokerId, Key, MemberId, PartitionId, Release};
+use beegate_routing::management::{Destination, Refusal};
 
 fn vector(name: &str) -> Bytes {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors").join(name);
     let text = std::fs::read_to_string(path).expect("a recording");
     let digits: Vec<char> = text.chars().filter(|c| !c.is_whitespace()).collect();
     let byte = |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).expect("hex");
@@ -195,7 +195,7 @@ fn errors_of_partitions_keep_code_and_text() {
     let payload = vector("command/raw/backup-list.rsp.hex");
     let error = codec::answer(&ManagementOperation::ListBackups, &leader, &to(None), &payload);
     let Err(ManagementError::Broker { code, message }) = error else { panic!("{error:?}") };
-    assert_eq!(code, crate::model::ErrorCode::UnsupportedMessage);
+    assert_eq!(code, beegate_model::ErrorCode::UnsupportedMessage);
     assert!(message.contains("No backup store is configured"), "{message}");
 
     let limits = vector("command/raw/admin-get-flow-control.rsp.hex");

@@ -7,15 +7,15 @@ use bytes::{Bytes, BytesMut};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use crate::model::{
+use beegate_model::{
     BrokerId, BrokerView, ClusterView, ErrorCode, Millis, PartitionId, PartitionView, RecordType,
     RejectionType, ValueType,
 };
-use crate::net::{
+use beegate_net::{
     Endpoint, EndpointOptions, Handlers, Listener, Message as Inbound, Responder, ServeOptions,
 };
-use crate::wire::Address;
-use crate::wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Message};
+use beegate_wire::Address;
+use beegate_wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Message};
 
 pub(crate) const CLUSTER: &str = "actors-test";
 

@@ -8,20 +8,20 @@ use tokio_util::sync::CancellationToken;
 
 use super::broker::FakeBroker;
 use super::*;
-use crate::actors::gateway::MemberOptions;
-use crate::actors::test_panic;
-use crate::gossip::SwimConfig;
-use crate::metrics;
-use crate::model::{
+use crate::gateway::MemberOptions;
+use crate::test_panic;
+use beegate_gossip::SwimConfig;
+use beegate_metrics as metrics;
+use beegate_model::{
     ActorState, BrokerId, ErrorCode, MemberId, Millis, PartitionHealth, PartitionRole,
 };
-use crate::net::membership::{self, Candidate, Membership, MembershipOptions};
-use crate::net::{
+use beegate_net::membership::{self, Candidate, Membership, MembershipOptions};
+use beegate_net::{
     Endpoint, EndpointOptions, Handlers, Message, Messenger, MessengerOptions, Responder,
     ServeOptions,
 };
-use crate::wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
-use crate::wire::swim::Version;
+use beegate_wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
+use beegate_wire::swim::Version;
 
 /// Gossips that this broker leads partition 1; gives back the contact point.
 pub(super) async fn announce(

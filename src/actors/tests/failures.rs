@@ -8,9 +8,9 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::broker::{CLUSTER, FakeBroker, view};
 use super::*;
-use crate::model::{ErrorCode, ValueType};
-use crate::wire::frame::{Handshake, cluster_preamble};
-use crate::wire::record::{JobBatchRecord, JobRecord, Record as _};
+use beegate_model::{ErrorCode, ValueType};
+use beegate_wire::frame::{Handshake, cluster_preamble};
+use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 
 /// Accepts connections, shakes hands and then does what `act` says with each.
 pub(super) async fn raw_broker<F, A>(act: F) -> Address
@@ -58,7 +58,7 @@ async fn what_was_sent_on_a_connection_that_breaks_may_have_been_executed() {
         );
         assert!(detail.starts_with("Connection ") && detail.ends_with(" was closed"), "{detail}");
         eventually("connected again", || {
-            let again = |actor: &crate::model::ActorSnapshot| {
+            let again = |actor: &beegate_model::ActorSnapshot| {
                 actor.observed["connection"]["state"] == "connected"
                     && actor.observed["connects"] == connects
             };

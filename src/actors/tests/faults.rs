@@ -204,14 +204,14 @@ async fn a_suspected_leader_that_answers_a_heartbeat_or_a_command_is_not_avoided
     let session = session(&gateway);
     eventually("connected", || observed(&gateway, 1)["connection"]["state"] == "connected").await;
     let mut suspicious = clear.clone();
-    suspicious.members.push(crate::model::MemberView {
-        id: crate::model::MemberId::new("0"),
+    suspicious.members.push(beegate_model::MemberView {
+        id: beegate_model::MemberId::new("0"),
         address: first.address.to_string(),
-        state: crate::model::MemberState::Suspect,
+        state: beegate_model::MemberState::Suspect,
         incarnation: 1,
         version: None,
         is_broker: true,
-        last_seen: crate::model::Millis(0),
+        last_seen: beegate_model::Millis(0),
     });
     gateway.publish(suspicious);
     eventually("suspected", || observed(&gateway, 1)["health"] == "suspected").await;

@@ -8,20 +8,20 @@ use super::broker::{Arrived, FakeBroker};
 use super::cluster::{announce_one, info};
 use super::panics::poll;
 use super::*;
-use crate::actors::gateway::MemberOptions;
-use crate::metrics;
-use crate::model::{ActivateJobs, CommandKind, StreamJobs};
-use crate::net::membership::Membership;
-use crate::net::{
+use crate::gateway::MemberOptions;
+use beegate_metrics as metrics;
+use beegate_model::{ActivateJobs, CommandKind, StreamJobs};
+use beegate_net::membership::Membership;
+use beegate_net::{
     Endpoint, EndpointOptions, Handlers, Message as Inbound, Messenger, MessengerOptions, Responder,
 };
-use crate::wire::broker_info::{BrokerInfo, property_of};
-use crate::wire::events::{TOPICS_PROPERTY, encode_jobs_available, topics_from_property};
-use crate::wire::record::{JobBatchRecord, JobPush, JobRecord, Record as _};
-use crate::wire::sbe::stream::{
+use beegate_wire::broker_info::{BrokerInfo, property_of};
+use beegate_wire::events::{TOPICS_PROPERTY, encode_jobs_available, topics_from_property};
+use beegate_wire::record::{JobBatchRecord, JobPush, JobRecord, Record as _};
+use beegate_wire::sbe::stream::{
     AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
 };
-use crate::wire::sbe::{ExecuteCommandRequest, Message};
+use beegate_wire::sbe::{ExecuteCommandRequest, Message};
 
 const GROUP: &str = "billing";
 

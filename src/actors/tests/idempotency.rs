@@ -8,12 +8,12 @@ use tokio_util::sync::CancellationToken;
 use super::broker::{self, FakeBroker, view};
 use super::cluster::{announce, announce_one, info};
 use super::*;
-use crate::actors::gateway::MemberOptions;
-use crate::metrics;
-use crate::model::ErrorCode;
-use crate::net::membership::Membership;
-use crate::net::{Endpoint, EndpointOptions, Handlers, Messenger, MessengerOptions, RequestError};
-use crate::wire::broker_info::property_of;
+use crate::gateway::MemberOptions;
+use beegate_metrics as metrics;
+use beegate_model::ErrorCode;
+use beegate_net::membership::Membership;
+use beegate_net::{Endpoint, EndpointOptions, Handlers, Messenger, MessengerOptions, RequestError};
+use beegate_wire::broker_info::property_of;
 
 fn enabled() -> Config {
     let mut config = config();

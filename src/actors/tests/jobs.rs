@@ -7,20 +7,20 @@ use tokio_util::sync::CancellationToken;
 
 use super::broker::{endpoint, view};
 use super::*;
-use crate::actors::gateway::JobDeliveries;
-use crate::actors::test_panic::Panic;
-use crate::model::{ActorState, StreamErrorCode, StreamJobs};
-use crate::net::{
+use crate::gateway::JobDeliveries;
+use crate::test_panic::Panic;
+use beegate_model::{ActorState, StreamErrorCode, StreamJobs};
+use beegate_net::{
     Handlers, Listener, Message as Inbound, Messenger, MessengerOptions, Responder, ServeOptions,
 };
-use crate::wire::record::{JobPush, JobRecord, JobStreamMetadata, Record as _};
-use crate::wire::sbe::Message as _;
-use crate::wire::sbe::stream::{
+use beegate_wire::record::{JobPush, JobRecord, JobStreamMetadata, Record as _};
+use beegate_wire::sbe::Message as _;
+use beegate_wire::sbe::stream::{
     AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
     RemoveStreamRequest, StreamError,
 };
 
-fn encoded(message: &impl crate::wire::sbe::Message) -> Bytes {
+fn encoded(message: &impl beegate_wire::sbe::Message) -> Bytes {
     let mut out = BytesMut::new();
     message.encode(&mut out);
     out.freeze()

@@ -18,10 +18,10 @@ use bytes::Bytes;
 use self::broker::endpoint;
 use super::gateway::{Gateway, SessionHandle, SessionInfo, Shutdown};
 use super::supervise::Fatal;
-use crate::config::Config;
-use crate::error::GatewayError;
-use crate::model::{ClusterView, Command, CommandKind, Frontend, Key, PartitionId, Reply, Route};
-use crate::wire::Address;
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_model::{ClusterView, Command, CommandKind, Frontend, Key, PartitionId, Reply, Route};
+use beegate_wire::Address;
 
 /// Longer than anything takes that is expected to happen.
 pub const PATIENCE: Duration = Duration::from_secs(30);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::broker::{Arrived, FakeBroker, view};
 use super::{PATIENCE, config, creation, execute, gateway, keyed, session};
-use crate::error::GatewayError;
-use crate::model::{Command, ErrorCode};
+use beegate_error::GatewayError;
+use beegate_model::{Command, ErrorCode};
 
 /// Commands the leader works on at once, and how long it takes for each.
 const CAPACITY: usize = 20;

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 
 use super::broker::{FakeBroker, view};
 use super::*;
-use crate::actors::test_panic::Panic;
-use crate::model::{ActivateJobs, ActorSnapshot, ActorState, ValueType};
-use crate::wire::record::{JobBatchRecord, JobRecord, Record as _};
+use crate::test_panic::Panic;
+use beegate_model::{ActivateJobs, ActorSnapshot, ActorState, ValueType};
+use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 
 /// Commands in the air at a time.
 const CALLERS: u64 = 32;
@@ -83,7 +83,7 @@ async fn a_dispatcher_that_panics_comes_back() {
 #[tokio::test]
 async fn a_leader_connection_that_panics_comes_back() {
     let outcomes = under_load(async |gateway, _| {
-        gateway.dispatcher().send(crate::actors::test_panic::PanicLeaders);
+        gateway.dispatcher().send(crate::test_panic::PanicLeaders);
         eventually("both counted and running again", || {
             let leaders = gateway.actors().into_iter().filter(|a| a.kind == "leader-connection");
             let (mut count, mut back) = (0, 0);

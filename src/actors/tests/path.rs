@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use super::broker::{FakeBroker, view};
 use super::*;
-use crate::model::ErrorCode;
+use beegate_model::ErrorCode;
 
 #[tokio::test]
 async fn commands_go_to_their_partition_and_answers_come_back() {

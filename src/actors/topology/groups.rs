@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Topology;
-use crate::actors::shared::BrokerEvent;
-use crate::gossip::{BrokerDirectory, Event};
-use crate::model::ClusterView;
-use crate::wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
+use crate::shared::BrokerEvent;
+use beegate_gossip::{BrokerDirectory, Event};
+use beegate_model::ClusterView;
+use beegate_wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
 
 impl Topology {
     /// Takes a change of the membership.

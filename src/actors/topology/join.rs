@@ -10,24 +10,24 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::{Configuration, Gossip, Topology};
-use crate::actors::mailbox::Mailbox;
-use crate::chance::{self, select};
-use crate::config::{self, Config};
-use crate::gossip::SwimConfig;
-use crate::model::MemberId;
-use crate::net::membership::{self, Candidate, Membership, MembershipOptions};
-use crate::net::sockets::UdpSocket;
-use crate::net::{
+use crate::mailbox::Mailbox;
+use beegate_config::{self as config, Config};
+use beegate_model::MemberId;
+use beegate_net::membership::swim_config;
+use beegate_net::membership::{self, Candidate, Membership, MembershipOptions};
+use beegate_net::sockets::UdpSocket;
+use beegate_net::{
     Endpoint, EndpointOptions, Handlers, Listener, Message, Messenger, MessengerOptions, Responder,
     ServeOptions,
 };
-use crate::task;
-use crate::tls::{ClusterTls, TlsError};
-use crate::wire::Address;
-use crate::wire::address::InvalidAddress;
-use crate::wire::configuration;
-use crate::wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
-use crate::wire::swim::{Properties, Version};
+use beegate_runtime::chance::{self, select};
+use beegate_runtime::task;
+use beegate_tls::{ClusterTls, TlsError};
+use beegate_wire::Address;
+use beegate_wire::address::InvalidAddress;
+use beegate_wire::configuration;
+use beegate_wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
+use beegate_wire::swim::{Properties, Version};
 
 /// The program version that other members see: that of the brokers this gateway is written for.
 const VERSION: Version = Version::new(8, 6, 0);
@@ -166,7 +166,7 @@ pub fn serve(
     register_configuration(&mut handlers, &topology);
     let limits = ServeOptions::default();
     task::spawn_here(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
-    let swim = SwimConfig::from((&config.cluster.membership, config.limits.members));
+    let swim = swim_config(&config.cluster.membership, config.limits.members);
     let id = member_id(&config.cluster.member_id);
     let points: Vec<_> = options.contact_points.iter().map(Address::to_string).collect();
     log::info!("event=cluster_member_joins id={id} contact_points={}", points.join(","));

@@ -1,7 +1,7 @@
 //! Sees that no broker is found, and why.
 
-use crate::model::Millis;
-use crate::net::membership::Contact;
+use beegate_model::Millis;
+use beegate_net::membership::Contact;
 
 /// A cluster that is there is found sooner.
 const PATIENCE: Millis = Millis(5_000);
@@ -56,7 +56,7 @@ impl Lookout {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::Address;
+    use beegate_wire::Address;
 
     #[test]
     fn who_does_not_answer_is_named_after_a_while_and_again_after_a_minute() {

@@ -1,7 +1,7 @@
 //! The cluster as gossip tells it, published as one immutable view.
 //!
 //! Beside the path of a command: membership events, cluster configurations and hints of leader
-//! connections come in; each change goes out as a new [`ClusterView`](crate::model::ClusterView),
+//! connections come in; each change goes out as a new [`ClusterView`](beegate_model::ClusterView),
 //! which everybody reads without asking. Rules: [`BrokerDirectory`].
 //!
 //! Invariant: what is published follows from the members and configurations alone, so a restarted
@@ -31,13 +31,13 @@ use super::mailbox::{Mail, Mailbox};
 use super::paths::Paths;
 use super::shared::{BrokerEvent, Shared};
 use super::{TOPOLOGY, supervise};
-use crate::gossip::{self, BrokerDirectory, Change, Event};
-use crate::model::{DEFAULT_GROUP, MemberState, Millis, Release};
-use crate::net::membership::Membership;
-use crate::net::{Message, Responder};
-use crate::wire::configuration::groups::Routing;
-use crate::wire::events::JOBS_AVAILABLE;
-use crate::wire::swim::Version;
+use beegate_gossip::{self as gossip, BrokerDirectory, Change, Event};
+use beegate_model::{DEFAULT_GROUP, MemberState, Millis, Release};
+use beegate_net::membership::Membership;
+use beegate_net::{Message, Responder};
+use beegate_wire::configuration::groups::Routing;
+use beegate_wire::events::JOBS_AVAILABLE;
+use beegate_wire::swim::Version;
 
 /// Kind of this actor.
 pub const KIND: &str = "topology";
@@ -165,7 +165,7 @@ impl Topology {
         self.arm(context);
     }
 
-    fn view(&self) -> crate::model::ClusterView {
+    fn view(&self) -> beegate_model::ClusterView {
         self.view_of(&self.directory)
     }
 

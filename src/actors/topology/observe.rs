@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::actors::cell::Observe;
-use crate::actors::shared::Shared;
-use crate::model::PartitionView;
-use crate::net::membership::Membership;
+use crate::cell::Observe;
+use crate::shared::Shared;
+use beegate_model::PartitionView;
+use beegate_net::membership::Membership;
 
 /// Reads the published view and the members' snapshot; never asks the actor.
 pub(super) struct TopologyState {

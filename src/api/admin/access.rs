@@ -9,8 +9,8 @@ use ring::hmac;
 
 use super::answers::problem;
 use super::tap;
-use crate::api::pages::Pages;
-use crate::config;
+use crate::pages::Pages;
+use beegate_config as config;
 
 /// What every answer says to a browser that shows it.
 const HEADERS: [(header::HeaderName, &str); 4] = [
@@ -111,7 +111,7 @@ mod tests {
     use actix_web::test::TestRequest;
 
     use super::*;
-    use crate::config::Config;
+    use beegate_config::Config;
 
     fn status(access: &Access, headers: &[(&str, &str)], method: Method) -> u16 {
         asked(access, headers, method, "/actors")

@@ -1,7 +1,7 @@
 //! `/actors`.
 
-use crate::actors::gateway::Gateway;
-use crate::model::ActorSnapshot;
+use beegate_actors::gateway::Gateway;
+use beegate_model::ActorSnapshot;
 
 /// All actors, by name; with `without=KIND` in the query, all others.
 pub(super) fn all(gateway: &Gateway, query: &str) -> Vec<ActorSnapshot> {

@@ -4,8 +4,8 @@ use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
-use crate::api::http::problem::Problem;
-use crate::config::BasePath;
+use crate::http::problem::Problem;
+use beegate_config::BasePath;
 
 /// Media type of Spring's own endpoints.
 pub(super) const ACTUATOR: &str = "application/vnd.spring-boot.actuator.v3+json";

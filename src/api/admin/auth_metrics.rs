@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::auth::Authenticator;
-use crate::metrics::{Exposition, Kind, Source};
+use beegate_auth::Authenticator;
+use beegate_metrics::{Exposition, Kind, Source};
 
 /// The decisions of an authenticator; without one there are none.
 pub struct AuthMetrics(Option<Authenticator>);

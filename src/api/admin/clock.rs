@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::answers::{ACTUATOR, path};
 use super::management::{Refused, body};
 use super::testing::Time;
-use crate::api::http::Miss;
-use crate::model::Millis;
+use crate::http::Miss;
+use beegate_model::Millis;
 
 const PATH: &str = "/actuator/clock";
 /// What is taken, as the JVM gateway lists it.

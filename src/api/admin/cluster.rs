@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::model::{BrokerView, ClusterView, MemberView, Millis, PartitionView};
+use beegate_model::{BrokerView, ClusterView, MemberView, Millis, PartitionView};
 
 /// The cluster, with ages instead of times.
 #[derive(Debug, Serialize)]
@@ -65,7 +65,7 @@ impl<'a> Cluster<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{BrokerId, MemberId, MemberState, PartitionId};
+    use beegate_model::{BrokerId, MemberId, MemberState, PartitionId};
 
     #[test]
     fn facts_carry_their_age_and_source() {

@@ -10,8 +10,8 @@ use actix_web::{HttpResponse, http::StatusCode};
 use serde_json::{Map, Value, json};
 
 use super::answers::{actuator, path};
-use crate::clock::iso_duration;
-use crate::config::{Config, InForce};
+use beegate_config::{Config, InForce};
+use beegate_runtime::clock::iso_duration;
 
 /// An option: its name below the prefix, the key that sets it, if one does, and its value; null is
 /// not shown.
@@ -299,7 +299,7 @@ pub(super) fn answer(request: &HttpRequest, force: &InForce) -> Option<HttpRespo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Layers, Loaded};
+    use beegate_config::{Layers, Loaded};
 
     fn loaded(set: &[(&str, &str)]) -> Loaded {
         let environment = set.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();

@@ -5,10 +5,10 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
 use super::answers::problem;
-use crate::actors::gateway::Gateway;
-use crate::api::lifecycle::Lifecycle;
-use crate::config::Drain;
-use crate::metrics::{Exposition, Kind};
+use crate::lifecycle::Lifecycle;
+use beegate_actors::gateway::Gateway;
+use beegate_config::Drain;
+use beegate_metrics::{Exposition, Kind};
 
 /// What `/drain` shows.
 #[derive(Debug, Serialize)]

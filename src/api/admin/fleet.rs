@@ -5,9 +5,9 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
 use super::answers::{json as answer, problem};
-use crate::actors::gateway::Gateway;
-use crate::api::fleet::{Fleet, Question};
-use crate::fleet::FleetMember;
+use crate::fleet::{Fleet, Question};
+use beegate_actors::gateway::Gateway;
+use beegate_fleet::FleetMember;
 
 /// Who the mapping at `/fleet` is made for.
 const OPERATOR: &str = "operator";

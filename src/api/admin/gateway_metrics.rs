@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::leaders;
-use crate::actors::gateway::{FleetDoor, Gateway, LimitUse};
-use crate::fleet::FleetMember;
-use crate::metrics::{Exposition, Kind};
-use crate::model::{
+use beegate_actors::gateway::{FleetDoor, Gateway, LimitUse};
+use beegate_fleet::FleetMember;
+use beegate_metrics::{Exposition, Kind};
+use beegate_model::{
     ActorSnapshot, ActorState, ChangeStatus, ClusterView, PHYSICAL_TENANT, PartitionRole,
 };
 

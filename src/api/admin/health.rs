@@ -8,10 +8,10 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use crate::api::lifecycle::Phase;
-use crate::clock::whole_millis;
-use crate::config::Monitoring;
-use crate::model::{ClusterView, Millis, PartitionHealth, PartitionView};
+use crate::lifecycle::Phase;
+use beegate_config::Monitoring;
+use beegate_model::{ClusterView, Millis, PartitionHealth, PartitionView};
+use beegate_runtime::clock::whole_millis;
 
 /// A status; the order is from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -281,7 +281,7 @@ impl Health {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{BrokerId, BrokerView, PartitionId, PartitionRole, ReplicaView};
+    use beegate_model::{BrokerId, BrokerView, PartitionId, PartitionRole, ReplicaView};
 
     fn view(healths: &[Option<PartitionHealth>]) -> ClusterView {
         let ids = (1..).map(PartitionId);
@@ -329,7 +329,7 @@ mod tests {
     #[test]
     fn without_brokers_it_is_ready_but_not_alive() {
         let nothing = ClusterView::default();
-        let mut health = Health::new(&crate::config::Config::defaults().monitoring);
+        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
         health.observe(Millis(0), &nothing);
         let facts = facts(&nothing, 0);
         let group = |name| health.group(name, &facts).expect("a group").status;
@@ -344,7 +344,7 @@ mod tests {
     #[test]
     fn liveness_is_lost_only_after_the_downtime() {
         let (up, down) = (view(&[Some(PartitionHealth::Healthy)]), ClusterView::default());
-        let mut health = Health::new(&crate::config::Config::defaults().monitoring);
+        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
         assert_eq!(health.group("liveness", &facts(&up, 0)).expect("a group").status, Status::Down);
         health.observe(Millis(1000), &up);
         health.observe(Millis(2000), &down);
@@ -360,7 +360,7 @@ mod tests {
     #[test]
     fn memory_and_phase_count() {
         let view = view(&[Some(PartitionHealth::Healthy)]);
-        let health = Health::new(&crate::config::Config::defaults().monitoring);
+        let health = Health::new(&beegate_config::Config::defaults().monitoring);
         let starved = Facts { memory_free: Some(0.01), ..facts(&view, 0) };
         let status = |facts: &Facts<'_>, name| health.component(name, facts).map(|c| c.status);
         assert_eq!(status(&starved, "livenessMemory"), Some(Status::Down));
@@ -371,7 +371,7 @@ mod tests {
     #[test]
     fn who_is_not_ready_says_why() {
         let (nobody, health) =
-            (ClusterView::default(), Health::new(&crate::config::Config::defaults().monitoring));
+            (ClusterView::default(), Health::new(&beegate_config::Config::defaults().monitoring));
         let because = |facts: &Facts<'_>| health.ready(facts).because.unwrap_or_default();
         let refused = vec!["zeebe-0:26502: connection refused".to_owned()];
         let lost = Facts { unanswered: refused, ..facts(&nobody, 0) };

@@ -7,8 +7,8 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
 use super::answers::path;
-use crate::actors::gateway::Gateway;
-use crate::clock::iso_duration;
+use beegate_actors::gateway::Gateway;
+use beegate_runtime::clock::iso_duration;
 
 const PATH: &str = "/actuator/jobstreams";
 const JSON: &str = "application/json";

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::model::ActorSnapshot;
+use beegate_model::ActorSnapshot;
 
 /// Members that are counts.
 const COUNTS: [&str; 13] = [
@@ -68,7 +68,7 @@ fn add(sum: &mut Value, other: &Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ActorState, RestartCounts};
+    use beegate_model::{ActorState, RestartCounts};
 
     fn actor(partition: u16, thread: Option<u16>, observed: Value) -> ActorSnapshot {
         let labels = [("partition", Some(partition)), ("thread", thread)];

@@ -21,14 +21,14 @@ use actix_web::dev::AppConfig;
 use actix_web::rt::net::TcpStream;
 use rustls::ServerConfig;
 
-use crate::actors::gateway::Gateway;
-use crate::api::handshakes::{self, Secured};
-use crate::api::http::Listening;
-use crate::api::listeners;
-use crate::api::pages::Arrived;
-use crate::api::server::{Port, Server, Threads};
-use crate::metrics::tls::Surface;
-use crate::tls::HANDSHAKE_TIMEOUT;
+use crate::handshakes::{self, Secured};
+use crate::http::Listening;
+use crate::listeners;
+use crate::pages::Arrived;
+use crate::server::{Port, Server, Threads};
+use beegate_actors::gateway::Gateway;
+use beegate_metrics::tls::Surface;
+use beegate_tls::HANDSHAKE_TIMEOUT;
 
 /// Connections at a time. Operators have few.
 const CONNECTIONS: usize = 25_600;

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use super::actors::decoded;
 use super::answers::{ACTUATOR, path};
 use super::management::{Refused, body};
-use crate::api::http::Miss;
-use crate::logging::{Levels, level, logger};
-use crate::metrics::{Exposition, Kind};
+use crate::http::Miss;
+use beegate_logging::{Levels, level, logger};
+use beegate_metrics::{Exposition, Kind};
 
 #[derive(Deserialize)]
 struct Change {

@@ -45,13 +45,13 @@ pub use monitoring::{serve as serve_monitoring, serve_in_force as serve_monitori
 pub use tap::EVENTS;
 pub use testing::{Purge, TestBroker, Time};
 
-use crate::actors::gateway::Gateway;
-use crate::api::fleet::Fleet;
-use crate::api::handshakes::Secured;
-use crate::api::http::{Listening, Miss};
-pub use crate::api::lifecycle::{Lifecycle, Phase};
-use crate::config::{Config, SlowLog};
+use crate::fleet::Fleet;
+use crate::handshakes::Secured;
+use crate::http::{Listening, Miss};
+pub use crate::lifecycle::{Lifecycle, Phase};
 use answers::{json, problem};
+use beegate_actors::gateway::Gateway;
+use beegate_config::{Config, SlowLog};
 
 /// Binds the admin endpoints to `admin.host` and `admin.port`.
 ///
@@ -131,7 +131,7 @@ impl std::fmt::Debug for Observation {
 struct Admin {
     gateway: Gateway,
     lifecycle: Lifecycle,
-    times: crate::config::Drain,
+    times: beegate_config::Drain,
     observations: Vec<Observation>,
     slow_log: SlowLog,
     tap_payloads: bool,

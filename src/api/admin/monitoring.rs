@@ -17,13 +17,13 @@ use super::answers::{actuator, path};
 use super::health::{Facts, Health};
 use super::testing::{self, TestBroker, Time};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
-use crate::actors::gateway::Gateway;
-use crate::api::handshakes::Secured;
-use crate::api::http::{Listening, Miss};
-use crate::api::lifecycle::Lifecycle;
-use crate::api::pages::Pages;
-use crate::config::{BasePath, Config, InForce};
-use crate::metrics::{Created, Exposition, text};
+use crate::handshakes::Secured;
+use crate::http::{Listening, Miss};
+use crate::lifecycle::Lifecycle;
+use crate::pages::Pages;
+use beegate_actors::gateway::Gateway;
+use beegate_config::{BasePath, Config, InForce};
+use beegate_metrics::{Created, Exposition, text};
 
 /// How often the delayed health views look at the cluster (monitoring §2).
 const OBSERVE_EVERY: Duration = Duration::from_secs(5);
@@ -48,7 +48,7 @@ struct Monitoring {
 
 /// Seconds since 1970.
 fn wall_seconds() -> f64 {
-    crate::clock::wall().0 as f64 / 1e3
+    beegate_runtime::clock::wall().0 as f64 / 1e3
 }
 
 /// Binds the monitoring endpoints to `monitoring.host` and `monitoring.port`.
@@ -293,10 +293,10 @@ fn index(request: &HttpRequest, management: bool, secure: bool) -> HttpResponse 
 
 fn info(request: &HttpRequest) -> HttpResponse {
     let build = json!({ "build": {
-        "artifact": env!("CARGO_PKG_NAME"),
-        "name": env!("CARGO_PKG_NAME"),
+        "artifact": "beegate",
+        "name": "beegate",
         "version": env!("CARGO_PKG_VERSION"),
-        "gatewayVersion": crate::api::GATEWAY_VERSION,
+        "gatewayVersion": crate::GATEWAY_VERSION,
     }});
     actuator(request, StatusCode::OK, build.to_string())
 }

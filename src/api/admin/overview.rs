@@ -5,8 +5,8 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 use super::process;
-use crate::actors::gateway::Gateway;
-use crate::config::Config;
+use beegate_actors::gateway::Gateway;
+use beegate_config::Config;
 
 /// What does not change while the process runs.
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl Overview {
         });
         json!({
             "version": env!("CARGO_PKG_VERSION"),
-            "gateway_version": crate::api::GATEWAY_VERSION,
+            "gateway_version": crate::GATEWAY_VERSION,
             "mode": self.mode,
             "cluster": self.cluster,
             "processes_page": self.processes_page,

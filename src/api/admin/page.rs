@@ -2,7 +2,7 @@
 
 use actix_web::{HttpRequest, HttpResponse};
 
-use crate::api::assets::{Page, files, respond};
+use crate::assets::{Page, files, respond};
 
 const PAGE: Page = Page(files!(
     "page": "page.html", "main.js", "gateway.js", "cluster.js", "fleet.js", "clients.js", "requests.js",
@@ -23,6 +23,6 @@ pub(super) fn handle(request: &HttpRequest) -> Option<HttpResponse> {
 mod tests {
     #[test]
     fn the_page_is_whole_and_small() {
-        crate::api::assets::check(&super::PAGE, 60_000);
+        crate::assets::check(&super::PAGE, 60_000);
     }
 }

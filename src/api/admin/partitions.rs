@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::leaders;
-use crate::actors::gateway::Gateway;
-use crate::metrics::histogram::Distribution;
-use crate::metrics::requests::RequestCounts;
-use crate::model::PartitionId;
+use beegate_actors::gateway::Gateway;
+use beegate_metrics::histogram::Distribution;
+use beegate_metrics::requests::RequestCounts;
+use beegate_model::PartitionId;
 
 /// Members of a leader connection's own state that are shown.
 const OBSERVED: [&str; 8] = [
@@ -31,7 +31,7 @@ pub(super) fn all(gateway: &Gateway) -> Vec<Value> {
         leaders::by_partition(actors.iter().filter(|actor| actor.physical_tenant().is_none()));
     let counts: BTreeMap<PartitionId, Vec<RequestCounts>> =
         gateway.request_counts().into_iter().collect();
-    let partition = |partition: &crate::model::PartitionView| {
+    let partition = |partition: &beegate_model::PartitionView| {
         let mut shown = Map::new();
         shown.insert("id".to_owned(), json!(partition.id));
         shown.insert("leader".to_owned(), json!(partition.leader));

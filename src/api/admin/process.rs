@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use crate::metrics::{Exposition, Kind};
+use beegate_metrics::{Exposition, Kind};
 
 /// Clock ticks per second in `/proc`: fixed by the kernel's interface.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -129,7 +129,7 @@ pub(super) fn expose(out: &mut Exposition, uptime_seconds: f64, usage: &mut Usag
     };
     let (gauge, counter) = (Kind::Gauge, Kind::Counter);
     one("process_uptime_seconds", gauge, "The uptime of the process.", uptime_seconds);
-    let started = crate::clock::wall().0 as f64 / 1e3 - uptime_seconds;
+    let started = beegate_runtime::clock::wall().0 as f64 / 1e3 - uptime_seconds;
     let help = "Start time of the process since the Unix epoch.";
     one("process_start_time_seconds", gauge, help, started);
     let processors = std::thread::available_parallelism().map_or(1, usize::from);

@@ -2,9 +2,9 @@
 
 use actix_web::HttpResponse;
 
-use crate::actors::gateway::Gateway;
-use crate::config::SlowLog;
-use crate::journal::Entry;
+use beegate_actors::gateway::Gateway;
+use beegate_config::SlowLog;
+use beegate_journal::Entry;
 
 /// The slow calls, as `docs/admin.md` describes them.
 pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 
 use serde_json::{Value, json};
 
-use crate::actors::gateway::Gateway;
-use crate::model::ActorSnapshot;
+use beegate_actors::gateway::Gateway;
+use beegate_model::ActorSnapshot;
 
 /// Sessions shown; there may be thousands.
 const SHOWN_MAX: usize = 200;

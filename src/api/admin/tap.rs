@@ -10,8 +10,8 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt as _};
 
 use super::answers::problem;
-use crate::actors::gateway::Gateway;
-use crate::journal::{Event, Filter, Tapped};
+use beegate_actors::gateway::Gateway;
+use beegate_journal::{Event, Filter, Tapped};
 
 /// Where taps are opened.
 pub(super) const PATH: &str = "/requests/tap";

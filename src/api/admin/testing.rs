@@ -10,8 +10,8 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::json;
 
 use super::answers::{ACTUATOR, path};
-use crate::api::http::Miss;
-use crate::model::Millis;
+use crate::http::Miss;
+use beegate_model::Millis;
 
 /// What is done with the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

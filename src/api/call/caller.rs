@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use crate::auth::Identity;
-use crate::config::MultiTenancy;
-use crate::error::GatewayError;
-use crate::journal;
-use crate::model::{ANY_TENANT, Authorization, DEFAULT_TENANT, Frontend, Millis, Subject};
-use crate::wire::record::AuthInfo;
+use beegate_auth::Identity;
+use beegate_config::MultiTenancy;
+use beegate_error::GatewayError;
+use beegate_journal as journal;
+use beegate_model::{ANY_TENANT, Authorization, DEFAULT_TENANT, Frontend, Millis, Subject};
+use beegate_wire::record::AuthInfo;
 
 /// Longest tenant identifier, in characters.
 const TENANT_LENGTH_MAX: usize = 31;

@@ -1,16 +1,16 @@
 //! Commands of the call that is being served, with a note of how they fared.
 
-use crate::actors::gateway::SessionHandle;
-use crate::clock::instant;
-use crate::error::GatewayError;
-use crate::journal::{Payload, note, principal};
-use crate::model::{Command, CommandKind, Key, Reply};
+use beegate_actors::gateway::SessionHandle;
+use beegate_error::GatewayError;
+use beegate_journal::{Payload, note, principal};
+use beegate_model::{Command, CommandKind, Key, Reply};
+use beegate_runtime::clock::instant;
 
 /// Header and metadata that name an idempotency key. Both are known to both frontends.
 const KEY_NAMES: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 
 /// The idempotency key that a call names, found with `header`.
-pub(in crate::api) fn idempotency_key<'a>(
+pub(crate) fn idempotency_key<'a>(
     header: impl Fn(&'static str) -> Option<&'a [u8]>,
 ) -> Option<&'a [u8]> {
     KEY_NAMES.into_iter().find_map(header)
@@ -20,7 +20,7 @@ pub(in crate::api) fn idempotency_key<'a>(
 ///
 /// # Errors
 /// As [`SessionHandle::execute`].
-pub(in crate::api) async fn execute(
+pub(crate) async fn execute(
     session: &SessionHandle,
     command: Command,
 ) -> Result<Reply, GatewayError> {
@@ -31,7 +31,7 @@ pub(in crate::api) async fn execute(
 ///
 /// # Errors
 /// As [`SessionHandle::execute_once`].
-pub(in crate::api) async fn execute_as(
+pub(crate) async fn execute_as(
     session: &SessionHandle,
     command: Command,
     idempotency_key: Option<&[u8]>,
@@ -66,6 +66,6 @@ pub(in crate::api) async fn execute_as(
 }
 
 /// Notes the key of what the call created.
-pub(in crate::api) fn created(key: i64) {
+pub(crate) fn created(key: i64) {
     note(|note| note.key = Some(Key(key)));
 }

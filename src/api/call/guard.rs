@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use super::Caller;
-use crate::actors::gateway::Gateway;
-use crate::api::physical_tenant;
-use crate::auth::{Authenticator, Refusal};
-use crate::journal::{Client, note};
-use crate::model::Frontend;
+use crate::physical_tenant;
+use beegate_actors::gateway::Gateway;
+use beegate_auth::{Authenticator, Refusal};
+use beegate_journal::{Client, note};
+use beegate_model::Frontend;
 
 /// Turns what a call shows into its caller.
 #[derive(Clone, Debug)]

@@ -1,13 +1,13 @@
 //! What a call asks for. gRPC's methods and REST's endpoints each name it in their one table, and
 //! everything that treats calls differently asks here.
 
-use crate::actors::gateway::Purpose;
-use crate::journal::Operation;
-use crate::model::CommandKind;
+use beegate_actors::gateway::Purpose;
+use beegate_journal::Operation;
+use beegate_model::CommandKind;
 
 /// What a call asks for, whoever carries it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::api) enum CallKind {
+pub(crate) enum CallKind {
     /// That the cluster does something.
     Command(CommandKind),
     /// Jobs, once or as they come.
@@ -27,7 +27,7 @@ pub(in crate::api) enum CallKind {
 impl CallKind {
     /// What the memory of its request is for. A gateway that is full must still take the calls of its
     /// workers, and must not look dead.
-    pub(in crate::api) fn purpose(self) -> Purpose {
+    pub(crate) fn purpose(self) -> Purpose {
         match self {
             Self::Command(kind) => Purpose::of(kind),
             Self::Jobs | Self::State | Self::StateChanges => Purpose::Relief,
@@ -38,11 +38,7 @@ impl CallKind {
     }
 
     /// As the journal knows it, by the name that its frontend gives it.
-    pub(in crate::api) const fn operation(
-        self,
-        verb: &'static str,
-        name: &'static str,
-    ) -> Operation {
+    pub(crate) const fn operation(self, verb: &'static str, name: &'static str) -> Operation {
         let waits = matches!(
             self,
             Self::Jobs

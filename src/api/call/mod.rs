@@ -14,8 +14,8 @@
 //! | Has the caller a share left, and the gateway room? | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
 //! | Can a partition take it now? | `actors::dispatcher` | its leader, `limits.max_queue_time`, `limits.adaptive_concurrency`, `limits.in_flight_per_partition` |
 //!
-//! [`RequestBytes`]: crate::actors::gateway::RequestBytes
-//! [`SessionHandle`]: crate::actors::gateway::SessionHandle
+//! [`RequestBytes`]: beegate_actors::gateway::RequestBytes
+//! [`SessionHandle`]: beegate_actors::gateway::SessionHandle
 
 mod caller;
 mod execute;
@@ -24,23 +24,23 @@ mod kind;
 mod newer;
 mod user_task;
 
-pub(in crate::api) use caller::{Caller, is_blank};
-pub(in crate::api) use execute::{created, execute, execute_as, idempotency_key};
-pub(in crate::api) use guard::Guard;
-pub(in crate::api) use kind::CallKind;
-pub(in crate::api) use newer::{Newer, TooOld};
-pub(in crate::api) use user_task::UserTask;
+pub(crate) use caller::{Caller, is_blank};
+pub(crate) use execute::{created, execute, execute_as, idempotency_key};
+pub(crate) use guard::Guard;
+pub(crate) use kind::CallKind;
+pub(crate) use newer::{Newer, TooOld};
+pub(crate) use user_task::UserTask;
 
 #[cfg(test)]
-pub(in crate::api) use newer::tests;
+pub(crate) use newer::tests;
 
-use crate::error::GatewayError;
+use beegate_error::GatewayError;
 
 /// Lets a call in whose connection has `others` open.
 ///
 /// # Errors
 /// [`GatewayError::Overloaded`] when there are `most` already.
-pub(in crate::api) fn room(others: usize, most: usize) -> Result<(), GatewayError> {
+pub(crate) fn room(others: usize, most: usize) -> Result<(), GatewayError> {
     if others < most {
         return Ok(());
     }

@@ -4,9 +4,9 @@
 
 use bytes::Bytes;
 
-use crate::error::GatewayError;
-use crate::model::{ClusterView, Command, Release, Route};
-use crate::wire::record::{
+use beegate_error::GatewayError;
+use beegate_model::{ClusterView, Command, Release, Route};
+use beegate_wire::record::{
     JobResult, Property, TerminateByElement, property_bytes, with_properties,
 };
 
@@ -31,14 +31,14 @@ struct Wish {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooOld {
     /// The field.
-    pub(in crate::api) field: &'static str,
+    pub(crate) field: &'static str,
     /// The first release that knows it.
-    pub(in crate::api) since: Release,
+    pub(crate) since: Release,
 }
 
 impl Newer {
     /// The request's `field`, which brokers know from `since` on as this property of the record.
-    pub(in crate::api) fn needs(
+    pub(crate) fn needs(
         &mut self,
         field: &'static str,
         since: Release,
@@ -50,43 +50,28 @@ impl Newer {
     }
 
     /// Text, where some was given.
-    pub(in crate::api) fn text(
-        &mut self,
-        name: &'static str,
-        since: Release,
-        given: Option<String>,
-    ) {
+    pub(crate) fn text(&mut self, name: &'static str, since: Release, given: Option<String>) {
         if let Some(text) = given.filter(|text| !text.is_empty()) {
             self.needs(name, since, name, &text);
         }
     }
 
     /// The elements of a list, where there are any.
-    pub(in crate::api) fn list<T: Property>(
-        &mut self,
-        name: &'static str,
-        since: Release,
-        given: Vec<T>,
-    ) {
+    pub(crate) fn list<T: Property>(&mut self, name: &'static str, since: Release, given: Vec<T>) {
         if !given.is_empty() {
             self.needs(name, since, name, &given);
         }
     }
 
     /// A number, where one was given.
-    pub(in crate::api) fn number(
-        &mut self,
-        name: &'static str,
-        since: Release,
-        given: Option<i32>,
-    ) {
+    pub(crate) fn number(&mut self, name: &'static str, since: Release, given: Option<i32>) {
         if let Some(number) = given {
             self.needs(name, since, name, &number);
         }
     }
 
     /// Something that is done only if it is asked for.
-    pub(in crate::api) fn flag(&mut self, name: &'static str, since: Release, given: Option<bool>) {
+    pub(crate) fn flag(&mut self, name: &'static str, since: Release, given: Option<bool>) {
         if given == Some(true) {
             self.needs(name, since, name, &true);
         }
@@ -94,7 +79,7 @@ impl Newer {
 
     /// The business id of a new process instance. Each partition sees for itself that there is no other
     /// instance with it, so all of one id are for the same partition.
-    pub(in crate::api) fn business_id(&mut self, given: Option<String>) {
+    pub(crate) fn business_id(&mut self, given: Option<String>) {
         if let Some(id) = given.filter(|id| !id.is_empty()) {
             self.needs("businessId", Release::V8_9, "businessId", &id);
             self.home = Some(id.into());
@@ -102,29 +87,29 @@ impl Newer {
     }
 
     /// Who gets these jobs holds them by a token, which nobody else has.
-    pub(in crate::api) fn lease(&mut self, given: Option<bool>) {
+    pub(crate) fn lease(&mut self, given: Option<bool>) {
         self.flag("withLease", Release::V8_10, given);
     }
 
     /// The token of who holds a job.
-    pub(in crate::api) fn lease_token(&mut self, given: Option<String>) {
+    pub(crate) fn lease_token(&mut self, given: Option<String>) {
         self.text("jobLeaseToken", Release::V8_10, given);
     }
 
     /// Jobs of all tenants that the caller has, instead of those named.
-    pub(in crate::api) fn assigned_tenants(&mut self) {
+    pub(crate) fn assigned_tenants(&mut self) {
         self.needs("tenantFilter", Release::V8_9, "tenantFilter", &"ASSIGNED".to_owned());
     }
 
     /// Terminations that name elements instead of their instances.
-    pub(in crate::api) fn terminate_by_element(&mut self, all: Vec<TerminateByElement>) {
+    pub(crate) fn terminate_by_element(&mut self, all: Vec<TerminateByElement>) {
         let field = "terminateInstructions.elementId";
         self.needs(field, Release::V8_9, "terminateInstructions", &all);
     }
 
     /// What the completion of a job says beside variables. One that grants everything and corrects
     /// nothing is what a completion means anyway; clients of 8.8 send its type along.
-    pub(in crate::api) fn job_result(&mut self, result: &JobResult) {
+    pub(crate) fn job_result(&mut self, result: &JobResult) {
         let field = [
             (result.denied, "result.denied"),
             (!result.corrected_attributes.is_empty(), "result.corrections"),
@@ -142,7 +127,7 @@ impl Newer {
     ///
     /// # Errors
     /// As [`Newer::onto`].
-    pub(in crate::api) fn properties(
+    pub(crate) fn properties(
         self,
         cluster: &ClusterView,
     ) -> Result<Vec<(&'static str, Bytes)>, TooOld> {
@@ -167,11 +152,7 @@ impl Newer {
     ///
     /// # Errors
     /// The first field that a leader of this cluster does not know.
-    pub(in crate::api) fn onto(
-        self,
-        command: Command,
-        cluster: &ClusterView,
-    ) -> Result<Command, TooOld> {
+    pub(crate) fn onto(self, command: Command, cluster: &ClusterView) -> Result<Command, TooOld> {
         let route = self.home.clone().map_or(command.route, Route::CorrelationKey);
         let properties = self.properties(cluster)?;
         let value =
@@ -182,7 +163,7 @@ impl Newer {
 
 impl TooOld {
     /// The answer to an rpc.
-    pub(in crate::api) fn of_rpc(self, rpc: &str) -> GatewayError {
+    pub(crate) fn of_rpc(self, rpc: &str) -> GatewayError {
         let Self { field, since } = self;
         GatewayError::InvalidArgument(format!(
             "Expected to handle gRPC request {rpc} with field '{field}', but it needs brokers of \
@@ -192,14 +173,14 @@ impl TooOld {
 }
 
 #[cfg(test)]
-pub(in crate::api) mod tests {
+pub(crate) mod tests {
     use super::*;
-    use crate::model::{
+    use beegate_model::{
         BrokerId, BrokerView, CommandKind, Key, Millis, PartitionId, PartitionView,
     };
 
     /// A cluster whose partitions are led by brokers of these versions.
-    pub(in crate::api) fn cluster_of(versions: &[&str]) -> ClusterView {
+    pub(crate) fn cluster_of(versions: &[&str]) -> ClusterView {
         let ids = || (0..).zip(versions);
         let partitions = ids().map(|(id, _)| PartitionView {
             id: PartitionId(id as u16 + 1),
@@ -225,7 +206,7 @@ pub(in crate::api) mod tests {
     }
 
     /// A command with an empty record.
-    pub(in crate::api) fn command() -> Command {
+    pub(crate) fn command() -> Command {
         Command {
             kind: CommandKind::CompleteJob,
             key: Key(1),

@@ -4,26 +4,26 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::wire::DecodeError;
-use crate::wire::msgpack::{Kind, Reader};
-use crate::wire::record::JobRecord;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::{Kind, Reader};
+use beegate_wire::record::JobRecord;
 
 /// What the names of these headers begin with.
 const PREFIX: &str = "io.camunda.zeebe:";
 
 /// See the module. Clients tell what is absent from what is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::api) struct UserTask {
-    pub(in crate::api) action: Option<String>,
-    pub(in crate::api) assignee: Option<String>,
-    pub(in crate::api) candidate_groups: Vec<String>,
-    pub(in crate::api) candidate_users: Vec<String>,
-    pub(in crate::api) changed_attributes: Vec<String>,
-    pub(in crate::api) due_date: Option<String>,
-    pub(in crate::api) follow_up_date: Option<String>,
-    pub(in crate::api) form_key: Option<i64>,
-    pub(in crate::api) priority: Option<i32>,
-    pub(in crate::api) user_task_key: Option<i64>,
+pub(crate) struct UserTask {
+    pub(crate) action: Option<String>,
+    pub(crate) assignee: Option<String>,
+    pub(crate) candidate_groups: Vec<String>,
+    pub(crate) candidate_users: Vec<String>,
+    pub(crate) changed_attributes: Vec<String>,
+    pub(crate) due_date: Option<String>,
+    pub(crate) follow_up_date: Option<String>,
+    pub(crate) form_key: Option<i64>,
+    pub(crate) priority: Option<i32>,
+    pub(crate) user_task_key: Option<i64>,
 }
 
 impl UserTask {
@@ -31,7 +31,7 @@ impl UserTask {
     ///
     /// # Errors
     /// The headers are no map.
-    pub(in crate::api) fn of(job: &JobRecord) -> Result<Option<Self>, DecodeError> {
+    pub(crate) fn of(job: &JobRecord) -> Result<Option<Self>, DecodeError> {
         if job.job_kind != "TASK_LISTENER" {
             return Ok(None);
         }
@@ -72,8 +72,8 @@ fn headers(map: &Bytes) -> Result<BTreeMap<&str, &str>, DecodeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::msgpack::json::{JsonDialect, json_to_msgpack};
-    use crate::wire::record::RawValue;
+    use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
+    use beegate_wire::record::RawValue;
 
     #[test]
     fn headers_tell_of_the_task() {

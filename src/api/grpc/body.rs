@@ -20,9 +20,9 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::transport::{ClientSocket, Flush};
-use crate::actors::gateway::{JobDelivery, RequestBytes, Returned};
-use crate::api::limits::activity::OpenCall;
-use crate::journal::{self, Call};
+use crate::limits::activity::OpenCall;
+use beegate_actors::gateway::{JobDelivery, RequestBytes, Returned};
+use beegate_journal::{self as journal, Call};
 
 /// The status of what went well.
 const OK: HeaderValue = HeaderValue::from_static("0");

@@ -16,11 +16,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::ConnectionService;
 use super::transport::{ClientIo, ClientSocket};
-use crate::api::limits::flood::FloodWatch;
-use crate::api::limits::frame_guard::FrameGuard;
-use crate::api::limits::lifetime::{Facts, Lifetime, Verdict};
-use crate::api::limits::shedding::Place;
-use crate::metrics::connections::{Connections, Reason};
+use crate::limits::flood::FloodWatch;
+use crate::limits::frame_guard::FrameGuard;
+use crate::limits::lifetime::{Facts, Lifetime, Verdict};
+use crate::limits::shedding::Place;
+use beegate_metrics::connections::{Connections, Reason};
 
 /// HTTP/2 windows of a stream and of a connection, in bytes (gateway-behaviour §1).
 const WINDOW: u32 = 1 << 20;

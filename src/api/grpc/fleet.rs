@@ -11,8 +11,8 @@ use tonic::{Request, Response, Status};
 
 use super::fleet_proto::fleet_server::Fleet as FleetRpcs;
 use super::fleet_proto::{self as pb};
-use crate::api::fleet::{Fleet, FleetAnswer, Named, Question};
-use crate::fleet::{FleetView, Stranger};
+use crate::fleet::{Fleet, FleetAnswer, Named, Question};
+use beegate_fleet::{FleetView, Stranger};
 
 /// Where its calls go.
 pub(super) const FLEET: &str = "/beegate.fleet.v1.Fleet/";
@@ -114,7 +114,7 @@ impl Watch {
 }
 
 fn message(answer: FleetAnswer) -> pb::GatewaysResponse {
-    let mapped = |one: crate::api::fleet::Mapped| pb::PartitionMapping {
+    let mapped = |one: crate::fleet::Mapped| pb::PartitionMapping {
         partition: i32::from(one.partition),
         broker: one.broker,
         gateway: one.gateway,

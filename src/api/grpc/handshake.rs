@@ -8,12 +8,12 @@ use rustls::ServerConfig;
 use tokio_rustls::TlsAcceptor;
 
 use super::transport::{ClientIo, ClientSocket, SocketIo};
-use crate::api::handshakes;
-use crate::config::Config;
-use crate::metrics::Registry;
-use crate::metrics::tls::Surface;
-use crate::model::Principal;
-use crate::tls::{self, HANDSHAKE_TIMEOUT, ServerTls, TlsError};
+use crate::handshakes;
+use beegate_config::Config;
+use beegate_metrics::Registry;
+use beegate_metrics::tls::Surface;
+use beegate_model::Principal;
+use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT, ServerTls, TlsError};
 
 /// What HTTP/2 over TLS is called (RFC 9113, section 3.1); gRPC is nothing else.
 const ALPN: &[&[u8]] = &[b"h2"];

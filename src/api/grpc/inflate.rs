@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use flate2::write::GzDecoder;
 
-use crate::actors::gateway::RequestBytes;
-use crate::error::GatewayError;
+use beegate_actors::gateway::RequestBytes;
+use beegate_error::GatewayError;
 
 /// The smallest and the largest piece of a message, in bytes.
 const PIECE_MIN: usize = 4 * 1024;

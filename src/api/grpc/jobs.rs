@@ -12,9 +12,9 @@ use super::body::Ledger;
 use super::convert::job::activated;
 use super::proto as pb;
 use super::status::status;
-use crate::actors::gateway::{JobDeliveries, JobDelivery, Returned};
-use crate::config::Compatibility;
-use crate::model::Millis;
+use beegate_actors::gateway::{JobDeliveries, JobDelivery, Returned};
+use beegate_config::Compatibility;
+use beegate_model::Millis;
 
 /// The answers of a poll.
 pub fn poll(

@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::body::CallBody;
 use super::{fleet_proto, proto};
-use crate::metrics::grpc::{GrpcMetrics, Rpc, RunningCall, Streams};
+use beegate_metrics::grpc::{GrpcMetrics, Rpc, RunningCall, Streams};
 use prost::Message as _;
 
 /// Bytes before each message: whether it is compressed, and its length.

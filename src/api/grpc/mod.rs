@@ -7,7 +7,6 @@
 //! failure looks as clients know it.
 
 pub mod body;
-pub mod codec;
 pub mod connection;
 pub mod convert;
 pub mod dialect;
@@ -28,24 +27,5 @@ pub mod topology;
 pub mod transport;
 pub mod xds;
 
+pub use beegate_proto::{fleet as fleet_proto, gateway as proto};
 pub use server::{GrpcServer, ServeError, serve, serve_guarded};
-
-/// The messages and the service as generated from `proto/gateway.proto`.
-#[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
-pub mod proto {
-    include!("../../../proto/generated/gateway_protocol.rs");
-
-    /// The descriptors of the service and its messages.
-    pub const FILE_DESCRIPTOR_SET: &[u8] =
-        include_bytes!("../../../proto/generated/gateway_descriptor.bin");
-}
-
-/// The messages and the service as generated from `proto/fleet.proto`.
-#[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
-pub mod fleet_proto {
-    include!("../../../proto/generated/beegate.fleet.v1.rs");
-
-    /// The descriptors of the service and its messages.
-    pub const FILE_DESCRIPTOR_SET: &[u8] =
-        include_bytes!("../../../proto/generated/fleet_descriptor.bin");
-}

@@ -1,9 +1,9 @@
 //! What a path of gRPC asks for.
 
-use crate::actors::gateway::Purpose;
-use crate::api::call::CallKind::{self, Command};
-use crate::journal::Operation;
-use crate::model::CommandKind as Kind;
+use crate::call::CallKind::{self, Command};
+use beegate_actors::gateway::Purpose;
+use beegate_journal::Operation;
+use beegate_model::CommandKind as Kind;
 
 /// What the paths of the rpcs begin with.
 pub(super) const GATEWAY: &str = "/gateway_protocol.Gateway/";

@@ -22,8 +22,8 @@ use tonic::Status;
 
 use super::inflate::{Inflate, InflateError};
 use super::status::{status, too_large};
-use crate::actors::gateway::RequestBytes;
-use crate::config::Compatibility;
+use beegate_actors::gateway::RequestBytes;
+use beegate_config::Compatibility;
 
 /// Bytes before a message: a flag and its length.
 const HEADER: usize = 5;
@@ -243,7 +243,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
-    use crate::actors::gateway::Purpose;
+    use beegate_actors::gateway::Purpose;
 
     /// A body of these pieces; then it ends, or stays silent.
     struct Pieces(VecDeque<Bytes>, bool);

@@ -20,22 +20,22 @@ use super::reflection::Reflection;
 use super::service::{GatewayService, Settings};
 use super::transport::{ClientIo, ClientSocket};
 use super::xds::Xds;
-use crate::actors::gateway::{Gateway, SessionInfo};
-use crate::api::addresses::{Addresses, Counted};
-use crate::api::call::{Caller, Guard};
-use crate::api::fleet::Fleet;
-use crate::api::limits::flood::{Allowance, FloodWatch};
-use crate::api::limits::lifetime::{Lifetime, Terms};
-use crate::api::limits::shedding::Pool;
-use crate::api::listeners;
-use crate::api::proxies::{self, Opening, Proxies};
-use crate::auth::Authenticator;
-use crate::config::{self, Config};
-use crate::metrics::connections::{Connections, Reason};
-use crate::metrics::grpc::GrpcMetrics;
-use crate::model::{Frontend, Principal};
-use crate::task;
-use crate::tls::TlsError;
+use crate::addresses::{Addresses, Counted};
+use crate::call::{Caller, Guard};
+use crate::fleet::Fleet;
+use crate::limits::flood::{Allowance, FloodWatch};
+use crate::limits::lifetime::{Lifetime, Terms};
+use crate::limits::shedding::Pool;
+use crate::listeners;
+use crate::proxies::{self, Opening, Proxies};
+use beegate_actors::gateway::{Gateway, SessionInfo};
+use beegate_auth::Authenticator;
+use beegate_config::{self as config, Config};
+use beegate_metrics::connections::{Connections, Reason};
+use beegate_metrics::grpc::GrpcMetrics;
+use beegate_model::{Frontend, Principal};
+use beegate_runtime::task;
+use beegate_tls::TlsError;
 
 /// Pause after a failed accept, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -64,7 +64,7 @@ pub enum ServeError {
     Descriptors(#[from] prost::DecodeError),
     /// Callers cannot be authenticated.
     #[error(transparent)]
-    Authentication(#[from] crate::auth::StartError),
+    Authentication(#[from] beegate_auth::StartError),
     /// Connections cannot be secured.
     #[error(transparent)]
     Tls(#[from] TlsError),

@@ -15,14 +15,14 @@ use super::convert::{decision, deployment, job, message, process_instance, varia
 use super::proto::gateway_server::Gateway as GatewayRpcs;
 use super::proto::{self as pb};
 use super::{jobs, status::status, topology};
-use crate::actors::gateway::{Gateway, SessionHandle};
-use crate::api::call::{Caller, Newer, created as noted, execute_as, idempotency_key};
-use crate::api::fleet::Fleet;
-use crate::clock::Clock;
-use crate::config::Compatibility;
-use crate::error::GatewayError;
-use crate::journal::{About, about};
-use crate::model::{Command, Frontend, Reply};
+use crate::call::{Caller, Newer, created as noted, execute_as, idempotency_key};
+use crate::fleet::Fleet;
+use beegate_actors::gateway::{Gateway, SessionHandle};
+use beegate_config::Compatibility;
+use beegate_error::GatewayError;
+use beegate_journal::{About, about};
+use beegate_model::{Command, Frontend, Reply};
+use beegate_runtime::clock::Clock;
 
 /// What is configured of the rpcs.
 #[derive(Clone, Copy, Debug)]

@@ -13,8 +13,8 @@ use prost_types::Any;
 use tonic::{Code, Status};
 use tonic_types::pb::{ErrorInfo, RetryInfo};
 
-use crate::config::Compatibility;
-use crate::error::{ErrorClass, GatewayError};
+use beegate_config::Compatibility;
+use beegate_error::{ErrorClass, GatewayError};
 
 /// Most bytes of the two headers together.
 const MAX_HEADERS: usize = 4 * 1024;
@@ -163,7 +163,7 @@ fn truncated(mut text: String, most: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{ErrorCode, RejectionType};
+    use beegate_model::{ErrorCode, RejectionType};
 
     const EXACT: Compatibility = Compatibility { exact: true };
     const OURS: Compatibility = Compatibility { exact: false };

@@ -1,8 +1,8 @@
 //! The Topology rpc, answered from the gateway's own view (command-api §6.2).
 
 use super::proto as pb;
-use crate::api::GATEWAY_VERSION;
-use crate::model::{BrokerView, ClusterView, PartitionHealth, PartitionRole, ReplicaView};
+use crate::GATEWAY_VERSION;
+use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole, ReplicaView};
 use pb::partition::{PartitionBrokerHealth, PartitionBrokerRole};
 
 /// The cluster as clients see it. Never fails; before any broker is known it is all but empty.
@@ -65,7 +65,7 @@ fn split(address: &str) -> (String, i32) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{BrokerId, Millis, PartitionId, PartitionView};
+    use beegate_model::{BrokerId, Millis, PartitionId, PartitionView};
 
     #[test]
     fn before_any_broker_is_known() {

@@ -25,8 +25,8 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
-use crate::actors::gateway::Recall;
-use crate::api::limits::activity::Activity;
+use crate::limits::activity::Activity;
+use beegate_actors::gateway::Recall;
 
 /// How long delivered jobs are remembered of which no sign of receipt came.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(1);

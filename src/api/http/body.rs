@@ -9,8 +9,8 @@ use actix_web::web::Payload;
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
 
-use crate::actors::gateway::RequestBytes;
-use crate::error::GatewayError;
+use beegate_actors::gateway::RequestBytes;
+use beegate_error::GatewayError;
 
 /// Why a body could not be read.
 #[derive(Clone, Debug, PartialEq, Eq)]

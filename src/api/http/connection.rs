@@ -9,13 +9,13 @@ use std::time::Duration;
 use actix_web::http::Version;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
-use crate::actors::gateway::SessionHandle;
-use crate::api::addresses::Counted;
-use crate::api::limits::activity::Activity;
-use crate::api::limits::farewell::Wish;
-use crate::api::pages::Arrived;
-use crate::error::GatewayError;
-use crate::journal::Client;
+use crate::addresses::Counted;
+use crate::limits::activity::Activity;
+use crate::limits::farewell::Wish;
+use crate::pages::Arrived;
+use beegate_actors::gateway::SessionHandle;
+use beegate_error::GatewayError;
+use beegate_journal::Client;
 
 /// What is kept with a connection for its requests; it ends with the connection.
 #[derive(Debug)]

@@ -35,14 +35,14 @@ use super::reads;
 use super::router::Found;
 use super::unauthenticated;
 use super::v2;
-use crate::actors::gateway::{Gateway, SessionHandle};
-use crate::api::call::{self, Caller, execute, execute_as, idempotency_key};
-use crate::api::fleet::Question;
-use crate::config::KeyForm;
-use crate::error::GatewayError;
-use crate::journal::{self, Call as Journaled, Client, Headers, Operation, note};
-use crate::model::{self, ClusterView, Command, CommandKind, Key, Route};
-use crate::wire::DecodeError;
+use crate::call::{self, Caller, execute, execute_as, idempotency_key};
+use crate::fleet::Question;
+use beegate_actors::gateway::{Gateway, SessionHandle};
+use beegate_config::KeyForm;
+use beegate_error::GatewayError;
+use beegate_journal::{self as journal, Call as Journaled, Client, Headers, Operation, note};
+use beegate_model::{self as model, ClusterView, Command, CommandKind, Key, Route};
+use beegate_wire::DecodeError;
 
 /// Answers a request, and leaves an entry of it in the journal.
 pub(super) async fn handle(

@@ -7,10 +7,10 @@ use super::json::Object;
 use super::media::{self, JSON, PLAIN, PROBLEM};
 use super::plain::Plain;
 use super::problem::Problem;
-use crate::api::call::CallKind;
-use crate::journal::Operation;
-use crate::model::{Command, CommandKind, Reply};
-use crate::wire::DecodeError;
+use crate::call::CallKind;
+use beegate_journal::Operation;
+use beegate_model::{Command, CommandKind, Reply};
+use beegate_wire::DecodeError;
 
 const MULTIPART: &str = "multipart/form-data";
 /// What the content of a document is served as, whatever it is: no browser may run it.

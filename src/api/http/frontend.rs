@@ -19,19 +19,19 @@ use super::problem::Problem;
 use super::reads::{self, Reads};
 use super::router::Router;
 use super::v2::ENDPOINTS;
-use crate::actors::gateway::{Gateway, RequestBytes};
-use crate::api::call::{Caller, Guard};
-use crate::api::fleet::Fleet;
-use crate::api::lifecycle::Lifecycle;
-use crate::api::pages::Pages;
-use crate::api::physical_tenant;
-use crate::api::proxies::Proxies;
-use crate::auth::Authenticator;
-use crate::config::{BasePath, Config, KeyForm, Keys};
-use crate::journal::Client;
-use crate::metrics::http::HttpMetrics;
-use crate::model::ClusterView;
-use crate::model::Frontend::Rest;
+use crate::call::{Caller, Guard};
+use crate::fleet::Fleet;
+use crate::lifecycle::Lifecycle;
+use crate::pages::Pages;
+use crate::physical_tenant;
+use crate::proxies::Proxies;
+use beegate_actors::gateway::{Gateway, RequestBytes};
+use beegate_auth::Authenticator;
+use beegate_config::{BasePath, Config, KeyForm, Keys};
+use beegate_journal::Client;
+use beegate_metrics::http::HttpMetrics;
+use beegate_model::ClusterView;
+use beegate_model::Frontend::Rest;
 
 /// The frontend's parts. Immutable after the start.
 #[derive(Debug)]

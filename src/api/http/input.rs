@@ -5,9 +5,9 @@ use bytes::Bytes;
 use super::json::{FromJson, Unreadable};
 use super::multipart::Part;
 use super::problem::Problem;
-use crate::api::call::{Caller, Newer, TooOld};
-use crate::model::{ClusterView, Command, CommandKind, Key, Route};
-use crate::wire::record::Record;
+use crate::call::{Caller, Newer, TooOld};
+use beegate_model::{ClusterView, Command, CommandKind, Key, Route};
+use beegate_wire::record::Record;
 
 /// A request, ready to be translated.
 #[derive(Debug)]

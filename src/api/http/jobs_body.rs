@@ -12,7 +12,7 @@ use bytes::Bytes;
 use tokio::time::Sleep;
 
 use super::connection::LastWord;
-use crate::actors::gateway::JobDelivery;
+use beegate_actors::gateway::JobDelivery;
 
 /// Written piece by piece, so that the end is reached only when all but the last piece left for
 /// the client.
@@ -107,7 +107,7 @@ mod tests {
     use std::sync::mpsc;
 
     use super::*;
-    use crate::actors::gateway::Delivered;
+    use beegate_actors::gateway::Delivered;
 
     fn body(json: &str, version: Version) -> (JobsBody, mpsc::Receiver<Delivered>) {
         let (told, outcome) = mpsc::channel();

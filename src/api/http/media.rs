@@ -2,8 +2,8 @@
 
 use actix_web::http::header::{self, HeaderMap, HeaderValue};
 
-use crate::config::{KeyForm, Keys};
-use crate::model::{ClusterView, Release};
+use beegate_config::{KeyForm, Keys};
+use beegate_model::{ClusterView, Release};
 
 /// What answers and bodies are by default.
 pub(super) const JSON: &str = "application/json";
@@ -184,7 +184,7 @@ pub(super) fn error_form(headers: &HeaderMap) -> ErrorForm {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::call::tests::cluster_of;
+    use crate::call::tests::cluster_of;
 
     fn headers(name: header::HeaderName, value: &'static str) -> HeaderMap {
         let mut headers = HeaderMap::new();

@@ -33,7 +33,7 @@ mod multipart;
 mod openapi;
 mod page;
 mod plain;
-pub(in crate::api) mod problem;
+pub(crate) mod problem;
 mod reads;
 mod router;
 mod socket;
@@ -54,16 +54,16 @@ use actix_web::dev::AppConfig;
 use actix_web::web::{self, Data};
 
 use accept::{Accepting, Door};
-pub(in crate::api) use fallback::Miss;
+pub(crate) use fallback::Miss;
 use socket::ClientIo;
 
-use crate::actors::gateway::Gateway;
-use crate::api::handshakes::Secured;
-use crate::api::lifecycle::Lifecycle;
-use crate::api::listeners;
-use crate::api::server::{Port, Server, Serves, Threads};
-use crate::auth::Authenticator;
-use crate::config::Config;
+use crate::handshakes::Secured;
+use crate::lifecycle::Lifecycle;
+use crate::listeners;
+use crate::server::{Port, Server, Serves, Threads};
+use beegate_actors::gateway::Gateway;
+use beegate_auth::Authenticator;
+use beegate_config::Config;
 
 /// actix-http reckons from a time that is up to half a second old, and never notices a deadline that was
 /// over when it was set: a client that said half a head would stay. So deadlines of heads are this much later.

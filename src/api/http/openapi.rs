@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::config::BasePath;
+use beegate_config::BasePath;
 
 /// Written by hand; the tests compare it with the table of endpoints and with recorded answers.
 const DOCUMENT: &str = include_str!("openapi.json");
@@ -125,7 +125,7 @@ pub(super) mod tests {
     }
 
     /// Fails unless the answer of an endpoint is described.
-    pub(in crate::api::http) fn check_answer(endpoint: &Endpoint, status: u64, body: &Value) {
+    pub(in crate::http) fn check_answer(endpoint: &Endpoint, status: u64, body: &Value) {
         let document = document();
         let described = operation(&document, endpoint);
         let id = described["operationId"].as_str().expect("an operation");
@@ -151,7 +151,7 @@ pub(super) mod tests {
     #[test]
     fn recorded_answers_are_described() {
         let router = Router::new(ENDPOINTS, false);
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/rest");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/rest");
         let mut checked = 0;
         for file in fs::read_dir(folder).expect("the recordings") {
             let path = file.expect("an entry").path();

@@ -4,8 +4,8 @@
 use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse};
 
-use crate::api::assets::{Page, files, respond};
-use crate::config::BasePath;
+use crate::assets::{Page, files, respond};
+use beegate_config::BasePath;
 
 const PAGE: Page = Page(files!(
     "page": "page.html", "processes.css", "main.js", "api.js", "bpmn.js", "changes.js", "deploy.js",
@@ -28,6 +28,6 @@ pub(super) fn handle(request: &HttpRequest, base: &BasePath) -> Option<HttpRespo
 mod tests {
     #[test]
     fn the_page_is_whole_and_small() {
-        crate::api::assets::check(&super::PAGE, 120_000);
+        crate::assets::check(&super::PAGE, 120_000);
     }
 }

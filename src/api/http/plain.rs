@@ -7,12 +7,12 @@ use bytes::Bytes;
 use super::input::Input;
 use super::json::{FromJson, Object, Variables, document, members};
 use super::problem::{Problem, Violations};
-use crate::api::call::is_blank;
-use crate::model::{Command, CommandKind, Key, PartitionId, Reply, Route};
-use crate::wire::DecodeError;
-use crate::wire::msgpack::json::{JsonDialect, json_to_msgpack};
-use crate::wire::msgpack::{Kind, Reader};
-use crate::wire::record::{Binary, property_bytes, with_properties};
+use crate::call::is_blank;
+use beegate_model::{Command, CommandKind, Key, PartitionId, Reply, Route};
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
+use beegate_wire::msgpack::{Kind, Reader};
+use beegate_wire::record::{Binary, property_bytes, with_properties};
 
 /// What such an endpoint does.
 #[derive(Clone, Copy, Debug)]
@@ -171,8 +171,8 @@ impl Plain {
 mod tests {
     use super::super::json::{Style, object};
     use super::*;
-    use crate::api::call::Caller;
-    use crate::model::{ClusterView, Frontend, ValueType};
+    use crate::call::Caller;
+    use beegate_model::{ClusterView, Frontend, ValueType};
 
     const MEMBERS: &[Member] = &[
         Member::needed("name", Type::Text),

@@ -7,14 +7,14 @@ use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
 
 use super::json::{Object, Style, Unreadable, object};
-use crate::error::{ErrorClass, GatewayError};
-use crate::model::RejectionType;
-use crate::wire::DecodeError;
-use crate::wire::msgpack::json::JsonError;
+use beegate_error::{ErrorClass, GatewayError};
+use beegate_model::RejectionType;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::json::JsonError;
 
 /// A failed request, before it is known which path it was for (rest-v2 §3.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::api) struct Problem {
+pub(crate) struct Problem {
     status: StatusCode,
     title: Cow<'static, str>,
     detail: Cow<'static, str>,
@@ -29,7 +29,7 @@ const BAD_REQUEST: &str = "Bad Request";
 
 impl Problem {
     /// A problem of this status.
-    pub(in crate::api) fn new(
+    pub(crate) fn new(
         status: StatusCode,
         title: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
@@ -38,7 +38,7 @@ impl Problem {
     }
 
     /// Its status.
-    pub(in crate::api) fn status(&self) -> StatusCode {
+    pub(crate) fn status(&self) -> StatusCode {
         self.status
     }
 
@@ -74,7 +74,7 @@ impl Problem {
     }
 
     /// The response; `path` is the request's path without its query.
-    pub(in crate::api) fn response(&self, path: &str) -> HttpResponse {
+    pub(crate) fn response(&self, path: &str) -> HttpResponse {
         let mut body = String::with_capacity(128);
         let written = object(&mut body, Style::PLAIN, |o| {
             o.text("type", "about:blank");

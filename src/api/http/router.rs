@@ -6,9 +6,9 @@ use actix_web::http::header::{CONTENT_TYPE, HeaderMap};
 use super::endpoint::{Body, Endpoint};
 use super::fallback::Miss;
 use super::media;
-use crate::api::physical_tenant;
-use crate::config::BasePath;
-use crate::model::DEFAULT_GROUP;
+use crate::physical_tenant;
+use beegate_config::BasePath;
+use beegate_model::DEFAULT_GROUP;
 
 /// The endpoints, by number of path segments.
 #[derive(Debug)]

@@ -5,8 +5,8 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 
 use super::problem::Problem;
-use crate::api::call::Guard;
-use crate::auth::Refusal;
+use crate::call::Guard;
+use beegate_auth::Refusal;
 
 /// What responses carry where callers have to prove who they are.
 const HEADERS: [(HeaderName, &str); 3] = [

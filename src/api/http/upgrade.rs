@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::api::limits::activity::Activity;
+use crate::limits::activity::Activity;
 
 /// A connection of HTTP/1.1 whose offers are blanked out before anybody reads them.
 pub(super) struct WithoutOffers<T> {

@@ -9,8 +9,8 @@
 use std::time::Duration;
 
 use super::frames::{FrameHead, kind};
-use crate::config::{Abuse, Compatibility, Grpc, PingPolicy};
-use crate::metrics::connections::Reason;
+use beegate_config::{Abuse, Compatibility, Grpc, PingPolicy};
+use beegate_metrics::connections::Reason;
 
 /// Strikes that the JVM gateway forgives.
 const STRIKES_FORGIVEN: u32 = 2;
@@ -229,7 +229,7 @@ impl FloodWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use beegate_config::Config;
 
     fn head(kind: u8) -> FrameHead {
         FrameHead { length: 0, kind, flags: 0, stream: 0 }

@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::activity::Activity;
 use super::flood::FloodWatch;
 use super::frames::{FrameHead, Scanner, kind};
-use crate::metrics::connections::Reason;
+use beegate_metrics::connections::Reason;
 
 /// The code for clients that should calm down (RFC 9113, 7).
 const ENHANCE_YOUR_CALM: u8 = 0x0b;
@@ -164,8 +164,8 @@ mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
-    use crate::api::limits::flood::Allowance;
-    use crate::config::Config;
+    use crate::limits::flood::Allowance;
+    use beegate_config::Config;
 
     #[tokio::test]
     async fn the_offender_is_told_why_and_nothing_more_passes() {

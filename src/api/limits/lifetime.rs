@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use crate::config::{Abuse, Grpc, Rest};
-use crate::metrics::connections::Reason;
+use beegate_config::{Abuse, Grpc, Rest};
+use beegate_metrics::connections::Reason;
 
 /// Part of the age by which connections differ, up and down: those that came together, after a restart
 /// of another gateway, must not all leave together.
@@ -149,7 +149,7 @@ impl Lifetime {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
+    use beegate_config::Config;
 
     const fn secs(n: u64) -> Duration {
         Duration::from_secs(n)

@@ -1,6 +1,6 @@
 //! Which connections are told to go when this gateway has more than others of its fleet.
 //!
-//! How many is decided in [`crate::fleet`]. Here is who: those without a call first, the longest idle
+//! How many is decided in [`beegate_fleet`]. Here is who: those without a call first, the longest idle
 //! before others, then those with the fewest calls. Who came a moment ago stays: it was sent by somebody.
 
 use std::collections::BTreeMap;
@@ -10,10 +10,10 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::activity::Activity;
-use crate::actors::gateway::{FleetDoor, Leaving};
-use crate::config::Config;
-use crate::fleet::Shedding;
-use crate::model::Millis;
+use beegate_actors::gateway::{FleetDoor, Leaving};
+use beegate_config::Config;
+use beegate_fleet::Shedding;
+use beegate_model::Millis;
 
 /// How often is looked; what happens how often is for [`Shedding`] to say.
 const LOOK: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::config::ForwardedHeader;
+use beegate_config::ForwardedHeader;
 
 /// Most proxies of a chain.
 const PROXIES_MAX: usize = 32;

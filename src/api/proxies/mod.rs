@@ -14,16 +14,16 @@ use std::sync::Arc;
 use http::HeaderMap;
 use ipnet::IpNet;
 
-pub(in crate::api) use opening::{Early, Opening, Refused, more, open};
+pub(crate) use opening::{Early, Opening, Refused, more, open};
 
-use crate::config::{Config, ForwardedHeader, ProxyProtocol};
+use beegate_config::{Config, ForwardedHeader, ProxyProtocol};
 
 /// Most lines of the header that are looked at: no chain of proxies has more.
 const LINES_MAX: usize = 16;
 
 /// The proxies that are believed. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(in crate::api) struct Proxies {
+pub(crate) struct Proxies {
     trusted: Arc<[IpNet]>,
     header: ForwardedHeader,
     mode: ProxyProtocol,
@@ -32,30 +32,26 @@ pub(in crate::api) struct Proxies {
 impl Proxies {
     /// For a listener with this mode of the PROXY protocol. Networks that cannot be read were refused
     /// with the configuration.
-    pub(in crate::api) fn new(config: &Config, mode: ProxyProtocol) -> Self {
+    pub(crate) fn new(config: &Config, mode: ProxyProtocol) -> Self {
         let trusted = config.proxies.networks().unwrap_or_default().into();
         Self { trusted, header: config.proxies.header, mode }
     }
 
     /// Whether this is a proxy that is believed.
-    pub(in crate::api) fn trusts(&self, address: IpAddr) -> bool {
+    pub(crate) fn trusts(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         self.trusted.iter().any(|network| network.contains(&address))
     }
 
     /// The client that a request over a connection from `peer` is made for, if a trusted proxy says so.
-    pub(in crate::api) fn client(
-        &self,
-        peer: Option<SocketAddr>,
-        headers: &HeaderMap,
-    ) -> Option<IpAddr> {
+    pub(crate) fn client(&self, peer: Option<SocketAddr>, headers: &HeaderMap) -> Option<IpAddr> {
         self.client_of(peer, |name| {
             headers.get_all(name).iter().map(http::HeaderValue::as_bytes).collect()
         })
     }
 
     /// The same with headers that a function finds by their name.
-    pub(in crate::api) fn client_of<'a>(
+    pub(crate) fn client_of<'a>(
         &self,
         peer: Option<SocketAddr>,
         lines: impl FnOnce(&'static str) -> Vec<&'a [u8]>,

@@ -12,21 +12,21 @@ use tokio::net::TcpStream;
 
 use super::Proxies;
 use super::header::{self, LENGTH_MAX, Read};
-use crate::config::ProxyProtocol;
-use crate::metrics::connections::Reason;
+use beegate_config::ProxyProtocol;
+use beegate_metrics::connections::Reason;
 
 /// Whose a connection is.
 #[derive(Debug)]
-pub(in crate::api) struct Opening {
+pub(crate) struct Opening {
     /// The client.
-    pub(in crate::api) client: SocketAddr,
+    pub(crate) client: SocketAddr,
     /// What was read that is the client's.
-    pub(in crate::api) early: Bytes,
+    pub(crate) early: Bytes,
 }
 
 /// Why a connection is not served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::api) enum Refused {
+pub(crate) enum Refused {
     /// The header did not come in time.
     Late,
     /// It is wrong, missing, or from somebody who may not send it.
@@ -37,7 +37,7 @@ pub(in crate::api) enum Refused {
 
 impl Refused {
     /// As what it is counted; a client that went is nobody's fault.
-    pub(in crate::api) fn reason(self) -> Option<Reason> {
+    pub(crate) fn reason(self) -> Option<Reason> {
         match self {
             Self::Late => Some(Reason::SlowHeaders),
             Self::Header => Some(Reason::ProxyProtocol),
@@ -50,7 +50,7 @@ impl Refused {
 ///
 /// # Errors
 /// [`Refused`].
-pub(in crate::api) async fn open(
+pub(crate) async fn open(
     proxies: &Proxies,
     stream: &TcpStream,
     peer: SocketAddr,
@@ -90,7 +90,7 @@ async fn read(stream: &TcpStream, peer: SocketAddr, needed: bool) -> Result<Open
 }
 
 /// Reads what is there, so that there are at most `most` bytes; waits until there is something.
-pub(in crate::api) async fn more(
+pub(crate) async fn more(
     stream: &TcpStream,
     bytes: &mut BytesMut,
     most: usize,
@@ -116,14 +116,14 @@ pub(in crate::api) async fn more(
 
 /// A connection of which some bytes were read already.
 #[derive(Debug)]
-pub(in crate::api) struct Early<T> {
+pub(crate) struct Early<T> {
     early: Bytes,
     inner: T,
 }
 
 impl<T> Early<T> {
     /// Gives `early` before anything else from `inner`.
-    pub(in crate::api) fn new(early: Bytes, inner: T) -> Self {
+    pub(crate) fn new(early: Bytes, inner: T) -> Self {
         Self { early, inner }
     }
 }

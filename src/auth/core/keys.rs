@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::jwks::Key;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// How long keys outlive the last answer of the provider; the JVM gateway keeps them as long
 /// (gateway-behaviour §6).

@@ -2,7 +2,7 @@
 //! provider says.
 
 use super::jwt::Claims;
-use crate::model::Principal;
+use beegate_model::Principal;
 
 /// Whom a rule is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl Mapping {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::PrincipalSource;
+    use beegate_model::PrincipalSource;
 
     fn rule(who: Who, tenants: &[&str]) -> Rule {
         Rule { who, tenants: tenants.iter().map(|&tenant| tenant.to_owned()).collect() }

@@ -2,7 +2,7 @@
 
 use super::jwt::Claims;
 use super::refusal::Refusal;
-use crate::model::{Millis, Subject};
+use beegate_model::{Millis, Subject};
 
 /// What is demanded of claims.
 #[derive(Clone, Debug, Default)]

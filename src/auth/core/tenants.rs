@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// Most tenants one caller can have; more than any list of tenants a command could carry.
 const TENANTS_MAX: usize = 10_000;

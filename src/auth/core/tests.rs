@@ -10,7 +10,7 @@ use super::jwks::{self, JwksError, Key};
 use super::jwt::Token;
 use super::keys::{KeyCache, Lookup};
 use super::rules::{Rules, Verified};
-use crate::model::Millis;
+use beegate_model::Millis;
 
 #[path = "../../../tests/support/tokens.rs"]
 mod tokens;

@@ -5,7 +5,7 @@
 //! that a client that tries again and again costs little.
 
 use super::generations::Generations;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// A keyed digest of a user and password.
 pub type Digest = [u8; 32];

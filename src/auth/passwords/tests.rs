@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
 use super::*;
-use crate::config::Config;
+use beegate_config::Config;
 
 const FEW: NonZeroU32 = NonZeroU32::new(10_000).expect("more than 0");
 

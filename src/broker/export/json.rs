@@ -2,13 +2,13 @@
 
 use serde_json::{Value, json};
 
-use crate::broker::engine::{
+use crate::engine::{
     Change, Incident, Job, JobStep, Name, Place, Record, Resource, Subscription, UserTask,
 };
-use crate::broker::member::VERSION;
-use crate::model::{Key, PartitionId};
-use crate::wire::msgpack::json::msgpack_to_json;
-use crate::wire::record::{DecisionEvaluationRecord, Document, EvaluatedDecision};
+use crate::member::VERSION;
+use beegate_model::{Key, PartitionId};
+use beegate_wire::msgpack::json::msgpack_to_json;
+use beegate_wire::record::{DecisionEvaluationRecord, Document, EvaluatedDecision};
 
 /// What one record says: value type, intent, key and value.
 type Said = (&'static str, &'static str, Key, Value);

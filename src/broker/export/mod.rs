@@ -21,8 +21,8 @@ use std::thread::JoinHandle;
 
 use super::engine::Record;
 use super::management::ExportingMode;
-use crate::clock::Clock;
-use crate::model::PartitionId;
+use beegate_model::PartitionId;
+use beegate_runtime::clock::Clock;
 pub use json::records;
 use progress::Progress;
 use target::Target;

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::json;
-use crate::broker::engine::Record;
-use crate::broker::time::since_2024;
-use crate::model::{Millis, PartitionId};
+use crate::engine::Record;
+use crate::time::since_2024;
+use beegate_model::{Millis, PartitionId};
 
 /// Raise it when older releases cannot read what is written, and read the older one, too. The first one had no
 /// number: a list with the name, and the last position of each partition.

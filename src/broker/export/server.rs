@@ -13,7 +13,7 @@ use hyper_util::rt::TokioExecutor;
 
 use super::opensearch;
 use super::progress::Exported;
-use crate::tls;
+use beegate_tls as tls;
 
 /// How long a server may take for a request.
 const PATIENCE: Duration = Duration::from_secs(30);

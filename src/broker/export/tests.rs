@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::opensearch;
 use super::progress::{Exported, Progress};
 use super::target::Target;
-use crate::broker::engine::{Change, Record};
-use crate::model::{Key, Millis, PartitionId};
+use crate::engine::{Change, Record};
+use beegate_model::{Key, Millis, PartitionId};
 
 const NOW: Millis = Millis(1_800_000_000_000);
 const ONE: PartitionId = PartitionId(1);

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use super::progress::{Exported, Progress};
 use super::target::Target;
-use crate::broker::engine::Record;
-use crate::broker::management::ExportingMode;
-use crate::model::PartitionId;
+use crate::engine::Record;
+use crate::management::ExportingMode;
+use beegate_model::PartitionId;
 
 /// Time before something is tried again.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -22,9 +22,9 @@ use tokio::sync::{Barrier, mpsc};
 use super::engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
 use super::limits::Limits;
 use super::reply;
-use crate::model::intent::{deployment, job, process_instance};
-use crate::model::{BrokerId, ErrorCode, Key, PartitionId, ValueType};
-use crate::net::Responder;
+use beegate_model::intent::{deployment, job, process_instance};
+use beegate_model::{BrokerId, ErrorCode, Key, PartitionId, ValueType};
+use beegate_net::Responder;
 
 pub use task::PartitionTask;
 

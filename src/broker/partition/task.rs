@@ -10,16 +10,16 @@ use tokio::sync::{Barrier, mpsc};
 use tokio::time::{Instant, sleep_until};
 
 use super::{Engines, Partition, Shared, Submission, Work, exhausted, finishes_work};
-use crate::broker::engine::{Input, JobStream, Output, Record, RequestId, Response};
-use crate::broker::hub::Hub;
-use crate::broker::journal::{Batch, Journal};
-use crate::broker::led::{LeadError, Led, Processor};
-use crate::broker::limits::Limits;
-use crate::broker::time::Time;
-use crate::broker::{reply, siblings};
-use crate::model::{BrokerId, ErrorCode, Millis, PartitionId};
-use crate::net::Responder;
-use crate::task;
+use crate::engine::{Input, JobStream, Output, Record, RequestId, Response};
+use crate::hub::Hub;
+use crate::journal::{Batch, Journal};
+use crate::led::{LeadError, Led, Processor};
+use crate::limits::Limits;
+use crate::time::Time;
+use crate::{reply, siblings};
+use beegate_model::{BrokerId, ErrorCode, Millis, PartitionId};
+use beegate_net::Responder;
+use beegate_runtime::task;
 
 /// Inputs handled before other tasks get a turn.
 const BATCH: usize = 128;

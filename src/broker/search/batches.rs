@@ -16,7 +16,7 @@ use super::progress::end_done;
 use super::query::{Condition, Failure, Found, Wrong};
 use super::question::Question;
 use super::tables::{DECISION_INSTANCES, JOBS, PROCESS_INSTANCES};
-use crate::model::{Key, Millis};
+use beegate_model::{Key, Millis};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::Key;
+use beegate_model::Key;
 
 /// What is done with each item.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -65,7 +65,7 @@ mod key {
     use serde::{Deserialize as _, Deserializer, Serializer, de::Error as _};
     use serde_json::Value as Json;
 
-    use crate::model::Key;
+    use beegate_model::Key;
 
     pub fn serialize<S: Serializer>(key: &Key, to: S) -> Result<S::Ok, S::Error> {
         to.collect_str(key)

@@ -11,8 +11,8 @@ use super::directory::{Deed, Refused};
 use super::paging;
 use super::query::Found;
 use super::tables::CLUSTER_VARIABLES;
-use crate::broker::engine::ClusterVariables;
-use crate::wire::msgpack::json::{JsonDialect, json_to_msgpack};
+use crate::engine::ClusterVariables;
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 
 /// A variable; without a tenant it is everybody's.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use super::keys;
 use super::paging::{self, Rows};
 use super::query::{Condition, Failure, Found};
 use super::tables::{AUTHORIZATIONS, GROUPS, MAPPING_RULES, ROLES, TASK_LISTENERS, TENANTS, USERS};
-use crate::model::Key;
+use beegate_model::Key;
 
 /// What is known of somebody or something, by the names of the API.
 pub type Members = Map<String, Json>;

@@ -18,9 +18,9 @@ use tokio::net::TcpListener;
 use super::caller;
 use super::question::{Answer, BODY_BYTES, Question};
 use super::{Search, chance_text};
-use crate::broker::time::Time;
-use crate::model::{Millis, TENANTS_HEADER};
-use crate::task;
+use crate::time::Time;
+use beegate_model::{Millis, TENANTS_HEADER};
+use beegate_runtime::task;
 
 /// Serves until the runtime ends; gives the address before all paths. What changes is dated by `time`.
 ///

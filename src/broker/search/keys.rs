@@ -2,9 +2,9 @@
 
 use rusqlite::Connection;
 
-use crate::broker::time::since_2024;
-use crate::clock;
-use crate::model::{Key, PartitionId};
+use crate::time::since_2024;
+use beegate_model::{Key, PartitionId};
+use beegate_runtime::clock;
 
 /// A key that nothing else has: the engine's have not these two bits.
 ///

@@ -49,8 +49,8 @@ use tokio::sync::{Notify, oneshot};
 
 use super::engine::{ClusterWide, Record};
 use super::store::StoreError;
-use crate::chance;
-use crate::model::{Key, Millis, PartitionId};
+use beegate_model::{Key, Millis, PartitionId};
+use beegate_runtime::chance;
 
 pub use batches::Begun;
 pub use change::{Change, JobChanges};

@@ -7,7 +7,7 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::change::Change;
 use super::forgetting;
-use crate::model::{Key, Millis};
+use beegate_model::{Key, Millis};
 
 /// A change to make.
 #[derive(Clone, Debug, PartialEq)]

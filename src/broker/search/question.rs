@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// Largest request that is read.
 pub const BODY_BYTES: usize = 4 << 20;

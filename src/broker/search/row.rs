@@ -4,8 +4,8 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 
 use super::columns::Table;
-use crate::broker::engine::{Definition, Place};
-use crate::model::{Key, Millis};
+use crate::engine::{Definition, Place};
+use beegate_model::{Key, Millis};
 
 type Written = rusqlite::Result<()>;
 

@@ -4,8 +4,8 @@ use rusqlite::{Connection, Row};
 use serde_json::{Value as Json, json};
 
 use super::directory::Members;
-use crate::broker::bpmn::TaskEvent;
-use crate::broker::engine::TaskListener;
+use crate::bpmn::TaskEvent;
+use crate::engine::TaskListener;
 
 const EVENTS: [TaskEvent; 5] = [
     TaskEvent::Creating,

@@ -13,13 +13,13 @@ use super::tables::{
     PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
 };
 use super::waits;
-use crate::broker::engine::{
+use crate::engine::{
     Change, Definition, Entries, Incident, Job, JobState, JobStep, MessageWait, Place, Record,
     Resource, ResourceKind, Subscription, UserTask,
 };
-use crate::model::{Key, Millis, PartitionId};
-use crate::wire::msgpack::json::msgpack_to_json;
-use crate::wire::record::{DecisionEvaluationRecord, Document, JobRecord};
+use beegate_model::{Key, Millis, PartitionId};
+use beegate_wire::msgpack::json::msgpack_to_json;
+use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
 
 const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 

@@ -5,10 +5,10 @@ use serde_json::{Value as Json, json};
 use super::process::{deploy, send_to};
 use super::siblings::{create, take_jobs};
 use super::*;
-use crate::broker::search::{Answer, Question};
-use crate::model::CommandKind;
-use crate::wire::msgpack::Writer;
-use crate::wire::record::{
+use crate::search::{Answer, Question};
+use beegate_model::CommandKind;
+use beegate_wire::msgpack::Writer;
+use beegate_wire::record::{
     JobRecord, Record as _, ResourceDeletionRecord, property_bytes, with_properties,
 };
 
@@ -225,7 +225,7 @@ async fn a_batch_operation_that_is_not_there_cannot_be_suspended() {
     };
     let answer = ask(&messenger(), &broker, "command-api-2", reply::encode(&request)).await;
     let response = ExecuteCommandResponse::decode(&answer.unwrap()).unwrap();
-    assert_eq!(response.rejection_type, crate::model::RejectionType::NotFound);
+    assert_eq!(response.rejection_type, beegate_model::RejectionType::NotFound);
     assert_eq!(
         response.rejection_reason,
         "Expected to suspend a batch operation with key '7', but no such batch operation was found"

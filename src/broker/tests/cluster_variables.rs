@@ -4,9 +4,11 @@ use serde_json::{Value as Json, json};
 
 use super::process::{send_to, try_at};
 use super::*;
-use crate::model::{CommandKind as Kind, RejectionType};
-use crate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
-use crate::wire::record::{Binary, ExpressionRecord, Record as _, property_bytes, with_properties};
+use beegate_model::{CommandKind as Kind, RejectionType};
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+use beegate_wire::record::{
+    Binary, ExpressionRecord, Record as _, property_bytes, with_properties,
+};
 
 fn variable(tenant: Option<&str>, value: &Json) -> bytes::Bytes {
     let value = json_to_msgpack(&value.to_string(), JsonDialect::Strict).expect("JSON");

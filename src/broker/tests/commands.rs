@@ -3,10 +3,10 @@
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::model::PartitionId;
-use crate::wire::sbe::ExecuteQueryRequest;
-use crate::wire::sbe::admin::{AdminRequest, AdminResponse};
-use crate::wire::sbe::backup::BackupRequest;
+use beegate_model::PartitionId;
+use beegate_wire::sbe::ExecuteQueryRequest;
+use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
+use beegate_wire::sbe::backup::BackupRequest;
 
 #[tokio::test]
 async fn commands_are_answered_by_their_partition() {
@@ -83,7 +83,7 @@ async fn the_request_limit_spares_what_finishes_work() {
         assert_eq!(text, expected);
         let complete = ExecuteCommandRequest {
             value_type: ValueType::Job.to_wire(),
-            intent: crate::model::intent::job::COMPLETE,
+            intent: beegate_model::intent::job::COMPLETE,
             ..command("release")
         };
         let answer =
@@ -144,7 +144,7 @@ async fn management_requests_are_answered_or_refused() {
     let (code, text) = refused(&broker, "backup-api-1", backup()).await;
     assert_eq!(code, ErrorCode::UnsupportedMessage);
     assert!(text.starts_with("Cannot process backup requests. No backup store"), "{text}");
-    use crate::model::AdminRequestType as Kind;
+    use beegate_model::AdminRequestType as Kind;
     for (kind, mode) in [
         (Kind::PauseExporting, "PAUSED"),
         (Kind::SoftPauseExporting, "SOFT_PAUSED"),
@@ -197,11 +197,11 @@ async fn management_requests_are_answered_or_refused() {
 }
 
 fn backup() -> Bytes {
-    let kind = crate::model::BackupRequestType::TakeBackup;
+    let kind = beegate_model::BackupRequestType::TakeBackup;
     reply::encode(&BackupRequest { partition: 1, kind, backup_id: 7, pattern: false })
 }
 
-fn admin(kind: crate::model::AdminRequestType) -> Bytes {
+fn admin(kind: beegate_model::AdminRequestType) -> Bytes {
     let payload = Bytes::new();
     reply::encode(&AdminRequest { partition: 1, kind, broker: Some(0), key: -1, payload })
 }
@@ -249,18 +249,18 @@ async fn the_real_engine_answers_over_the_wire() {
     let request = ExecuteCommandRequest { value: Bytes::new(), ..command("") };
     let (code, text) = refused(&broker, "command-api-2", reply::encode(&request)).await;
     assert_eq!(code, ErrorCode::MalformedRequest, "{text}");
-    let job = crate::wire::record::JobRecord::default();
+    let job = beegate_wire::record::JobRecord::default();
     let request = ExecuteCommandRequest {
         value_type: ValueType::Job.to_wire(),
-        intent: crate::model::intent::job::COMPLETE,
+        intent: beegate_model::intent::job::COMPLETE,
         key: Key::new(PartitionId(2), 77).0,
-        value: crate::wire::record::Record::to_bytes(&job),
+        value: beegate_wire::record::Record::to_bytes(&job),
         ..command("")
     };
     let answer = ask(&messenger(), &broker, "command-api-2", reply::encode(&request)).await;
     let response = ExecuteCommandResponse::decode(&answer.unwrap()).unwrap();
     assert_eq!(response.record_type, RecordType::CommandRejection);
-    assert_eq!(response.rejection_type, crate::model::RejectionType::NotFound);
+    assert_eq!(response.rejection_type, beegate_model::RejectionType::NotFound);
     assert_eq!((response.partition, response.intent), (2, request.intent));
     assert!(response.rejection_reason.contains("but no such job"), "{response:?}");
     broker.stop();

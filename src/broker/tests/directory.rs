@@ -4,9 +4,9 @@ use serde_json::{Value as Json, json};
 
 use super::process::try_at;
 use super::*;
-use crate::broker::search::{Answer, Question};
-use crate::model::{CommandKind as Kind, RejectionType};
-use crate::wire::record::{property_bytes, with_properties};
+use crate::search::{Answer, Question};
+use beegate_model::{CommandKind as Kind, RejectionType};
+use beegate_wire::record::{property_bytes, with_properties};
 
 async fn ask(broker: &BrokerHandle, path: &str, body: Json) -> Answer {
     let question = Question {

@@ -6,9 +6,9 @@ use std::path::Path;
 use super::process::{deploy, document, send_to};
 use super::siblings::{create, take_jobs};
 use super::*;
-use crate::broker::store::Store;
-use crate::model::{CommandKind, PartitionId};
-use crate::wire::record::{JobRecord, MessageRecord, ProcessInstanceRecord, Record};
+use crate::store::Store;
+use beegate_model::{CommandKind, PartitionId};
+use beegate_wire::record::{JobRecord, MessageRecord, ProcessInstanceRecord, Record};
 
 fn broker_in(folder: &Path) -> Result<BrokerHandle, BrokerError> {
     let (mut config, cluster) = broker_config();

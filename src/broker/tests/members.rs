@@ -8,23 +8,24 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use uuid::Uuid;
 
 use super::*;
-use crate::gossip::{Event, SwimConfig};
-use crate::model::{
+use beegate_gossip::Event;
+use beegate_model::{
     BrokerId, MemberId, PartitionHealth, PartitionId, PartitionRole, StreamErrorCode,
 };
-use crate::net::{
+use beegate_net::membership::swim_config;
+use beegate_net::{
     Candidate, HandlerReply, Handlers, Membership, MembershipOptions, Message, ServeOptions,
 };
-use crate::wire::broker_info::{self, BrokerInfo};
-use crate::wire::configuration::{self, subject};
-use crate::wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY};
-use crate::wire::events::{decode_jobs_available, topics_to_property};
-use crate::wire::record::{JobPush, JobStreamMetadata, Record};
-use crate::wire::sbe::stream::{
+use beegate_wire::broker_info::{self, BrokerInfo};
+use beegate_wire::configuration::{self, subject};
+use beegate_wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY};
+use beegate_wire::events::{decode_jobs_available, topics_to_property};
+use beegate_wire::record::{JobPush, JobStreamMetadata, Record};
+use beegate_wire::sbe::stream::{
     AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
     RemoveStreamRequest, StreamError,
 };
-use crate::wire::swim::{Properties, Version};
+use beegate_wire::swim::{Properties, Version};
 
 /// How the fake gateway answers pushes.
 const ACCEPT: u8 = 0;
@@ -44,7 +45,7 @@ pub struct Gateway {
 
 impl Gateway {
     pub async fn join(id: &str, broker: &BrokerHandle) -> Self {
-        let (listener, udp) = crate::net::bind("127.0.0.1", 0).await.unwrap();
+        let (listener, udp) = beegate_net::bind("127.0.0.1", 0).await.unwrap();
         let address = Address::new("127.0.0.1", udp.local_addr().unwrap().port());
         let options = EndpointOptions { connect_timeout: TIMEOUT, frame_bytes_max: 1 << 20 };
         let endpoint = Endpoint::new("zeebe-cluster", address, options);
@@ -78,7 +79,7 @@ impl Gateway {
                 TOPICS_PROPERTY.to_owned(),
                 topics_to_property(&topics),
             )]),
-            config: SwimConfig::from((&cluster.membership, 100)),
+            config: swim_config(&cluster.membership, 100),
             contact_points: vec![broker.internal_address().clone()],
             seed: 5,
         };

@@ -19,11 +19,11 @@ use bytes::Bytes;
 
 use super::engine::Engine;
 use super::*;
-use crate::model::{ErrorCode, Key, RecordType, ValueType};
-use crate::net::{Endpoint, EndpointOptions, Messenger, MessengerOptions, RequestError};
-use crate::wire::record::AuthInfo;
-use crate::wire::sbe::Message as _;
-use crate::wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Header};
+use beegate_model::{ErrorCode, Key, RecordType, ValueType};
+use beegate_net::{Endpoint, EndpointOptions, Messenger, MessengerOptions, RequestError};
+use beegate_wire::record::AuthInfo;
+use beegate_wire::sbe::Message as _;
+use beegate_wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Header};
 use script::Script;
 
 pub const TIMEOUT: Duration = Duration::from_secs(10);

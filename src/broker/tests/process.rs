@@ -3,13 +3,13 @@
 
 use super::members::Gateway;
 use super::*;
-use crate::model::{CommandKind, PartitionId};
-use crate::wire::msgpack::Writer;
-use crate::wire::record::{
+use beegate_model::{CommandKind, PartitionId};
+use beegate_wire::msgpack::Writer;
+use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, Document, JobPush, JobRecord, MessageRecord,
     ProcessInstanceCreationRecord, ProcessInstanceResultRecord, Record,
 };
-use crate::wire::sbe::stream::PushStreamRequest;
+use beegate_wire::sbe::stream::PushStreamRequest;
 
 pub const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <bpmn:definitions xmlns:bpmn="http://www.omg.org/spec/BPMN/20100524/MODEL"

@@ -1,13 +1,13 @@
 //! An engine that does what the value of a command says.
 
-use crate::broker::engine::{
+use crate::engine::{
     CommandInput, EngineStats, Input, JobStream, JournalError, Output, PartitionMessage, Record,
     RequestId, Response,
 };
-use crate::broker::led::Processor;
-use crate::broker::store::Kept;
-use crate::model::{Key, Millis, PartitionId};
-use crate::wire::record::JobRecord;
+use crate::led::Processor;
+use crate::store::Kept;
+use beegate_model::{Key, Millis, PartitionId};
+use beegate_wire::record::JobRecord;
 
 /// | value | what happens |
 /// |---|---|
@@ -81,7 +81,7 @@ fn message(to: u16, through: u64) -> Output {
 fn answer(request: RequestId, value: &str) -> Output {
     let response = Response::Event {
         key: Key(7),
-        value_type: crate::model::ValueType::Message,
+        value_type: beegate_model::ValueType::Message,
         intent: 1,
         value: value.to_owned().into(),
     };

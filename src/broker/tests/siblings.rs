@@ -4,8 +4,9 @@ use std::path::Path;
 
 use super::process::{deploy, document, send_to};
 use super::*;
-use crate::model::{CommandKind, PartitionId};
-use crate::wire::record::{
+use beegate_model::{CommandKind, PartitionId};
+use beegate_net::HAND_OVER;
+use beegate_wire::record::{
     JobBatchRecord, JobRecord, MessageRecord, ProcessInstanceCreationRecord, Record,
 };
 
@@ -107,9 +108,9 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
     eventually(|| zero.observe()["members"] == 2).await;
 
     // An operator's rebalancing brings it home.
-    let step_down = crate::wire::sbe::admin::AdminRequest {
+    let step_down = beegate_wire::sbe::admin::AdminRequest {
         partition: 2,
-        kind: crate::model::AdminRequestType::StepDownIfNotPrimary,
+        kind: beegate_model::AdminRequestType::StepDownIfNotPrimary,
         broker: None,
         key: -1,
         payload: Bytes::new(),

@@ -4,9 +4,9 @@ use serde_json::{Value as Json, json};
 
 use super::process::{send_to, try_at};
 use super::*;
-use crate::model::{CommandKind as Kind, RejectionType};
-use crate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
-use crate::wire::record::{
+use beegate_model::{CommandKind as Kind, RejectionType};
+use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, ProcessInstanceCreationRecord,
     Record as _,
 };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::config::ClientCertificates;
+use crate::ClientCertificates;
 
 fn file(text: &str) -> Layers {
     Layers { file: Some(("gate.toml".to_owned(), text.to_owned())), ..Layers::default() }

@@ -10,7 +10,7 @@
 //! and rack alone, so that all gateways give the same.
 
 use super::view::{FleetMember, FleetView};
-use crate::model::{BrokerId, BrokerView, ClusterView, PartitionId};
+use beegate_model::{BrokerId, BrokerView, ClusterView, PartitionId};
 
 /// Partitions that are mapped; a cluster has at most as many (command-api §3.1).
 const PARTITIONS_MAX: i32 = 8192;

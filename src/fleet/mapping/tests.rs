@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::super::announcement::Announcement;
 use super::*;
-use crate::model::{MemberId, Millis, PartitionView};
+use beegate_model::{MemberId, Millis, PartitionView};
 
 #[derive(Clone, Debug)]
 struct Gateway {

@@ -3,8 +3,8 @@
 //! What of it is new to this gateway is not kept, so a gateway tells nobody: brokers would merge the
 //! loss. They tell it to each other.
 
-use crate::model::{ChangeStatus, ConfigurationView, PartitionId, Release};
-use crate::wire::configuration::{
+use beegate_model::{ChangeStatus, ConfigurationView, PartitionId, Release};
+use beegate_wire::configuration::{
     self, ChangeStatus as Told, ClusterTopology, ConfigurationError, Requests, RoutingState,
 };
 

@@ -15,13 +15,13 @@ mod tests;
 use std::sync::Arc;
 
 use super::{Event, KnownMember};
-use crate::model::{
+use beegate_model::{
     BrokerId, BrokerView, ClusterView, MemberId, MemberState, MemberView, Millis, PartitionHealth,
     PartitionId, Release, ReplicaView,
 };
-use crate::wire::broker_info::{self, BrokerInfo, PropertyError};
-use crate::wire::configuration::ConfigurationError;
-use crate::wire::swim::{Address, Member};
+use beegate_wire::broker_info::{self, BrokerInfo, PropertyError};
+use beegate_wire::configuration::ConfigurationError;
+use beegate_wire::swim::{Address, Member};
 pub use configuration::Configuration;
 use partitions::Partitions;
 

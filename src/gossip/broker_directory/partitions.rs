@@ -1,7 +1,7 @@
 //! Roles per partition.
 
-use crate::model::{BrokerId, Millis, PartitionId, PartitionRole, PartitionView};
-use crate::wire::broker_info::BrokerInfo;
+use beegate_model::{BrokerId, Millis, PartitionId, PartitionRole, PartitionView};
+use beegate_wire::broker_info::BrokerInfo;
 
 /// How long a leader that denied or vanished is not believed to lead, at first. Short, because a
 /// leader that only lost a connection stays unused as long.

@@ -1,11 +1,11 @@
 //! The bookkeeping rules, on golden broker infos and configurations.
 
 use super::*;
-use crate::gossip::Swim;
-use crate::gossip::{SwimConfig, SwimIdentity};
-use crate::model::PartitionRole;
-use crate::wire::configuration::{self, ClusterTopology};
-use crate::wire::swim::Properties;
+use crate::Swim;
+use crate::{SwimConfig, SwimIdentity};
+use beegate_model::PartitionRole;
+use beegate_wire::configuration::{self, ClusterTopology};
+use beegate_wire::swim::Properties;
 
 const NOW: Millis = Millis(1_700_000_000_000);
 

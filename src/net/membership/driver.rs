@@ -12,18 +12,18 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::members::{Contact, Members};
-use crate::chance::select;
-use crate::clock::Clock;
-use crate::gossip::SwimIdentity;
-use crate::gossip::{Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig};
-use crate::model::Millis;
-use crate::net::endpoint::Endpoint;
-use crate::net::handlers::Responder;
-use crate::net::messaging::Messenger;
-use crate::net::sockets::UdpSocket;
-use crate::task;
-use crate::wire::address::Address;
-use crate::wire::swim::{
+use crate::endpoint::Endpoint;
+use crate::handlers::Responder;
+use crate::messaging::Messenger;
+use crate::sockets::UdpSocket;
+use beegate_gossip::SwimIdentity;
+use beegate_gossip::{Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig};
+use beegate_model::Millis;
+use beegate_runtime::chance::select;
+use beegate_runtime::clock::Clock;
+use beegate_runtime::task;
+use beegate_wire::address::Address;
+use beegate_wire::swim::{
     Datagram, GOSSIP_SUBJECT, Member, Request, Response, decode_gossip, encode_gossip,
 };
 

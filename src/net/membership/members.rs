@@ -1,9 +1,9 @@
 //! What a membership shows of the members.
 
-use crate::gossip::{Counters, KnownMember};
-use crate::model::MemberId;
-use crate::wire::address::Address;
-use crate::wire::swim::Member;
+use beegate_gossip::{Counters, KnownMember};
+use beegate_model::MemberId;
+use beegate_wire::address::Address;
+use beegate_wire::swim::Member;
 
 /// All members as of some moment.
 #[derive(Clone, Debug, Default)]

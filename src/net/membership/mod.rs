@@ -27,12 +27,12 @@ use super::handlers::{Handlers, Message, Responder};
 use super::listen::Listener;
 use super::messaging::Messenger;
 use super::sockets::UdpSocket;
-use crate::clock::whole_millis;
-use crate::config;
-use crate::gossip::{Event, Limits, SwimConfig, SwimIdentity};
-use crate::model::{MemberId, Millis};
-use crate::wire::address::Address;
-use crate::wire::swim::{Properties, RequestKind, Version};
+use beegate_config as config;
+use beegate_gossip::{Event, Limits, SwimConfig, SwimIdentity};
+use beegate_model::{MemberId, Millis};
+use beegate_runtime::clock::whole_millis;
+use beegate_wire::address::Address;
+use beegate_wire::swim::{Properties, RequestKind, Version};
 use driver::{Control, Driver, Inbound};
 
 /// Requests of peers that wait for the driver.
@@ -185,23 +185,22 @@ pub async fn bind(host: &str, port: u16) -> std::io::Result<(Listener, UdpSocket
     }
 }
 
-impl From<(&config::Membership, usize)> for SwimConfig {
-    /// The configured timers, and at most this many members.
-    fn from((config, members_max): (&config::Membership, usize)) -> Self {
-        let millis = |duration| Millis(whole_millis(duration));
-        Self {
-            gossip_interval: millis(config.gossip_interval),
-            gossip_fanout: config.gossip_fanout,
-            probe_interval: millis(config.probe_interval),
-            probe_timeout: millis(config.probe_timeout),
-            suspect_probes: config.suspect_probes,
-            failure_timeout: millis(config.failure_timeout),
-            sync_interval: millis(config.sync_interval),
-            broadcast_updates: config.broadcast_updates,
-            broadcast_disputes: config.broadcast_disputes,
-            notify_suspect: config.notify_suspect,
-            limits: Limits { members_max, ..Limits::default() },
-            ..Self::default()
-        }
+/// The configured timers, and at most this many members.
+#[must_use]
+pub fn swim_config(config: &config::Membership, members_max: usize) -> SwimConfig {
+    let millis = |duration| Millis(whole_millis(duration));
+    SwimConfig {
+        gossip_interval: millis(config.gossip_interval),
+        gossip_fanout: config.gossip_fanout,
+        probe_interval: millis(config.probe_interval),
+        probe_timeout: millis(config.probe_timeout),
+        suspect_probes: config.suspect_probes,
+        failure_timeout: millis(config.failure_timeout),
+        sync_interval: millis(config.sync_interval),
+        broadcast_updates: config.broadcast_updates,
+        broadcast_disputes: config.broadcast_disputes,
+        notify_suspect: config.notify_suspect,
+        limits: Limits { members_max, ..Limits::default() },
+        ..SwimConfig::default()
     }
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::model::MemberState;
-use crate::net::{Endpoint, EndpointOptions, MessengerOptions, ServeOptions};
-use crate::wire::swim::{Datagram, GOSSIP_SUBJECT};
-use crate::wire::swim::{PROBE_REQUEST_SUBJECT, PROBE_SUBJECT, SYNC_SUBJECT};
+use crate::{Endpoint, EndpointOptions, MessengerOptions, ServeOptions};
+use beegate_model::MemberState;
+use beegate_wire::swim::{Datagram, GOSSIP_SUBJECT};
+use beegate_wire::swim::{PROBE_REQUEST_SUBJECT, PROBE_SUBJECT, SYNC_SUBJECT};
 
 struct Node {
     membership: Membership,
@@ -132,7 +132,7 @@ async fn hostile_datagrams_and_requests_are_ignored() {
         payload: vec![1, 2, 3],
     };
     let gossip = Datagram { subject: GOSSIP_SUBJECT.to_owned(), ..other.clone() };
-    let preamble = crate::wire::frame::cluster_preamble("zeebe-cluster");
+    let preamble = beegate_wire::frame::cluster_preamble("zeebe-cluster");
     for bytes in [
         Vec::new(),
         vec![0xff; 1400],
@@ -152,7 +152,7 @@ async fn hostile_datagrams_and_requests_are_ignored() {
         let body = bytes::Bytes::from_static(b"\xff\xfe\x00garbage");
         let timeout = Duration::from_secs(5);
         let error = messenger.request(&node.address, subject, body, timeout).await.unwrap_err();
-        assert!(matches!(error, crate::net::RequestError::Remote(_)), "{subject}: {error}");
+        assert!(matches!(error, crate::RequestError::Remote(_)), "{subject}: {error}");
     }
     // It still takes members.
     let _gateway = start("gateway", vec![node.address.clone()]).await;

@@ -13,8 +13,8 @@ use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::wire::address::Address;
-use crate::wire::frame::Frame;
+use beegate_wire::address::Address;
+use beegate_wire::frame::Frame;
 
 pub const LIMIT: usize = 1 << 20;
 pub const HANDSHAKE: [u8; 6] = [0xeb, 0x6e, 0xec, 0x8a, 0, 2];
@@ -74,7 +74,7 @@ pub async fn read_to_end(stream: &mut TcpStream) -> Vec<u8> {
     bytes
 }
 
-pub fn reply_of(frame: &Frame) -> (i64, crate::wire::frame::Status, Bytes) {
+pub fn reply_of(frame: &Frame) -> (i64, beegate_wire::frame::Status, Bytes) {
     match frame {
         Frame::Reply { id, status, payload } => (*id, *status, payload.clone()),
         Frame::Request { subject, .. } => panic!("a request for {subject}"),

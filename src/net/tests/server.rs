@@ -1,7 +1,7 @@
 //! The accepting side against raw bytes.
 
 use super::*;
-use crate::wire::frame::Status;
+use beegate_wire::frame::Status;
 
 async fn collect(connection: &mut Connection<Stream>, count: usize) -> Vec<Frame> {
     let mut frames = Vec::new();

@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use super::health::is_prompt;
 
-pub use crate::model::Class;
-use crate::model::{CommandKind, Millis};
+pub use beegate_model::Class;
+use beegate_model::{CommandKind, Millis};
 
 /// A limit never falls below this: somebody has to find out that the leader recovered.
 pub const LEAST: usize = 8;

@@ -12,7 +12,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering::Relaxed};
 
-use crate::model::{CommandKind, Millis};
+use beegate_model::{CommandKind, Millis};
 
 /// After this long without any byte, with commands waiting, the broker is sent a heartbeat: brokers
 /// of 8.6 answer it at once, even when a command takes long (cluster-protocol §9).

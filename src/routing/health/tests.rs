@@ -1,6 +1,7 @@
 //! The verdicts of the state machine, one by one and under random schedules.
 
 use proptest::prelude::*;
+use proptest::test_runner::FileFailurePersistence::WithSource;
 
 use super::*;
 
@@ -124,6 +125,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_failure_persistence(WithSource("regressions")))]
+
     /// Driven by its own timer, as the leader connection does it.
     #[test]
     fn verdicts_come_in_time_and_only_for_a_reason(steps in steps()) {

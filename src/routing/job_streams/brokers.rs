@@ -3,7 +3,7 @@
 use uuid::Uuid;
 
 use super::state::{Effect, JobStreams, Registration};
-use crate::model::{MemberId, Millis, StreamJobs};
+use beegate_model::{MemberId, Millis, StreamJobs};
 
 /// Pause before a failed request is repeated (command-api §4.7).
 pub(super) const RETRY: Millis = Millis(1_000);

@@ -22,7 +22,7 @@ use uuid::Uuid;
 
 pub use state::{ClientId, Effect, JobStreams, PushId, Routed, Window};
 
-use crate::model::{Millis, StreamJobs};
+use beegate_model::{Millis, StreamJobs};
 use state::{Client, Registration, Stream};
 
 impl JobStreams {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use uuid::Uuid;
 
-use crate::model::{MemberId, Millis, StreamJobs};
+use beegate_model::{MemberId, Millis, StreamJobs};
 
 /// A client that took none of its jobs for so long gets more only if no other takes them.
 pub(super) const PROMPT: Millis = Millis(250);

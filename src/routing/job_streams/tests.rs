@@ -3,7 +3,7 @@
 use super::brokers::RETRY;
 use super::windows::{ANSWER_AFTER, WAITING_BYTES};
 use super::*;
-use crate::model::MemberId;
+use beegate_model::MemberId;
 
 fn shape(worker: &str) -> StreamJobs {
     StreamJobs {

@@ -3,7 +3,7 @@
 use uuid::Uuid;
 
 use super::state::{ClientId, Effect, JobStreams, Push, PushId, Routed};
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// When a push must be answered: brokers wait 5 s (cluster-protocol §8.5).
 pub(super) const ANSWER_AFTER: Millis = Millis(4_000);

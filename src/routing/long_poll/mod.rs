@@ -36,7 +36,7 @@ mod tests;
 pub use queue::QueueKey;
 pub use scheduler::{LongPolls, TooManyPolls};
 
-use crate::model::{Millis, PartitionId};
+use beegate_model::{Millis, PartitionId};
 
 /// A poll. Ids grow with time, so the smaller one is the older.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -4,7 +4,7 @@ use super::poll::{Ask, Poll};
 use super::queue::{Clock, Queue};
 use super::scheduler::{LongPolls, PATIENCE};
 use super::{AskId, Output, PollId, QueueKey, Wait};
-use crate::model::{Millis, PartitionId};
+use beegate_model::{Millis, PartitionId};
 
 /// Queues without polls that are kept for what they know.
 const MAX_IDLE_QUEUES: usize = 4096;

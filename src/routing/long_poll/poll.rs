@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::{PollId, QueueKey, Wait};
-use crate::model::{Millis, PartitionId};
+use beegate_model::{Millis, PartitionId};
 
 /// Partitions asked at the same time for one poll.
 pub(super) const FAN_OUT: u32 = 3;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::parked::Parked;
-use crate::model::{Millis, PartitionId};
+use beegate_model::{Millis, PartitionId};
 
 /// First pause before a failed partition is asked again; it doubles up to [`MAX_PAUSE`].
 const FIRST_PAUSE: Millis = Millis(100);

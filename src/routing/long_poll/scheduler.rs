@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::poll::{Ask, Poll};
 use super::queue::{Clock, Emptiness, Knowledge, Queue};
 use super::{AskId, NewPoll, Output, PartitionAnswer, PollId, QueueKey, Settings, Share};
-use crate::model::{Millis, PartitionId};
+use beegate_model::{Millis, PartitionId};
 
 /// How much longer a poll whose time is up waits for an answer that is under way.
 const GRACE: Millis = Millis(500);

@@ -1,7 +1,7 @@
 //! Who is asked, and what comes back.
 
-use crate::model::management::{ManagementOutcome, PartitionBackup};
-use crate::model::{BrokerId, MemberId, PartitionId};
+use beegate_model::management::{ManagementOutcome, PartitionBackup};
+use beegate_model::{BrokerId, MemberId, PartitionId};
 
 /// One of those to ask.
 #[derive(Clone, Debug, PartialEq, Eq)]

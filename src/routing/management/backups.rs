@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{BrokerAnswer, ManagementError, Target};
-use crate::model::management::{Backup, BackupState, ManagementOutcome, PartitionBackup};
-use crate::model::{BackupStatusCode, PartitionId};
+use beegate_model::management::{Backup, BackupState, ManagementOutcome, PartitionBackup};
+use beegate_model::{BackupStatusCode, PartitionId};
 
 /// Some partition took it and none has a newer one: then all took it. A partition that passed the
 /// checkpoint before it was asked, because of another's, tells that it did not.

@@ -1,6 +1,6 @@
 //! Why a management operation has no result.
 
-use crate::model::{ErrorCode, MemberId, PartitionId};
+use beegate_model::{ErrorCode, MemberId, PartitionId};
 
 /// Kind of a refusal by the broker that coordinates the cluster configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

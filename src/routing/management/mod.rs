@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 pub use answer::{BrokerAnswer, Target};
 pub use error::{ManagementError, Refusal};
 
-use crate::model::management::{ConfigurationRequest, ManagementOperation, ManagementOutcome};
-use crate::model::{
+use beegate_model::management::{ConfigurationRequest, ManagementOperation, ManagementOutcome};
+use beegate_model::{
     BrokerId, BrokerView, ClusterView, ErrorCode, MemberId, PartitionView, Release,
 };
 

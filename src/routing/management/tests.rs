@@ -1,8 +1,10 @@
 //! Who is asked and what the answers mean, over a cluster of three brokers.
 
 use super::*;
-use crate::model::management::{BackupState, ClusterConfiguration, ExportingMode, PartitionBackup};
-use crate::model::{
+use beegate_model::management::{
+    BackupState, ClusterConfiguration, ExportingMode, PartitionBackup,
+};
+use beegate_model::{
     BackupStatusCode, BrokerView, Key, MemberState, MemberView, Millis, PartitionId, PartitionView,
 };
 

@@ -5,9 +5,8 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use beegate::broker::HAND_OVER;
-use beegate::net::{Endpoint, EndpointOptions, Messenger, MessengerOptions};
-use beegate::wire::address::Address;
+use beegate_net::{Endpoint, EndpointOptions, HAND_OVER, Messenger, MessengerOptions};
+use beegate_wire::address::Address;
 
 use super::{Cluster, Shape, pids, signal_group};
 use crate::gateway::ask;

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use beegate::api::grpc::proto as pb;
+use beegate_proto::gateway as pb;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use beegate::api::grpc::proto as pb;
+use beegate_proto::gateway as pb;
 use pb::gateway_client::GatewayClient;
 use serde_json::Value;
 

@@ -5,8 +5,8 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use beegate_proto::gateway as pb;
+use beegate_proto::gateway::gateway_client::GatewayClient;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tonic::metadata::MetadataValue;

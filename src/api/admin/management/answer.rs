@@ -6,11 +6,11 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::exporters;
-use crate::actors::gateway::{ManagementError, Refusal};
-use crate::api::admin::answers::ACTUATOR;
-use crate::api::http::Miss;
-use crate::model::ErrorCode;
-use crate::model::management::{ManagementOperation, ManagementOutcome};
+use crate::admin::answers::ACTUATOR;
+use crate::http::Miss;
+use beegate_actors::gateway::{ManagementError, Refusal};
+use beegate_model::ErrorCode;
+use beegate_model::management::{ManagementOperation, ManagementOutcome};
 
 /// Largest request body: lists of broker ids and limits are far smaller.
 pub(super) const BODY_MAX: usize = 64 * 1024;
@@ -18,7 +18,7 @@ const JSON: &str = "application/json";
 
 /// How the endpoint words what came out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::api::admin) enum ShownAs {
+pub(in crate::admin) enum ShownAs {
     /// As it is.
     Plain,
     /// Only the exporters of a configuration.
@@ -38,7 +38,7 @@ impl ShownAs {
 
 /// Why a request has no outcome.
 #[derive(Debug)]
-pub(in crate::api::admin) enum Refused {
+pub(in crate::admin) enum Refused {
     /// It reaches no endpoint.
     Miss(Miss),
     /// It is of the wrong shape; what is wrong.
@@ -66,12 +66,12 @@ pub(in crate::api::admin) enum Refused {
 
 impl Refused {
     /// The request is of the wrong shape.
-    pub(in crate::api::admin) fn bad(what: impl Into<String>) -> Self {
+    pub(in crate::admin) fn bad(what: impl Into<String>) -> Self {
         Self::Bad(what.into())
     }
 
     /// The response.
-    pub(in crate::api::admin) fn response(self, request: &HttpRequest) -> HttpResponse {
+    pub(in crate::admin) fn response(self, request: &HttpRequest) -> HttpResponse {
         match self {
             Self::Miss(miss) => miss.response(request),
             Self::Bad(what) => framework(request, StatusCode::BAD_REQUEST, &what),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::model::management::ClusterConfiguration;
+use beegate_model::management::ClusterConfiguration;
 
 /// An exporter over all partitions.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -45,7 +45,7 @@ pub(super) fn of(configuration: &ClusterConfiguration) -> Vec<ExporterStatus<'_>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::management::{
+    use beegate_model::management::{
         ChangeStep, ConfiguredBroker, ConfiguredPartition, Exporter, Exporting,
         PartitionConfiguration, PendingChange,
     };

@@ -1,7 +1,7 @@
 //! The JVM gateway's management endpoints under `/actuator`: the cluster configuration, exporters,
 //! backups, flow control (monitoring §5).
 //!
-//! From an HTTP request to a [`ManagementOperation`](crate::model::management::ManagementOperation)
+//! From an HTTP request to a [`ManagementOperation`](beegate_model::management::ManagementOperation)
 //! and from its outcome to a response. Whoever reaches them controls the cluster and needs no
 //! password, so they are on the admin port, and on the monitoring port only where the configuration
 //! says so.
@@ -24,8 +24,8 @@ pub(super) use answer::Refused;
 use request::{Asked, Endpoint};
 
 use super::answers::path;
-use crate::actors::gateway::Gateway;
-use crate::api::http::Miss;
+use crate::http::Miss;
+use beegate_actors::gateway::Gateway;
 
 /// How long a client may take to send it.
 const BODY_TIME_MAX: Duration = Duration::from_secs(10);

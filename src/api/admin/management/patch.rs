@@ -3,8 +3,8 @@
 use serde::Deserialize;
 
 use super::answer::Refused;
-use crate::model::MemberId;
-use crate::model::management::ConfigurationRequest;
+use beegate_model::MemberId;
+use beegate_model::management::ConfigurationRequest;
 
 /// The body.
 #[derive(Debug, Default, Deserialize)]

@@ -6,10 +6,10 @@ use serde::de::DeserializeOwned;
 
 use super::answer::{Refused, ShownAs};
 use super::{flow_control, patch};
-use crate::api::admin::actors::decoded;
-use crate::api::admin::answers::ACTUATOR;
-use crate::model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
-use crate::model::{Key, MemberId};
+use crate::admin::actors::decoded;
+use crate::admin::answers::ACTUATOR;
+use beegate_model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
+use beegate_model::{Key, MemberId};
 
 /// What a request asks for.
 #[derive(Debug)]

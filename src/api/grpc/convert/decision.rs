@@ -2,11 +2,11 @@
 
 use super::document::{text, variables};
 use super::{read, unkeyed};
-use crate::api::call::Caller;
-use crate::api::grpc::proto as pb;
-use crate::error::GatewayError;
-use crate::model::{Command, CommandKind, Reply, Route};
-use crate::wire::record::{
+use crate::call::Caller;
+use crate::grpc::proto as pb;
+use beegate_error::GatewayError;
+use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_wire::record::{
     ConditionalEvaluationRecord, DecisionEvaluationRecord, EvaluatedDecision, EvaluatedInput,
     EvaluatedOutput, MatchedRule,
 };

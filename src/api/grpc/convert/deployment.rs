@@ -3,11 +3,11 @@
 use bytes::Bytes;
 
 use super::{DEPLOYMENT, WithReference as _, keyed, read, unkeyed};
-use crate::api::call::Caller;
-use crate::api::grpc::proto as pb;
-use crate::error::GatewayError;
-use crate::model::{Command, CommandKind, DEFAULT_TENANT, Reply};
-use crate::wire::record::{
+use crate::call::Caller;
+use crate::grpc::proto as pb;
+use beegate_error::GatewayError;
+use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Reply};
+use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
     FormMetadata, ProcessMetadata, ResourceDeletionRecord,
 };

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-use crate::error::GatewayError;
-use crate::wire::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
-use crate::wire::record::{Document, RawValue};
+use beegate_error::GatewayError;
+use beegate_wire::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
+use beegate_wire::record::{Document, RawValue};
 
 /// The document in a `variables` field. Blank text is the empty document (command-api §2.2).
 ///

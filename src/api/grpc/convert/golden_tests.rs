@@ -9,12 +9,12 @@ use prost_reflect::{DescriptorPool, DynamicMessage};
 use serde_json::Value;
 
 use super::*;
-use crate::config::Compatibility;
-use crate::model::{ActivateJobs, Frontend, PartitionId, Release};
-use crate::wire::record::JobBatchRecord;
+use beegate_config::Compatibility;
+use beegate_model::{ActivateJobs, Frontend, PartitionId, Release};
+use beegate_wire::record::JobBatchRecord;
 
 fn vectors() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/command")
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/command")
 }
 
 fn index() -> Value {
@@ -42,7 +42,7 @@ fn inline_files(value: &mut Value) {
 }
 
 fn request<T: Message + Default>(rpc: &str, json: &Value) -> T {
-    let pool = DescriptorPool::decode(crate::api::grpc::proto::FILE_DESCRIPTOR_SET).unwrap();
+    let pool = DescriptorPool::decode(crate::grpc::proto::FILE_DESCRIPTOR_SET).unwrap();
     let service = pool.get_service_by_name("gateway_protocol.Gateway").unwrap();
     let input = service.methods().find(|method| method.name() == rpc).unwrap().input();
     let mut json = json.clone();
@@ -202,11 +202,11 @@ fn answer(rpc: &str, reply: &Reply) -> Option<Value> {
             let exact = Compatibility { exact: true };
             let job = |(key, job)| job::activated(Key(key), job, exact).unwrap();
             let jobs = jobs.map(job).collect();
-            crate::api::grpc::proto::ActivateJobsResponse { jobs }.encode_to_vec()
+            crate::grpc::proto::ActivateJobsResponse { jobs }.encode_to_vec()
         }
         _ => return None,
     };
-    let pool = DescriptorPool::decode(crate::api::grpc::proto::FILE_DESCRIPTOR_SET).unwrap();
+    let pool = DescriptorPool::decode(crate::grpc::proto::FILE_DESCRIPTOR_SET).unwrap();
     let service = pool.get_service_by_name("gateway_protocol.Gateway").unwrap();
     let output = service.methods().find(|method| method.name() == rpc).unwrap().output();
     let message = DynamicMessage::decode(output, bytes.as_slice()).unwrap();

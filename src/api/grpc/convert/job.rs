@@ -4,13 +4,13 @@ use bytes::Bytes;
 
 use super::document::{document_text, raw_text, variables};
 use super::{WithReference as _, keyed};
-use crate::api::call::{Caller, UserTask, is_blank};
-use crate::api::grpc::proto as pb;
-use crate::config::Compatibility;
-use crate::error::GatewayError;
-use crate::model::{ActivateJobs, Command, CommandKind, Frontend, Key, StreamJobs};
-use crate::wire::DecodeError;
-use crate::wire::record::JobRecord;
+use crate::call::{Caller, UserTask, is_blank};
+use crate::grpc::proto as pb;
+use beegate_config::Compatibility;
+use beegate_error::GatewayError;
+use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, Key, StreamJobs};
+use beegate_wire::DecodeError;
+use beegate_wire::record::JobRecord;
 use pb::activated_job::{JobKind, ListenerEventType};
 
 /// ActivateJobs, with what only newer brokers know of it. `max_message_size` bounds each answer, in

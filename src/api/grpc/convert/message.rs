@@ -2,11 +2,11 @@
 
 use super::document::variables;
 use super::{correlation_route, read, unkeyed};
-use crate::api::call::Caller;
-use crate::api::grpc::proto as pb;
-use crate::error::GatewayError;
-use crate::model::{Command, CommandKind, Reply, Route};
-use crate::wire::record::{MessageRecord, SignalRecord};
+use crate::call::Caller;
+use crate::grpc::proto as pb;
+use beegate_error::GatewayError;
+use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_wire::record::{MessageRecord, SignalRecord};
 
 /// PublishMessage.
 ///

@@ -15,10 +15,10 @@ pub mod variable;
 
 use bytes::Bytes;
 
-use crate::api::call::Caller;
-use crate::error::GatewayError;
-use crate::model::{Command, CommandKind, Key, PartitionId, Reply, Route};
-use crate::wire::record::Record;
+use crate::call::Caller;
+use beegate_error::GatewayError;
+use beegate_model::{Command, CommandKind, Key, PartitionId, Reply, Route};
+use beegate_wire::record::Record;
 
 /// A command to the partition in the upper bits of `key`.
 fn keyed<R: Record>(kind: CommandKind, key: i64, record: &R, caller: &Caller) -> Command {

@@ -3,10 +3,10 @@
 
 use super::super::proto as pb;
 use super::document::variables;
-use crate::api::call::Newer;
-use crate::error::GatewayError;
-use crate::model::Release;
-use crate::wire::record::{
+use crate::call::Newer;
+use beegate_error::GatewayError;
+use beegate_model::Release;
+use beegate_wire::record::{
     ActivateElement, JobResult, JobResultCorrections, MoveInstruction, RuntimeInstruction,
     TerminateByElement, VariableInstruction,
 };
@@ -175,8 +175,8 @@ impl AsksForNewer for pb::DeleteResourceRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::call::tests::{cluster_of, command};
-    use crate::wire::record::{property_bytes, with_properties};
+    use crate::call::tests::{cluster_of, command};
+    use beegate_wire::record::{property_bytes, with_properties};
 
     /// What brokers of this version are sent, or what they cannot do.
     fn sent(request: &mut impl AsksForNewer, version: &str) -> Result<bytes::Bytes, String> {

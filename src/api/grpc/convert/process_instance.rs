@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::document::{document_text, variables};
 use super::{WithReference as _, keyed, read, unkeyed};
-use crate::api::call::Caller;
-use crate::api::grpc::proto as pb;
-use crate::error::GatewayError;
-use crate::model::{Command, CommandKind, Reply, Route};
-use crate::wire::record::{
+use crate::call::Caller;
+use crate::grpc::proto as pb;
+use beegate_error::GatewayError;
+use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_wire::record::{
     ActivateInstruction, CreatedNames, MappingInstruction, ProcessInstanceCreationRecord,
     ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,
     ProcessInstanceResultRecord, StartInstruction, TerminateInstruction, VariableInstruction,

@@ -2,11 +2,11 @@
 
 use super::document::variables;
 use super::{WithReference as _, command, keyed};
-use crate::api::call::Caller;
-use crate::api::grpc::proto as pb;
-use crate::error::GatewayError;
-use crate::model::{Command, CommandKind, Key, Reply, Route};
-use crate::wire::record::{IncidentRecord, Symbol, VariableDocumentRecord};
+use crate::call::Caller;
+use crate::grpc::proto as pb;
+use beegate_error::GatewayError;
+use beegate_model::{Command, CommandKind, Key, Reply, Route};
+use beegate_wire::record::{IncidentRecord, Symbol, VariableDocumentRecord};
 
 /// SetVariables. The scope's key routes the command but is not its key (command-api §2.7).
 ///

@@ -20,13 +20,8 @@ mod service;
 mod subscriber;
 mod targets;
 
+pub use beegate_proto::xds as proto;
 pub use resource::ResourceType;
 pub use service::{PATH, Server, Xds};
 pub use subscriber::{Identity, Nack, Outcome, Refused, Subscriber};
 pub use targets::{Endpoint, wanted};
-
-/// The messages and the service as generated from `proto/envoy`.
-#[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
-pub mod proto {
-    include!("../../../../proto/generated/xds.rs");
-}

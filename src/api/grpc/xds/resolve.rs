@@ -13,7 +13,7 @@ use futures::StreamExt as _;
 use tokio::sync::watch;
 
 use super::targets::{Endpoint, Target, wanted};
-use crate::fleet::FleetView;
+use beegate_fleet::FleetView;
 
 /// How often names are looked up again.
 const AGAIN: Duration = Duration::from_secs(30);
@@ -137,8 +137,8 @@ async fn lookup(name: String) -> (String, Vec<IpAddr>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fleet::{Announcement, FleetMember};
-    use crate::model::{MemberId, Millis};
+    use beegate_fleet::{Announcement, FleetMember};
+    use beegate_model::{MemberId, Millis};
 
     fn view(listeners: &[&str]) -> Arc<FleetView> {
         let member = |(place, grpc): (usize, &&str)| FleetMember {

@@ -19,12 +19,12 @@ use super::resolve::{Known, follow};
 use super::resource::ResourceType;
 use super::subscriber::{Identity, Subscriber};
 use super::targets::Endpoint;
-use crate::actors::gateway::Gateway;
-use crate::api::grpc::status::status;
-use crate::config::{Compatibility, Config};
-use crate::error::GatewayError;
-use crate::fleet::FleetView;
-use crate::metrics::xds::{OpenStream, XdsMetrics};
+use crate::grpc::status::status;
+use beegate_actors::gateway::Gateway;
+use beegate_config::{Compatibility, Config};
+use beegate_error::GatewayError;
+use beegate_fleet::FleetView;
+use beegate_metrics::xds::{OpenStream, XdsMetrics};
 
 /// What the paths of the rpcs begin with.
 pub const PATH: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/";

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::fleet::{FleetMember, FleetView, preferred};
+use beegate_fleet::{FleetMember, FleetView, preferred};
 
 /// A gateway that clients connect to. Clients of all languages take addresses only, no names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,8 +74,8 @@ pub fn groups<'a>(endpoints: &'a [Endpoint], rack: Option<&str>) -> Vec<Group<'a
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fleet::Announcement;
-    use crate::model::{MemberId, Millis};
+    use beegate_fleet::Announcement;
+    use beegate_model::{MemberId, Millis};
 
     fn member(grpc: &str, own: bool, draining: bool, suspect: bool) -> FleetMember {
         let told = Announcement {

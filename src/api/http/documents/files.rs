@@ -20,7 +20,7 @@ use tokio::task::spawn_blocking;
 use super::document::{Content, Document, Identity, Place, StoreError, hex};
 use super::metadata::Metadata;
 use super::space::Swept;
-use crate::model::{DEFAULT_TENANT, Millis};
+use beegate_model::{DEFAULT_TENANT, Millis};
 
 const CONTENT: &str = "content";
 const METADATA: &str = "metadata.json";

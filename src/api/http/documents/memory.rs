@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::document::{Content, Document, Identity, Place, StoreError};
 use super::space::Room;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// The documents.
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::json::{FromJson, Object, Unreadable, members};
 use super::super::problem::{Problem, Violations};
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// The metadata of a document (rest-v2 §5.7).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -34,9 +34,9 @@ use super::json::{Object, Style, object, request};
 use super::library;
 use super::media;
 use super::problem::{Problem, Violations};
-use crate::actors::gateway::Purpose;
-use crate::api::call::Caller;
-use crate::config::KeyForm;
+use crate::call::Caller;
+use beegate_actors::gateway::Purpose;
+use beegate_config::KeyForm;
 use document::{Content, Document, Identity, Place, StoreError};
 use failure::Failure;
 use metadata::{Expiry, Metadata};
@@ -221,7 +221,7 @@ impl Call<'_> {
         &self,
         o: &mut Object<'_>,
         stored: &Identity,
-    ) -> Result<(), crate::wire::DecodeError> {
+    ) -> Result<(), beegate_wire::DecodeError> {
         o.text("documentType", "camunda");
         if !o.exact() {
             o.text("camunda.document.type", "camunda");
@@ -334,7 +334,7 @@ impl Call<'_> {
         let mut violations = Violations::default();
         match (request.expires_at, request.time_to_live) {
             (Some(text), _)
-                if Expiry::parse(&text)?.passed(crate::clock::Clock::system().now()) =>
+                if Expiry::parse(&text)?.passed(beegate_runtime::clock::Clock::system().now()) =>
             {
                 violations.add("The expiration date must be in the future");
             }

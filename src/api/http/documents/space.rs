@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::document::StoreError;
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// The room that documents may take.
 #[derive(Debug)]

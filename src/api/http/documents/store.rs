@@ -16,16 +16,16 @@ use super::files::{FileDraft, Files};
 use super::memory::Memory;
 use super::metadata::Metadata;
 use super::space::{Room, Space};
-use crate::clock::Clock;
-use crate::config::{self, DocumentStore};
-use crate::model::Millis;
+use beegate_config::{self as config, DocumentStore};
+use beegate_model::Millis;
+use beegate_runtime::clock::Clock;
 
 /// What a document takes besides its content, id and metadata.
 const OVERHEAD: u64 = 512;
 
 /// The store of this gateway.
 #[derive(Debug)]
-pub(in crate::api::http) struct Store {
+pub(in crate::http) struct Store {
     kind: Kind,
     space: Arc<Space>,
     document_max: u64,
@@ -43,7 +43,7 @@ enum Kind {
 
 impl Store {
     /// Opens the configured store; the directory of a file store is created and looked through.
-    pub(in crate::api::http) fn open(config: &config::Documents) -> io::Result<Self> {
+    pub(in crate::http) fn open(config: &config::Documents) -> io::Result<Self> {
         let clock = Clock::system();
         let space = Arc::new(Space::new(config.max_total_size as u64));
         let kind = match config.store {
@@ -174,7 +174,7 @@ impl Store {
     }
 
     /// Deletes what expired.
-    pub(in crate::api::http) async fn sweep(&self) -> io::Result<()> {
+    pub(in crate::http) async fn sweep(&self) -> io::Result<()> {
         self.sweep_if(|| true).await
     }
 

@@ -4,8 +4,8 @@
 //! does not say it (`tenantId`).
 
 use super::super::problem::Problem;
-use crate::api::call::Caller;
-use crate::model::DEFAULT_TENANT;
+use crate::call::Caller;
+use beegate_model::DEFAULT_TENANT;
 
 const CREATE: &str = "Create Document";
 const FIND: &str = "Get Document";
@@ -41,8 +41,8 @@ pub(super) fn of_known(caller: &Caller, given: Option<&str>) -> Result<Vec<Strin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::auth::Identity;
-    use crate::model::{Frontend, Subject};
+    use beegate_auth::Identity;
+    use beegate_model::{Frontend, Subject};
 
     fn caller(tenants: &[&str]) -> Caller {
         let tenants = tenants.iter().map(|&tenant| tenant.to_owned()).collect();

@@ -7,8 +7,8 @@ use super::document::{Content, Document, Identity, Place, StoreError};
 use super::metadata::{Given, Metadata};
 use super::store::Store;
 use super::{decoded, pieces};
-use crate::config::{self, DocumentStore};
-use crate::model::DEFAULT_TENANT;
+use beegate_config::{self as config, DocumentStore};
+use beegate_model::DEFAULT_TENANT;
 
 fn config(store: DocumentStore, directory: &str) -> config::Documents {
     let directory = directory.to_owned();

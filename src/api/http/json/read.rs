@@ -11,12 +11,12 @@ use serde::Deserializer as _;
 use serde::de::{Deserialize, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use crate::wire::msgpack::json::{JsonDialect, JsonError, document_from_json};
-use crate::wire::record::Document;
+use beegate_wire::msgpack::json::{JsonDialect, JsonError, document_from_json};
+use beegate_wire::record::Document;
 
 /// The text is not JSON, or a member has a type that cannot be coerced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::api::http) struct Unreadable;
+pub(in crate::http) struct Unreadable;
 
 impl From<serde_json::Error> for Unreadable {
     fn from(_: serde_json::Error) -> Self {
@@ -25,7 +25,7 @@ impl From<serde_json::Error> for Unreadable {
 }
 
 /// A type that a member of a request can have.
-pub(in crate::api::http) trait FromJson<'a>: Sized {
+pub(in crate::http) trait FromJson<'a>: Sized {
     /// Reads the one JSON value that `text` is, without blanks around it.
     fn from_json(text: &'a str) -> Result<Self, Unreadable>;
 }
@@ -52,13 +52,13 @@ macro_rules! request {
             }
         }
 
-        impl<$life> $crate::api::http::json::FromJson<$life> for $name<$life> {
-            fn from_json(text: &$life str) -> Result<Self, $crate::api::http::json::Unreadable> {
+        impl<$life> $crate::http::json::FromJson<$life> for $name<$life> {
+            fn from_json(text: &$life str) -> Result<Self, $crate::http::json::Unreadable> {
                 let mut request = Self::default();
-                $crate::api::http::json::members(text.as_bytes(), |name, value| {
+                $crate::http::json::members(text.as_bytes(), |name, value| {
                     match name {
                         $($member => {
-                            request.$field = $crate::api::http::json::FromJson::from_json(value)?;
+                            request.$field = $crate::http::json::FromJson::from_json(value)?;
                         })*
                         _ => {}
                     }
@@ -69,10 +69,10 @@ macro_rules! request {
         }
     )*};
 }
-pub(in crate::api::http) use request;
+pub(in crate::http) use request;
 
 /// Calls `member` with the name and the text of each member of the object that `text` begins with.
-pub(in crate::api::http) fn members<'a>(
+pub(in crate::http) fn members<'a>(
     text: &'a [u8],
     member: impl FnMut(&str, &'a str) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
@@ -260,7 +260,7 @@ impl<'a, T: FromJson<'a>> FromJson<'a> for Vec<T> {
 
 /// A `variables` object, still the client's text.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::api::http) struct Variables<'a>(&'a str);
+pub(in crate::http) struct Variables<'a>(&'a str);
 
 impl<'a> FromJson<'a> for Variables<'a> {
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
@@ -270,16 +270,14 @@ impl<'a> FromJson<'a> for Variables<'a> {
 
 impl Variables<'_> {
     /// Whether the object has no members.
-    pub(in crate::api::http) fn is_empty(&self) -> bool {
+    pub(in crate::http) fn is_empty(&self) -> bool {
         let inside = self.0.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
         inside.is_some_and(|inside| inside.trim().is_empty())
     }
 }
 
 /// The variables as MsgPack, in one pass; absent ones are the empty document.
-pub(in crate::api::http) fn document(
-    variables: Option<Variables<'_>>,
-) -> Result<Document, JsonError> {
+pub(in crate::http) fn document(variables: Option<Variables<'_>>) -> Result<Document, JsonError> {
     match variables {
         None => Ok(Document::empty()),
         Some(variables) => document_from_json(variables.0, JsonDialect::Strict),

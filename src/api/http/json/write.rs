@@ -4,22 +4,22 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 
-use crate::config::KeyForm;
-use crate::wire::DecodeError;
-use crate::wire::msgpack::json::append_json;
+use beegate_config::KeyForm;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::json::append_json;
 
 /// What an answer depends on besides its content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::api::http) struct Style {
+pub(in crate::http) struct Style {
     /// How keys stand in it (rest-v2 §2).
-    pub(in crate::api::http) keys: KeyForm,
+    pub(in crate::http) keys: KeyForm,
     /// Which members the client can read.
-    pub(in crate::api::http) members: Members,
+    pub(in crate::http) members: Members,
 }
 
 /// Some clients fail on members that they do not know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::api::http) enum Members {
+pub(in crate::http) enum Members {
     /// All there are.
     All,
     /// Those of 8.6.0.
@@ -32,26 +32,25 @@ pub(in crate::api::http) enum Members {
 
 impl Style {
     /// For documents that have neither keys nor newer members.
-    pub(in crate::api::http) const PLAIN: Self =
-        Self { keys: KeyForm::Number, members: Members::All };
+    pub(in crate::http) const PLAIN: Self = Self { keys: KeyForm::Number, members: Members::All };
 }
 
 /// An object being written.
-pub(in crate::api::http) struct Object<'a> {
+pub(in crate::http) struct Object<'a> {
     out: &'a mut String,
     style: Style,
     empty: bool,
 }
 
 /// An array being written.
-pub(in crate::api::http) struct Array<'a> {
+pub(in crate::http) struct Array<'a> {
     out: &'a mut String,
     style: Style,
     empty: bool,
 }
 
 /// Appends one object to `out`, all of it in this style.
-pub(in crate::api::http) fn object(
+pub(in crate::http) fn object(
     out: &mut String,
     style: Style,
     members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
@@ -100,35 +99,35 @@ impl Object<'_> {
     }
 
     /// Text.
-    pub(in crate::api::http) fn text(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn text(&mut self, name: &str, value: &str) {
         self.name(name);
         text(self.out, value);
     }
 
     /// An integer.
-    pub(in crate::api::http) fn int(&mut self, name: &str, value: impl Into<i64>) {
+    pub(in crate::http) fn int(&mut self, name: &str, value: impl Into<i64>) {
         self.name(name);
         write!(self.out, "{}", value.into()).expect("a string takes everything");
     }
 
     /// Whether members that 8.6 does not have are left out.
-    pub(in crate::api::http) fn exact(&self) -> bool {
+    pub(in crate::http) fn exact(&self) -> bool {
         matches!(self.style.members, Members::Of8_6_0 | Members::Of8_6_1)
     }
 
     /// Whether the client reads whatever members there are.
-    pub(in crate::api::http) fn all(&self) -> bool {
+    pub(in crate::http) fn all(&self) -> bool {
         self.style.members == Members::All
     }
 
     /// Whether the answer has all members that clients of 8.9 and later demand, also those without a value.
     /// Whoever wants keys as strings is newer than 8.6.
-    pub(in crate::api::http) fn complete(&self) -> bool {
+    pub(in crate::http) fn complete(&self) -> bool {
         self.all() && self.style.keys == KeyForm::String
     }
 
     /// Text, or `null` where it is empty.
-    pub(in crate::api::http) fn text_or_null(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn text_or_null(&mut self, name: &str, value: &str) {
         match value {
             "" => self.raw(name, "null"),
             value => self.text(name, value),
@@ -136,7 +135,7 @@ impl Object<'_> {
     }
 
     /// Text that 8.6 leaves empty where later versions have `null`; those write keys as strings.
-    pub(in crate::api::http) fn text_or_nothing(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn text_or_nothing(&mut self, name: &str, value: &str) {
         match self.style.keys {
             KeyForm::Number => self.text(name, value),
             KeyForm::String => self.text_or_null(name, value),
@@ -144,7 +143,7 @@ impl Object<'_> {
     }
 
     /// A key, or `null` where there is none.
-    pub(in crate::api::http) fn key_or_null(&mut self, name: &str, value: Option<i64>) {
+    pub(in crate::http) fn key_or_null(&mut self, name: &str, value: Option<i64>) {
         match value.filter(|key| *key >= 0) {
             Some(key) => self.key(name, key),
             None => self.raw(name, "null"),
@@ -152,7 +151,7 @@ impl Object<'_> {
     }
 
     /// The key of an entity, in the form the client wants (rest-v2 §2).
-    pub(in crate::api::http) fn key(&mut self, name: &str, value: i64) {
+    pub(in crate::http) fn key(&mut self, name: &str, value: i64) {
         self.name(name);
         match self.style.keys {
             KeyForm::Number => write!(self.out, "{value}"),
@@ -162,14 +161,14 @@ impl Object<'_> {
     }
 
     /// A key under the name that newer versions have for it, unless they break the client.
-    pub(in crate::api::http) fn newer_key(&mut self, name: &str, value: i64) {
+    pub(in crate::http) fn newer_key(&mut self, name: &str, value: i64) {
         if !self.exact() {
             self.key(name, value);
         }
     }
 
     /// A job's key, under each name that the client can read.
-    pub(in crate::api::http) fn job_key(&mut self, value: i64) {
+    pub(in crate::http) fn job_key(&mut self, value: i64) {
         if matches!(self.style.members, Members::All | Members::Of8_6_0) {
             self.key("key", value);
         }
@@ -179,14 +178,14 @@ impl Object<'_> {
     }
 
     /// Text that newer versions have and clients of 8.6 ignore.
-    pub(in crate::api::http) fn newer_text(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn newer_text(&mut self, name: &str, value: &str) {
         if !self.exact() {
             self.text(name, value);
         }
     }
 
     /// Texts.
-    pub(in crate::api::http) fn texts(&mut self, name: &str, values: &[String]) {
+    pub(in crate::http) fn texts(&mut self, name: &str, values: &[String]) {
         self.name(name);
         self.out.push('[');
         let mut empty = true;
@@ -198,19 +197,19 @@ impl Object<'_> {
     }
 
     /// JSON that is known to be one value.
-    pub(in crate::api::http) fn raw(&mut self, name: &str, json: &str) {
+    pub(in crate::http) fn raw(&mut self, name: &str, json: &str) {
         self.name(name);
         self.out.push_str(json);
     }
 
     /// A boolean.
-    pub(in crate::api::http) fn bool(&mut self, name: &str, value: bool) {
+    pub(in crate::http) fn bool(&mut self, name: &str, value: bool) {
         self.name(name);
         self.out.push_str(if value { "true" } else { "false" });
     }
 
     /// A MsgPack value as JSON.
-    pub(in crate::api::http) fn msgpack(
+    pub(in crate::http) fn msgpack(
         &mut self,
         name: &str,
         value: &Bytes,
@@ -220,7 +219,7 @@ impl Object<'_> {
     }
 
     /// A MsgPack value as text that holds its JSON.
-    pub(in crate::api::http) fn msgpack_text(
+    pub(in crate::http) fn msgpack_text(
         &mut self,
         name: &str,
         value: &Bytes,
@@ -232,7 +231,7 @@ impl Object<'_> {
     }
 
     /// An object.
-    pub(in crate::api::http) fn object(
+    pub(in crate::http) fn object(
         &mut self,
         name: &str,
         members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
@@ -242,7 +241,7 @@ impl Object<'_> {
     }
 
     /// An array.
-    pub(in crate::api::http) fn array(
+    pub(in crate::http) fn array(
         &mut self,
         name: &str,
         elements: impl FnOnce(&mut Array<'_>) -> Result<(), DecodeError>,
@@ -257,7 +256,7 @@ impl Object<'_> {
 
 impl Array<'_> {
     /// Appends an object.
-    pub(in crate::api::http) fn object(
+    pub(in crate::http) fn object(
         &mut self,
         members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {

@@ -32,13 +32,13 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio::sync::Semaphore;
 
 use super::problem::Problem;
-use crate::actors::gateway::OpenCall;
-use crate::api::call::Caller;
-use crate::clock::instant;
-use crate::config::Config;
-use crate::error::GatewayError;
-use crate::model::TENANTS_HEADER;
-use crate::tls;
+use crate::call::Caller;
+use beegate_actors::gateway::OpenCall;
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_model::TENANTS_HEADER;
+use beegate_runtime::clock::instant;
+use beegate_tls as tls;
 use hop::Hop;
 use places::{Place, Places};
 

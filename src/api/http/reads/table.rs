@@ -21,7 +21,7 @@ const fn endpoint(method: Method, path: &'static str, changes: bool) -> Endpoint
 
 /// All of them.
 #[rustfmt::skip]
-pub(in crate::api::http) static ENDPOINTS: &[Endpoint] = &[
+pub(in crate::http) static ENDPOINTS: &[Endpoint] = &[
     read(Method::GET, "/v2/incidents/{incidentKey}"),
     read(Method::GET, "/v2/decision-definitions/{decisionDefinitionKey}"),
     read(Method::GET, "/v2/decision-definitions/{decisionDefinitionKey}/xml"),

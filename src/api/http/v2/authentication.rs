@@ -1,16 +1,13 @@
 //! `/v2/authentication`, as 8.8 has it.
 
 use super::super::json::Object;
-use crate::api::call::Caller;
-use crate::model::DEFAULT_TENANT;
-use crate::wire::DecodeError;
+use crate::call::Caller;
+use beegate_model::DEFAULT_TENANT;
+use beegate_wire::DecodeError;
 
 /// Who the caller is, as far as the token says: groups and roles are unknown here. Where nobody is
 /// asked who they are, everybody is the same (rest-v2 §4).
-pub(in crate::api::http) fn myself(
-    answer: &mut Object<'_>,
-    caller: &Caller,
-) -> Result<(), DecodeError> {
+pub(in crate::http) fn myself(answer: &mut Object<'_>, caller: &Caller) -> Result<(), DecodeError> {
     let name = caller.name().map(|name| &**name);
     answer.text("username", name.unwrap_or("anonymous"));
     answer.text("displayName", name.unwrap_or("Anonymous"));

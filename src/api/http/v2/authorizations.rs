@@ -5,9 +5,9 @@ use bytes::Bytes;
 use super::super::input::Input;
 use super::super::json::{Object, request};
 use super::super::problem::{Problem, Violations};
-use crate::model::{Command, Key, PartitionId, Reply, Route};
-use crate::wire::DecodeError;
-use crate::wire::record::{property_bytes, with_properties};
+use beegate_model::{Command, Key, PartitionId, Reply, Route};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{property_bytes, with_properties};
 
 request! {
     struct Granted<'a> {

@@ -4,8 +4,8 @@
 use super::super::input::Input;
 use super::super::json::request;
 use super::super::problem::{Problem, Violations};
-use crate::model::{Command, Route};
-use crate::wire::record::ClockRecord;
+use beegate_model::{Command, Route};
+use beegate_wire::record::ClockRecord;
 
 request! {
     struct PinRequest<'a> {

@@ -3,9 +3,9 @@
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::Problem;
-use crate::model::{Command, Reply, Route};
-use crate::wire::DecodeError;
-use crate::wire::record::{ConditionalEvaluationRecord, Record as _};
+use beegate_model::{Command, Reply, Route};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{ConditionalEvaluationRecord, Record as _};
 
 request! {
     struct EvaluateRequest<'a> {

@@ -3,9 +3,9 @@
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::model::{Command, Reply, Route};
-use crate::wire::DecodeError;
-use crate::wire::record::{DecisionEvaluationRecord, EvaluatedDecision, MatchedRule, Record};
+use beegate_model::{Command, Reply, Route};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{DecisionEvaluationRecord, EvaluatedDecision, MatchedRule, Record};
 
 request! {
     struct EvaluateRequest<'a> {

@@ -5,9 +5,9 @@ use indexmap::IndexMap;
 use super::super::input::Input;
 use super::super::json::{Array, Object};
 use super::super::problem::Problem;
-use crate::model::{Command, PartitionId, Reply, Route};
-use crate::wire::DecodeError;
-use crate::wire::record::{
+use beegate_model::{Command, PartitionId, Reply, Route};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
     FormMetadata, ProcessMetadata, Record, ResourceMetadata,
 };

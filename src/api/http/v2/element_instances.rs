@@ -3,8 +3,8 @@
 use super::super::input::Input;
 use super::super::json::{Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::model::{Command, Route};
-use crate::wire::record::{
+use beegate_model::{Command, Route};
+use beegate_wire::record::{
     ActivateElement, AdHocInstructionRecord, Symbol, VariableDocumentRecord,
 };
 

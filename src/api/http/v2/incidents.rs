@@ -3,8 +3,8 @@
 use super::super::input::Input;
 use super::super::json::request;
 use super::super::problem::{Problem, Violations};
-use crate::model::Command;
-use crate::wire::record::IncidentRecord;
+use beegate_model::Command;
+use beegate_wire::record::IncidentRecord;
 
 request! {
     struct ResolveRequest<'a> {

@@ -3,12 +3,12 @@
 use super::super::input::{Input, too_old};
 use super::super::json::{Array, Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::actors::gateway::ActivatedJob;
-use crate::api::call::{Newer, UserTask};
-use crate::journal::{About, about};
-use crate::model::{ActivateJobs, Command, Frontend, Release};
-use crate::wire::DecodeError;
-use crate::wire::record::{ActivateElement, JobRecord, JobResult, JobResultCorrections};
+use crate::call::{Newer, UserTask};
+use beegate_actors::gateway::ActivatedJob;
+use beegate_journal::{About, about};
+use beegate_model::{ActivateJobs, Command, Frontend, Release};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{ActivateElement, JobRecord, JobResult, JobResultCorrections};
 
 request! {
     struct ActivateRequest<'a> {
@@ -86,7 +86,7 @@ request! {
 /// A poll for jobs. The JVM gateway neither checks its tenants nor tells the brokers about the caller
 /// (rest-v2 §4), so that brokers with multi-tenancy give it no jobs but those of the default tenant
 /// (command-api §2.6), and others those of any. Here both is done for callers who are known.
-pub(in crate::api::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Problem> {
+pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Problem> {
     let request: ActivateRequest<'_> = input.required()?;
     let job_type = request.job_type.unwrap_or_default();
     let mut violations = Violations::default();
@@ -148,7 +148,7 @@ pub(in crate::api::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs
 
 /// Appends an activated job. `jobKey` is what 8.6.1 and later call `key`; 8.8 tells a listener's job
 /// from a task's.
-pub(in crate::api::http) fn activated(
+pub(in crate::http) fn activated(
     jobs: &mut Array<'_>,
     job: &ActivatedJob,
     physical_tenant: &str,

@@ -5,11 +5,11 @@ use bytes::Bytes;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::api::call::Newer;
-use crate::journal::{About, about};
-use crate::model::{Command, Release, Reply, Route};
-use crate::wire::DecodeError;
-use crate::wire::record::{MessageCorrelationRecord, MessageRecord, Record};
+use crate::call::Newer;
+use beegate_journal::{About, about};
+use beegate_model::{Command, Release, Reply, Route};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, Record};
 
 request! {
     struct PublishRequest<'a> {

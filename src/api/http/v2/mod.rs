@@ -5,7 +5,7 @@ use actix_web::http::{Method, StatusCode};
 use super::endpoint::{Action, Body, DocumentAction, Endpoint, Translate, WriteAnswer};
 use super::plain::Type::{self, Flag, Number, Text, Texts, Value, Variables};
 use super::plain::{Member, Plain, To};
-use crate::model::CommandKind::{self, self as Kind};
+use beegate_model::CommandKind::{self, self as Kind};
 
 pub(super) mod authentication;
 mod authorizations;

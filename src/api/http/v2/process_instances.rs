@@ -5,11 +5,11 @@ use std::time::Duration;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::api::call::{Newer, created as created_instance};
-use crate::journal::{About, about};
-use crate::model::{Command, CommandKind, Release, Reply, Route, ValueType};
-use crate::wire::DecodeError;
-use crate::wire::record::{
+use crate::call::{Newer, created as created_instance};
+use beegate_journal::{About, about};
+use beegate_model::{Command, CommandKind, Release, Reply, Route, ValueType};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{
     ActivateInstruction, CreatedNames, MappingInstruction, MoveInstruction,
     ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
     ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord, Record,

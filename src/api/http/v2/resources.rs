@@ -5,10 +5,10 @@ use bytes::Bytes;
 use super::super::input::Input;
 use super::super::json::{Object, request};
 use super::super::problem::{Problem, Violations};
-use crate::api::call::Newer;
-use crate::model::{Command, Key, Release, Reply};
-use crate::wire::DecodeError;
-use crate::wire::record::{
+use crate::call::Newer;
+use beegate_model::{Command, Key, Release, Reply};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{
     FetchedResource, Record, ResourceDeletionRecord, property_bytes, with_properties,
 };
 
@@ -48,13 +48,13 @@ pub(super) fn deleted(reply: &Reply, answer: &mut Object<'_>) -> Result<(), Deco
 }
 
 /// The record that asks for one.
-pub(in crate::api::http) fn fetch(key: Key) -> Bytes {
+pub(in crate::http) fn fetch(key: Key) -> Bytes {
     with_properties(&Bytes::new(), &[("resourceKey", property_bytes(&key.0))])
         .expect("a new record")
 }
 
 /// The name of a fetched resource and what is in it.
-pub(in crate::api::http) fn content(reply: &Reply) -> Result<(String, Bytes), DecodeError> {
+pub(in crate::http) fn content(reply: &Reply) -> Result<(String, Bytes), DecodeError> {
     let FetchedResource { resource_name, resource } = FetchedResource::from_bytes(&reply.value)?;
     Ok((resource_name, resource.0))
 }

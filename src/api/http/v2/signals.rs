@@ -3,10 +3,10 @@
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::journal::{About, about};
-use crate::model::{Command, Reply, Route};
-use crate::wire::DecodeError;
-use crate::wire::record::{Record, SignalRecord};
+use beegate_journal::{About, about};
+use beegate_model::{Command, Reply, Route};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{Record, SignalRecord};
 
 request! {
     struct BroadcastRequest<'a> {

@@ -15,14 +15,14 @@ use super::super::multipart::Part;
 use super::super::openapi::tests::check_answer;
 use super::super::router::Router;
 use super::{ENDPOINTS, jobs};
-use crate::api::call::{CallKind, Caller};
-use crate::model::{
+use crate::call::{CallKind, Caller};
+use beegate_model::{
     ClusterView, Command, CommandKind, Frontend, Key, PartitionId, Release, Reply, Route, ValueType,
 };
-use crate::wire::record::AuthInfo;
+use beegate_wire::record::AuthInfo;
 
 fn folder() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/command")
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/command")
 }
 
 fn exchanges() -> Vec<Value> {
@@ -209,7 +209,7 @@ fn strings(array: &Value) -> Vec<String> {
 
 #[test]
 fn files_of_a_deployment_are_those_captured() {
-    use crate::wire::record::{DeploymentRecord, Record};
+    use beegate_wire::record::{DeploymentRecord, Record};
 
     let exchanges = exchanges();
     let deploy = exchanges.iter().find(|e| e["name"] == "rest/deploy").expect("the exchange");
@@ -219,7 +219,7 @@ fn files_of_a_deployment_are_those_captured() {
         let Action::Command { translate, .. } = action else { panic!("deploys") };
         let ours = translate(&input).expect("a command").value;
         let mut ours = DeploymentRecord::from_bytes(&ours).expect("a deployment");
-        let name = |r: &crate::wire::record::DeploymentResource| r.resource_name.clone();
+        let name = |r: &beegate_wire::record::DeploymentResource| r.resource_name.clone();
         captured.resources.sort_by_key(name);
         ours.resources.sort_by_key(name);
         assert_eq!(ours, captured);

@@ -1,12 +1,12 @@
 //! `/v2/topology` and the other reads that need no command.
 
 use super::super::json::Object;
-use crate::model::{BrokerView, ClusterView, PartitionHealth, PartitionRole};
-use crate::wire::DecodeError;
+use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole};
+use beegate_wire::DecodeError;
 
 /// Writes the cluster as gRPC's Topology shows it (command-api §6.1); without a broker the member
 /// `brokers` is left out.
-pub(in crate::api::http) fn topology(
+pub(in crate::http) fn topology(
     view: &ClusterView,
     answer: &mut Object<'_>,
 ) -> Result<(), DecodeError> {
@@ -18,7 +18,7 @@ pub(in crate::api::http) fn topology(
     answer.int("clusterSize", view.cluster_size);
     answer.int("partitionsCount", view.partitions_count);
     answer.int("replicationFactor", view.replication_factor);
-    answer.text("gatewayVersion", crate::api::GATEWAY_VERSION);
+    answer.text("gatewayVersion", crate::GATEWAY_VERSION);
     if answer.all() {
         // Brokers do not tell it to gateways.
         answer.raw("clusterId", "null");
@@ -29,7 +29,7 @@ pub(in crate::api::http) fn topology(
 }
 
 /// Writes that there is no licence, as an unlicensed JVM gateway does; 8.8 adds what it is for.
-pub(in crate::api::http) fn license(answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(in crate::http) fn license(answer: &mut Object<'_>) -> Result<(), DecodeError> {
     answer.bool("validLicense", false);
     answer.text("licenseType", "unknown");
     if !answer.exact() {
@@ -92,7 +92,7 @@ fn health(health: PartitionHealth) -> &'static str {
 }
 
 /// Whether some partition has a healthy leader: what 8.8's `/v2/status` reports.
-pub(in crate::api::http) fn any_healthy_leader(view: &ClusterView) -> bool {
+pub(in crate::http) fn any_healthy_leader(view: &ClusterView) -> bool {
     view.brokers.iter().flat_map(|broker| &broker.replicas).any(|replica| {
         replica.role == PartitionRole::Leader && replica.health == PartitionHealth::Healthy
     })

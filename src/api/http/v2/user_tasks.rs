@@ -3,8 +3,8 @@
 use super::super::input::Input;
 use super::super::json::{Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::model::{Command, CommandKind};
-use crate::wire::record::UserTaskRecord;
+use beegate_model::{Command, CommandKind};
+use beegate_wire::record::UserTaskRecord;
 
 request! {
     struct CompleteRequest<'a> {

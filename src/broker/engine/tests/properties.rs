@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::test_runner::FileFailurePersistence::WithSource;
 use serde_json::json;
 
 use super::harness::{Cluster, Network, creation, document, partition_of};
@@ -372,7 +373,10 @@ fn home(key: u8) -> u16 {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 96,
+        ..ProptestConfig::with_failure_persistence(WithSource("regressions"))
+    })]
 
     #[test]
     fn any_sequence_of_commands_is_answered_and_leaves_nothing(actions in vec(action(), 1..80)) {

@@ -8,12 +8,10 @@ mod waits;
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::broker::engine::{
-    Change, CommandInput, Engine, EngineConfig, Input, RequestId, Tenants,
-};
-use crate::broker::tests::process::{PROCESS, document};
-use crate::model::{CommandKind, DEFAULT_TENANT, Key, Millis};
-use crate::wire::record::{
+use crate::engine::{Change, CommandInput, Engine, EngineConfig, Input, RequestId, Tenants};
+use crate::tests::process::{PROCESS, document};
+use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis};
+use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, JobRecord,
     ProcessInstanceCreationRecord, ProcessInstanceRecord, Record as _,
 };
@@ -399,7 +397,7 @@ async fn a_loop_that_never_ends_leaves_only_its_newest_elements() {
     ));
     let record = ProcessInstanceCreationRecord {
         bpmn_process_id: "loop".to_owned(),
-        variables: crate::wire::record::Document::from_msgpack(b"\x81\xa1i\x00"[..].into())
+        variables: beegate_wire::record::Document::from_msgpack(b"\x81\xa1i\x00"[..].into())
             .unwrap(),
         ..ProcessInstanceCreationRecord::default()
     };

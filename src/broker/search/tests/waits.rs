@@ -1,7 +1,7 @@
 //! What elements wait for.
 
 use super::*;
-use crate::wire::record::Document;
+use beegate_wire::record::Document;
 
 const MODEL: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
  xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
@@ -63,7 +63,7 @@ async fn each_wait_is_told_with_what_it_is_for_until_it_is_over() {
     // Time passes, and somebody sets the variable.
     stand.now += 60_000;
     stand.engine.handle(Millis(stand.now), Input::Tick, &mut Vec::new());
-    let record = crate::wire::record::VariableDocumentRecord {
+    let record = beegate_wire::record::VariableDocumentRecord {
         scope_key: waits[0]["processInstanceKey"].as_str().unwrap().parse().unwrap(),
         variables: Document::from_msgpack(b"\x81\xa1x\x05"[..].into()).unwrap(),
         ..Default::default()

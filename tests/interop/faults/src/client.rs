@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use beegate::api::grpc::proto as pb;
+use beegate_proto::gateway as pb;
 use pb::gateway_client::GatewayClient;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status, Streaming};

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use beegate::api::grpc::proto as pb;
+use beegate_proto::gateway as pb;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 use tonic::{Code, Status};

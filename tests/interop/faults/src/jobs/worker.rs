@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use beegate::api::grpc::proto::ActivatedJob;
+use beegate_proto::gateway::ActivatedJob;
 use tokio::task::JoinHandle;
 
 use super::JOB_TIMEOUT;

@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::model::Millis;
+use beegate_model::Millis;
 
 /// A clock. Copies tell the same time.
 #[derive(Clone, Copy, Debug)]
@@ -68,7 +68,7 @@ fn since_epoch() -> Duration {
 /// Whole milliseconds of a duration, at most `i64::MAX`.
 #[must_use]
 pub fn whole_millis(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+    Millis::from(duration).0
 }
 
 /// A duration as Java prints it (`PT15S`, `PT0.3S`, `PT1M30S`): part of the error texts that clients

@@ -28,10 +28,10 @@ use tokio_util::sync::CancellationToken;
 
 use answer::{Verdict, pause, verdict};
 
-use crate::config;
-use crate::journal::{Entry, Journal};
-use crate::metrics::{Exposition, Kind, Source};
-use crate::tls::{self, TlsError};
+use beegate_config as config;
+use beegate_journal::{Entry, Journal};
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_tls::{self as tls, TlsError};
 
 /// Entries that wait to be sent.
 const QUEUE: usize = 4096;
@@ -96,7 +96,7 @@ type Pool = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
 pub fn start(
     settings: &config::Tracing,
     journal: &Arc<Journal>,
-    metrics: &crate::metrics::Registry,
+    metrics: &beegate_metrics::Registry,
 ) -> Result<Exporter, StartError> {
     let uri = address(&settings.otlp_endpoint)?;
     let pool = pool()?;
@@ -215,7 +215,7 @@ impl Sending {
 
     /// Sends a batch, and again as long as the collector may take it later.
     async fn send(&self, batch: &[Entry]) {
-        let mut random = crate::chance::rng();
+        let mut random = beegate_runtime::chance::rng();
         let body = spans::export(&self.resource, batch, || random.random_range(1..=u64::MAX));
         let body = Bytes::from(body.to_string());
         let (began, requests) = (Instant::now(), batch.len() as u64);

@@ -16,22 +16,22 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use crate::actors::gateway::{FleetDoor, Gateway, MemberOptions, StartError};
-use crate::actors::start::Shutdown;
-use crate::actors::supervise::Fatal;
-use crate::api::admin::{
+use beegate_actors::gateway::{FleetDoor, Gateway, MemberOptions, StartError};
+use beegate_actors::start::Shutdown;
+use beegate_actors::supervise::Fatal;
+use beegate_api::admin::{
     AuthMetrics, EVENTS, Lifecycle, Observation, TestBroker, Time, serve_admin,
     serve_monitoring_in_force,
 };
-use crate::api::grpc::{self, GrpcServer};
-use crate::api::http::{self, Listening};
-use crate::api::server::ServerHandle;
-use crate::auth::{self, Authenticator};
-use crate::broker::{self, BrokerError, BrokerHandle};
-use crate::config::{self, Config, InForce};
-use crate::journal::Journal;
-use crate::metrics;
-use crate::tls::{self, TlsError};
+use beegate_api::grpc::{self, GrpcServer};
+use beegate_api::http::{self, Listening};
+use beegate_api::server::ServerHandle;
+use beegate_auth::{self as auth, Authenticator};
+use beegate_broker::{self as broker, BrokerError, BrokerHandle};
+use beegate_config::{self as config, Config, InForce};
+use beegate_journal::Journal;
+use beegate_metrics as metrics;
+use beegate_tls::{self as tls, TlsError};
 
 /// Time that is needed to cut off what is left, and to give back the jobs in it.
 const CUT_OFF: Duration = Duration::from_millis(500);
@@ -75,7 +75,7 @@ pub enum RunError {
     /// Spans cannot be sent.
     #[cfg(feature = "otlp")]
     #[error("tracing: {0}")]
-    Tracing(#[from] crate::otlp::StartError),
+    Tracing(#[from] beegate_otlp::StartError),
     /// A log cannot be written.
     #[error("cannot write a log: {0}")]
     Log(io::Error),
@@ -210,7 +210,7 @@ fn tell_systemd(state: NotifyState<'_>) {
 struct Recorders {
     journal: Arc<Journal>,
     #[cfg(feature = "otlp")]
-    exporter: Option<crate::otlp::Exporter>,
+    exporter: Option<beegate_otlp::Exporter>,
 }
 
 impl Recorders {
@@ -221,7 +221,7 @@ impl Recorders {
             #[cfg(feature = "otlp")]
             exporter: match config.tracing.otlp_endpoint.as_str() {
                 "" => None,
-                _ => Some(crate::otlp::start(&config.tracing, &journal, gateway.metrics())?),
+                _ => Some(beegate_otlp::start(&config.tracing, &journal, gateway.metrics())?),
             },
             journal,
         })

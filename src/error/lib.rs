@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tonic::Code;
 
-use crate::model::{ErrorCode, PartitionId, RejectionType, Release};
+use beegate_model::{ErrorCode, PartitionId, RejectionType, Release};
 
 /// Why a command has no success reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -36,11 +36,11 @@ use rand::Rng as _;
 use sample::Sample;
 use tap::Taps;
 
-use crate::chance;
-use crate::clock::Clock;
-use crate::config::{Config, LogFormat, Tracing};
-use crate::metrics::{Exposition, Kind, Source};
-use crate::model::Frontend;
+use beegate_config::{Config, LogFormat, Tracing};
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::Frontend;
+use beegate_runtime::chance;
+use beegate_runtime::clock::Clock;
 
 /// See the module.
 pub struct Journal {

@@ -7,11 +7,11 @@
 mod levels;
 mod limit;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use log::{Level, LevelFilter, Log, Metadata, Record};
@@ -19,15 +19,13 @@ use log::{Level, LevelFilter, Log, Metadata, Record};
 pub use levels::{LevelError, Levels, ROOT, level};
 pub use limit::RateLimit;
 
-use crate::clock::Clock;
-use crate::config::{self, LogFormat};
-use crate::journal::{iso_time, json_text};
-use crate::model::Millis;
+use beegate_config::{self as config, LogFormat};
+use beegate_journal::{iso_time, json_text};
+use beegate_model::Millis;
+use beegate_runtime::clock::Clock;
 
 /// In which warnings and errors of one place are counted.
 const PERIOD: Millis = Millis(1_000);
-/// How often suppressed lines that nothing followed are looked for.
-const LOOK: Duration = Duration::from_secs(1);
 
 static LOGGER: LazyLock<Logger> = LazyLock::new(|| Logger {
     clock: Clock::system(),
@@ -47,9 +45,6 @@ pub enum LogError {
     /// There is a logger already.
     #[error("the process has a logger already")]
     Taken,
-    /// The thread that looks after suppressed lines cannot be started.
-    #[error("cannot start the thread of the log: {0}")]
-    Thread(std::io::Error),
 }
 
 /// A place in the code.
@@ -91,13 +86,6 @@ pub fn init(settings: &config::Log, rust_log: Option<&str>) -> Result<(), LogErr
     if let Some(error) = ignored {
         log::warn!("event=rust_log_ignored cause=\"{error}\"");
     }
-    let look = || {
-        loop {
-            std::thread::sleep(LOOK);
-            LOGGER.tell_overdue();
-        }
-    };
-    std::thread::Builder::new().name("log".to_owned()).spawn(look).map_err(LogError::Thread)?;
     Ok(())
 }
 
@@ -175,7 +163,8 @@ impl Logger {
         limits.entry(place).or_insert_with(|| RateLimit::new(most, PERIOD, now)).pass(now)
     }
 
-    /// Says how many lines were left out where no other followed.
+    /// Says how many lines were left out where no other followed. The watchdog flushes the log
+    /// for that once a second.
     fn tell_overdue(&self) {
         let now = self.clock.now();
         let overdue: Vec<(Place, u64)> = {
@@ -189,12 +178,21 @@ impl Logger {
     }
 
     fn write(&self, level: Level, target: &str, message: &str, suppressed: u64) {
+        let target = &module_of(target);
         let line = match self.json.load(Relaxed) {
             true => json_line(self.clock.now(), level, target, message, suppressed),
             false => text_line(self.clock.now(), level, target, message, suppressed),
         };
         // Without standard error there is nobody to tell.
         let _nobody = std::io::stderr().lock().write_all(line.as_bytes());
+    }
+}
+
+/// Operators know one tree of modules, however it is cut into crates: `beegate_net` is `beegate::net`.
+fn module_of(target: &str) -> Cow<'_, str> {
+    match target.strip_prefix("beegate_") {
+        Some(inner) => format!("beegate::{inner}").into(),
+        None => target.into(),
     }
 }
 
@@ -238,7 +236,7 @@ fn json_line(now: Millis, level: Level, target: &str, message: &str, suppressed:
 
 impl Log for Logger {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.level() <= self.levels.load().effective(metadata.target())
+        metadata.level() <= self.levels.load().effective(&module_of(metadata.target()))
     }
 
     fn log(&self, record: &Record<'_>) {
@@ -254,12 +252,21 @@ impl Log for Logger {
         }
     }
 
-    fn flush(&self) {}
+    fn flush(&self) {
+        self.tell_overdue();
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn module_of_a_crate_is_below_beegate() {
+        assert_eq!(module_of(module_path!()), "beegate::logging::tests");
+        assert_eq!(module_of("beegate::slow"), "beegate::slow");
+        assert_eq!(module_of("actix_server::worker"), "actix_server::worker");
+    }
 
     #[test]
     fn lines_are_whole_in_both_forms() {

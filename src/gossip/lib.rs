@@ -19,8 +19,8 @@ mod targets;
 #[cfg(test)]
 mod tests;
 
-use crate::model::{MemberId, Millis};
-use crate::wire::swim::{Address, Member, Properties, Request, Response, Version};
+use beegate_model::{MemberId, Millis};
+use beegate_wire::swim::{Address, Member, Properties, Request, Response, Version};
 
 pub use broker_directory::{BrokerDirectory, Change, Configuration};
 pub use config::{Limits, SwimConfig};

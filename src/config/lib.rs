@@ -58,7 +58,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 /// The commented defaults.
-pub const DEFAULTS: &str = include_str!("../../config.toml");
+pub const DEFAULTS: &str = include_str!("defaults.toml"); // a link, so that it is in the package
 
 /// Everything that can be configured. `config.toml` documents each key.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]

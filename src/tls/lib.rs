@@ -35,7 +35,7 @@ use std::sync::{Arc, LazyLock};
 
 use rustls::crypto::CryptoProvider;
 
-use crate::config::Config;
+use beegate_config::Config;
 
 /// Reads all files that the configuration names and forgets them again: what a start would refuse.
 ///

@@ -16,9 +16,9 @@ use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
 
-use crate::auth::hash_password as hash;
-use crate::config::{self, Loaded};
-use crate::tls;
+use beegate_auth::hash_password as hash;
+use beegate_config::{self as config, Loaded};
+use beegate_tls as tls;
 
 /// Exit code for a configuration that cannot be used (`EX_CONFIG`).
 pub const BAD_CONFIGURATION: u8 = 78;

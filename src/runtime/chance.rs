@@ -7,16 +7,17 @@
 pub use rand::rng;
 /// Waits for several things; which of those that are ready is taken is random.
 #[cfg(not(feature = "simulation"))]
-pub(crate) use tokio::select;
+pub use tokio::select;
 
 /// Waits for several things; the first of those that are ready is taken, because tokio cannot be told
 /// a seed.
 #[cfg(feature = "simulation")]
+#[macro_export]
 macro_rules! select {
     ($($branches:tt)*) => { tokio::select! { biased; $($branches)* } };
 }
 #[cfg(feature = "simulation")]
-pub(crate) use select;
+pub use crate::select;
 
 #[cfg(feature = "simulation")]
 pub use simulated::{Simulated, rng, seed};

@@ -1,7 +1,7 @@
 //! Sockets: the messaging transport of the cluster, its client and server side, and the driver of
 //! the gossip core.
 //!
-//! Above [`crate::wire::frame`] and [`crate::gossip`], below the actors and the embedded broker,
+//! Above [`beegate_wire::frame`] and [`beegate_gossip`], below the actors and the embedded broker,
 //! which both use it: a gateway and a broker are the same kind of peer here.
 //!
 //! ```text
@@ -40,6 +40,9 @@ pub use listen::{Listener, ServeOptions};
 pub use membership::{Candidate, Members, Membership, MembershipOptions, bind};
 pub use messaging::Messenger;
 pub use peer::MessengerOptions;
-pub use reply::RequestError;
+pub use reply::{RequestError, counted_as};
 pub use stream::Stream;
 pub use transport::Transport;
+
+/// Subject that asks an embedded broker to hand a partition over: `PARTITION BROKER`, in digits.
+pub const HAND_OVER: &str = "beegate-hand-over-partition";

@@ -1,6 +1,6 @@
 //! Which partition a command goes to, and where it goes after a failure.
 //!
-//! Pure policies over the [`ClusterView`](crate::model::ClusterView), used by the dispatcher and by
+//! Pure policies over the [`ClusterView`](beegate_model::ClusterView), used by the dispatcher and by
 //! job activation: no clock, no IO, no randomness. Source: command-api §3.
 
 pub mod concurrency;

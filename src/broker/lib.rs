@@ -61,9 +61,9 @@ pub use beegate_bpmn as bpmn;
 pub use beegate_engine as engine;
 pub use beegate_feel as feel;
 
-use crate::config;
-use crate::task;
-use crate::wire::address::Address;
+use beegate_config as config;
+use beegate_runtime::task;
+use beegate_wire::address::Address;
 use engine::{Engine, EngineConfig};
 use error::PARTITIONS_MAX;
 use hub::Hub;
@@ -74,7 +74,6 @@ pub use announcement::VERSION;
 pub use dry_run::deploy as dry_run;
 pub use error::BrokerError;
 pub use limits::Limits;
-pub use siblings::HAND_OVER;
 pub use testing::Controls;
 
 /// A running broker. Dropping it stops the broker, too.

@@ -1,0 +1,27 @@
+//! The messages and services of the `.proto` files here. `tests/protos.rs` writes their code.
+
+mod codec;
+
+/// Zeebe's API, from `gateway.proto`.
+#[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
+pub mod gateway {
+    include!("generated/gateway_protocol.rs");
+
+    /// The descriptors of the service and its messages.
+    pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/gateway_descriptor.bin");
+}
+
+/// What clients ask of a fleet, from `fleet.proto`.
+#[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
+pub mod fleet {
+    include!("generated/beegate.fleet.v1.rs");
+
+    /// The descriptors of the service and its messages.
+    pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/fleet_descriptor.bin");
+}
+
+/// What gRPC's xDS clients speak, from `envoy/`.
+#[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
+pub mod xds {
+    include!("generated/xds.rs");
+}
