@@ -86,13 +86,7 @@ impl<'a> Reader<'a> {
         self.bytes.len() - self.pos
     }
 
-    /// The bytes left.
-    #[inline]
-    pub(super) fn rest(&self) -> &'a [u8] {
-        self.bytes.get(self.pos..).unwrap_or_default()
-    }
-
-    /// Passes over bytes that were read from [`Reader::rest`].
+    /// Passes over bytes that were read otherwise.
     #[inline]
     pub(super) fn advance(&mut self, len: usize) {
         self.pos += len;

@@ -1,24 +1,24 @@
 //! Writing: every value in its smallest form.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, Bytes};
 
 /// Appends MsgPack values to a buffer.
 #[derive(Debug, Default)]
 pub struct Writer {
-    out: BytesMut,
+    out: Vec<u8>,
 }
 
 impl Writer {
     /// An empty writer with room for `capacity` bytes.
     #[must_use]
     pub fn with_capacity(capacity: usize) -> Self {
-        Self { out: BytesMut::with_capacity(capacity) }
+        Self { out: Vec::with_capacity(capacity) }
     }
 
     /// What was written.
     #[must_use]
     pub fn finish(self) -> Bytes {
-        self.out.freeze()
+        self.out.into()
     }
 
     /// Number of bytes written so far.
@@ -160,6 +160,7 @@ pub const fn int_len(value: i64) -> usize {
 pub(super) const MAX_STR_HEADER: usize = 5;
 
 /// Appends the header of a string of `len` bytes.
+#[inline]
 pub(super) fn put_str_header(out: &mut impl BufMut, len: usize) {
     if len < 32 {
         out.put_u8(0xa0 | len as u8);
@@ -176,6 +177,7 @@ pub(super) fn put_str_header(out: &mut impl BufMut, len: usize) {
 }
 
 /// Appends a signed integer.
+#[inline]
 pub(super) fn put_int(out: &mut impl BufMut, value: i64) {
     if value >= 0 {
         return put_uint(out, value as u64);
@@ -198,6 +200,7 @@ pub(super) fn put_int(out: &mut impl BufMut, value: i64) {
 }
 
 /// Appends an unsigned integer.
+#[inline]
 pub(super) fn put_uint(out: &mut impl BufMut, value: u64) {
     if value <= 0x7f {
         out.put_u8(value as u8);

@@ -1,9 +1,12 @@
 //! JSON text ↔ MsgPack, each in one pass without a tree of values and without recursion
 //! (command-api §2.2, §2.3; gateway-behaviour §5).
 
+mod duplicates;
 mod error;
 mod from_json;
+mod literal;
 mod number;
+mod output;
 mod patch;
 mod scan;
 mod text;
@@ -11,7 +14,7 @@ mod to_json;
 
 pub use error::JsonError;
 pub use from_json::{document_from_json, json_to_msgpack};
-pub use to_json::{append_json, msgpack_to_json};
+pub use to_json::{append_json, msgpack_to_json, write_json};
 
 /// How strict JSON is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

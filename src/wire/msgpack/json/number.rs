@@ -2,52 +2,83 @@
 
 use std::fmt::Write;
 
-/// `00` to `99`.
-const PAIRS: [[u8; 2]; 100] = {
-    let mut pairs = [[b'0'; 2]; 100];
-    let mut number = 0;
-    while number < 100 {
-        pairs[number] = [b'0' + number as u8 / 10, b'0' + number as u8 % 10];
-        number += 1;
-    }
-    pairs
-};
+use super::output::{ROOM, Room};
 
 /// Appends a whole number that MsgPack can hold.
 pub(super) fn push_integer(out: &mut Vec<u8>, value: i128) {
     if value < 0 {
         out.push(b'-');
     }
+    let mut room = [0; ROOM];
     // No integer of MsgPack is larger.
-    push_digits(out, value.unsigned_abs() as u64);
+    let len = write_digits(&mut room, value.unsigned_abs() as u64);
+    out.extend_from_slice(&room[..len]);
 }
 
-/// Appends a number that has no sign.
-#[inline]
-pub(super) fn push_digits(out: &mut Vec<u8>, value: u64) {
+const EIGHT_DIGITS: u64 = 100_000_000;
+const ZEROS: u64 = u64::from_le_bytes([b'0'; 8]);
+
+/// The digits of a number below [`EIGHT_DIGITS`], one in each byte, the first in the lowest. It is halved three
+/// times; each multiplication and shift divides all parts at once, by 100 and then by 10.
+#[inline(always)]
+fn digit_bytes(value: u64) -> u64 {
+    let fours = (value / 10_000) | (value % 10_000) << 32;
+    let hundreds = ((fours * 10_486) >> 20) & 0x0000_007f_0000_007f;
+    let twos = hundreds | (fours - hundreds * 100) << 16;
+    let tens = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
+    tens | (twos - tens * 10) << 8
+}
+
+/// Writes a number that has no sign, and gives its length.
+#[inline(always)]
+pub(super) fn write_digits(room: &mut Room, value: u64) -> usize {
     match value {
-        0..10 => out.push(b'0' + value as u8),
-        10..100 => out.extend_from_slice(&PAIRS[value as usize]),
-        _ => push_many_digits(out, value),
+        0..10 => {
+            room[0] = b'0' + value as u8;
+            1
+        }
+        10..EIGHT_DIGITS => {
+            let digits = digit_bytes(value);
+            let leading = digits.trailing_zeros() / 8;
+            room[..8].copy_from_slice(&((digits | ZEROS) >> (8 * leading)).to_le_bytes());
+            8 - leading as usize
+        }
+        _ => write_many_digits(room, value),
     }
 }
 
-fn push_many_digits(out: &mut Vec<u8>, mut value: u64) {
-    let len = value.ilog10() as usize + 1;
-    let mut text = [b'0'; 20];
-    let mut at = len;
-    while at > 1 {
-        at -= 2;
-        text[at..at + 2].copy_from_slice(&PAIRS[(value % 100) as usize]);
-        value /= 100;
+fn write_many_digits(room: &mut Room, value: u64) -> usize {
+    let len = write_digits(room, value / EIGHT_DIGITS);
+    let last = digit_bytes(value % EIGHT_DIGITS) | ZEROS;
+    room[len..len + 8].copy_from_slice(&last.to_le_bytes());
+    len + 8
+}
+
+/// Whether Java prints it without an exponent, and it is not zero.
+#[inline(always)]
+pub(super) fn is_decimal(magnitude: f64) -> bool {
+    (1e-3..1e7).contains(&magnitude)
+}
+
+/// Writes a number that [`is_decimal`], and gives its length.
+#[inline(always)]
+pub(super) fn write_decimal(room: &mut Room, magnitude: f64) -> usize {
+    // Most are prices. A decimal of up to 15 digits that reads as this double is the shortest that does.
+    let cents = (magnitude * 100.0 + 0.5) as u32;
+    if f64::from(cents) / 100.0 != magnitude {
+        return write_shortest(room, magnitude);
     }
-    if at == 1 {
-        text[0] = b'0' + value as u8;
-    }
-    // Of a fixed length, which is quicker than the right one.
-    let end = out.len() + len;
-    out.extend_from_slice(&text);
-    out.truncate(end);
+    let (len, after) = (write_digits(room, (cents / 100).into()), (cents % 100) as u8);
+    room[len..len + 3].copy_from_slice(&[b'.', b'0' + after / 10, b'0' + after % 10]);
+    len + 2 + usize::from(after % 10 != 0)
+}
+
+#[inline(never)]
+fn write_shortest(room: &mut Room, magnitude: f64) -> usize {
+    let mut buffer = zmij::Buffer::new();
+    let text = buffer.format_finite(magnitude);
+    room[..text.len()].copy_from_slice(text.as_bytes());
+    text.len()
 }
 
 /// Appends `value`: `1.0`, `0.001`, `1.0E7`; infinities and NaN as quoted text.
@@ -66,56 +97,18 @@ pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
     if magnitude == 0.0 {
         return out.extend_from_slice(b"0.0");
     }
-    if push_short(out, magnitude) {
-        return;
+    if is_decimal(magnitude) {
+        let mut room = [0; ROOM];
+        let len = write_decimal(&mut room, magnitude);
+        return out.extend_from_slice(&room[..len]);
     }
     let (digits, exponent) = shortest(magnitude);
-    let digits = &digits.bytes[..digits.len];
-    match exponent {
-        0..=6 => {
-            let whole = exponent as usize + 1;
-            let (before, after) = digits.split_at(whole.min(digits.len()));
-            out.extend_from_slice(before);
-            out.extend(std::iter::repeat_n(b'0', whole - before.len()));
-            out.push(b'.');
-            out.extend_from_slice(if after.is_empty() { b"0" } else { after });
-        }
-        -3..=-1 => {
-            out.extend_from_slice(b"0.");
-            out.extend(std::iter::repeat_n(b'0', (-1 - exponent) as usize));
-            out.extend_from_slice(digits);
-        }
-        _ => {
-            let (before, after) = digits.split_at(1);
-            out.extend_from_slice(before);
-            out.push(b'.');
-            out.extend_from_slice(if after.is_empty() { b"0" } else { after });
-            out.push(b'E');
-            push_integer(out, exponent.into());
-        }
-    }
-}
-
-/// Appends a number that people write, with at most four digits behind the point, and says whether it is
-/// one. A decimal of up to 15 digits that reads as a double is the shortest one that does.
-fn push_short(out: &mut Vec<u8>, magnitude: f64) -> bool {
-    if !(1e-3..1e7).contains(&magnitude) {
-        return false;
-    }
-    for (places, scale) in [(1, 10_u32), (2, 100), (3, 1_000), (4, 10_000)] {
-        let scaled = (magnitude * f64::from(scale) + 0.5) as u64;
-        // Both are exact, so this is the double that the decimal reads as.
-        if scaled as f64 / f64::from(scale) == magnitude {
-            let (whole, after) = (scaled / u64::from(scale), scaled % u64::from(scale));
-            push_digits(out, whole);
-            out.push(b'.');
-            let zeros = places - after.checked_ilog10().map_or(1, |log| log as usize + 1);
-            out.extend(std::iter::repeat_n(b'0', zeros));
-            push_digits(out, after);
-            return true;
-        }
-    }
-    false
+    let (before, after) = digits.bytes[..digits.len].split_at(1);
+    out.extend_from_slice(before);
+    out.push(b'.');
+    out.extend_from_slice(if after.is_empty() { b"0" } else { after });
+    out.push(b'E');
+    push_integer(out, exponent.into());
 }
 
 /// Text of a number, without allocation. The longest is `d.dddddddddddddddde-ddd`.
@@ -172,6 +165,15 @@ mod tests {
         let mut out = Vec::new();
         push_double(&mut out, value);
         String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn write_digits_is_right_for_all_halves() {
+        let mut room = [0; ROOM];
+        for value in (0..10_000).flat_map(|half| [half, half * 10_001, half * 10_000 + 9_999]) {
+            let len = write_digits(&mut room, value);
+            assert_eq!(&room[..len], value.to_string().as_bytes());
+        }
     }
 
     #[test]

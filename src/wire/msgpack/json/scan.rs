@@ -1,81 +1,81 @@
-//! Finding the next byte of a text that needs attention, eight bytes at a time.
+//! Finds the next byte of a text that needs attention, sixteen bytes at a time.
 
-const ONES: u64 = 0x0101_0101_0101_0101;
-const HIGH: u64 = 0x8080_8080_8080_8080;
+use wide::{CmpEq as _, CmpLt as _, i8x16};
 
-/// High bit set for the zero bytes of `x`. Bytes above the first match may be false positives.
-#[inline]
-const fn zeros(x: u64) -> u64 {
-    x.wrapping_sub(ONES) & !x & HIGH
+/// Bytes that are looked at together.
+pub(super) const BLOCK: usize = 16;
+
+type Block = [u8; BLOCK];
+
+#[inline(always)]
+fn load(block: &Block) -> i8x16 {
+    bytemuck::cast(*block)
 }
 
-/// High bit set for bytes below 0x20, with the same caveat.
-#[inline]
-const fn controls(x: u64) -> u64 {
-    x.wrapping_sub(ONES * 0x20) & !x & HIGH
+#[inline(always)]
+fn all(byte: u8) -> i8x16 {
+    i8x16::splat(byte.cast_signed())
+}
+
+/// How many bytes come before the first that was found.
+#[inline(always)]
+fn before(found: i8x16) -> usize {
+    (found.move_mask() | 1 << BLOCK).trailing_zeros() as usize
+}
+
+/// Quote, backslash and control characters.
+#[inline(always)]
+fn special(bytes: i8x16, quote: u8) -> i8x16 {
+    bytes.cmp_eq(all(quote)) | bytes.cmp_eq(all(b'\\')) | (bytes & all(0xe0)).cmp_eq(all(0))
+}
+
+/// [`plain_prefix`] of one block.
+#[inline(always)]
+pub(super) fn plain_in(block: &Block, quote: u8) -> usize {
+    before(special(load(block), quote))
+}
+
+/// [`ascii_prefix`] of one block.
+#[inline(always)]
+pub(super) fn ascii_in(block: &Block) -> usize {
+    let bytes = load(block);
+    // With a sign, what is not ASCII is below a blank, too.
+    before(bytes.cmp_eq(all(b'"')) | bytes.cmp_eq(all(b'\\')) | bytes.cmp_lt(all(b' ')))
 }
 
 /// Length of the prefix of `bytes` without `quote`, backslash and control characters.
 pub(super) fn plain_prefix(bytes: &[u8], quote: u8) -> usize {
-    let special = |x: u64| {
-        controls(x) | zeros(x ^ (ONES * u64::from(quote))) | zeros(x ^ (ONES * u64::from(b'\\')))
-    };
-    prefix(bytes, special, |byte| byte == quote || byte == b'\\' || byte < 0x20)
-}
-
-/// High bit set for bytes that JSON output does not take unchanged, or that are not ASCII, with the same caveat.
-#[inline]
-const fn escaped(x: u64) -> u64 {
-    (x & HIGH) | controls(x) | zeros(x ^ (ONES * b'"' as u64)) | zeros(x ^ (ONES * b'\\' as u64))
+    prefix(bytes, |block| plain_in(block, quote))
 }
 
 /// Length of the prefix of `bytes` that JSON output takes unchanged, and that is ASCII.
-pub(super) fn unescaped_prefix(bytes: &[u8]) -> usize {
-    prefix(bytes, escaped, |byte| ESCAPED[usize::from(byte)])
+pub(super) fn ascii_prefix(bytes: &[u8]) -> usize {
+    prefix(bytes, ascii_in)
 }
 
-/// A text that short is copied as if it had this length, which takes two instructions.
-pub(super) const SHORT: usize = 16;
-
-/// Whether JSON output takes the first `len` bytes unchanged, and they are ASCII.
-#[inline]
-pub(super) fn is_unescaped(bytes: [u8; SHORT], len: usize) -> bool {
-    // Borrows go upwards, so bytes behind the text never seem to be in it.
-    let text = u128::from_le_bytes(bytes);
-    let found = u128::from(escaped(text as u64)) | u128::from(escaped((text >> 64) as u64)) << 64;
-    len == 0 || found << (8 * (SHORT - len)) == 0
+/// Length of the prefix of `text` that JSON output takes unchanged. Characters of four bytes are escaped.
+pub(super) fn unescaped_prefix(text: &[u8]) -> usize {
+    prefix(text, |block| {
+        let bytes = load(block);
+        before(special(bytes, b'"') | (bytes & all(0xf0)).cmp_eq(all(0xf0)))
+    })
 }
 
-/// Appends the first `len` bytes of `text`, at most [`SHORT`].
-#[inline]
-pub(super) fn push_short(out: &mut Vec<u8>, text: [u8; SHORT], len: usize) {
-    let end = out.len() + len;
-    out.extend_from_slice(&text);
-    out.truncate(end);
-}
-
-/// Bytes that JSON output does not take unchanged, or that are not ASCII.
-const ESCAPED: [bool; 256] = {
-    let mut escaped = [false; 256];
-    let mut byte = 0;
-    while byte < 256 {
-        escaped[byte] =
-            byte < 0x20 || byte >= 0x80 || byte == b'"' as usize || byte == b'\\' as usize;
-        byte += 1;
-    }
-    escaped
-};
-
-fn prefix(bytes: &[u8], eight: impl Fn(u64) -> u64, one: impl Fn(u8) -> bool) -> usize {
-    let (chunks, rest) = bytes.as_chunks::<8>();
-    for (index, chunk) in chunks.iter().enumerate() {
-        let found = eight(u64::from_le_bytes(*chunk));
-        if found != 0 {
-            return index * 8 + (found.trailing_zeros() / 8) as usize;
+#[inline(always)]
+fn prefix(bytes: &[u8], in_block: impl Fn(&Block) -> usize) -> usize {
+    let (blocks, rest) = bytes.as_chunks();
+    for (index, block) in blocks.iter().enumerate() {
+        if let plain @ ..BLOCK = in_block(block) {
+            return index * BLOCK + plain;
         }
     }
-    let done = bytes.len() - rest.len();
-    done + rest.iter().position(|byte| one(*byte)).unwrap_or(rest.len())
+    if let Some(last) = bytes.last_chunk() {
+        return bytes.len() - BLOCK + in_block(last);
+    }
+    // Zeros end every prefix.
+    let mut padded = [0; BLOCK];
+    padded[..rest.len()].copy_from_slice(rest);
+    in_block(&padded)
 }
 
 #[cfg(test)]
@@ -83,19 +83,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_byte_at_every_place() {
-        for byte in 0..=u8::MAX {
-            for place in 0..20 {
-                let mut bytes = [b'x'; 20];
+    fn prefixes_end_at_every_special_byte_in_every_place() {
+        for len in [1, 15, 16, 17, 32, 40] {
+            for (place, byte) in (0..len).flat_map(|place| (0..=255).map(move |b| (place, b))) {
+                let mut bytes = vec![b'a'; len];
                 bytes[place] = byte;
-                let quoted = byte == b'"' || byte == b'\\' || byte < 0x20;
-                assert_eq!(plain_prefix(&bytes, b'"'), if quoted { place } else { 20 });
-                let special = quoted || byte >= 0x80;
-                assert_eq!(unescaped_prefix(&bytes), if special { place } else { 20 });
-                for len in 0..=SHORT {
-                    let short = *bytes.first_chunk().unwrap();
-                    assert_eq!(is_unescaped(short, len), !special || place >= len);
-                }
+                let ends = |special| if special { place } else { len };
+                let quoted = byte < 0x20 || byte == b'"' || byte == b'\\';
+                assert_eq!(plain_prefix(&bytes, b'"'), ends(quoted));
+                assert_eq!(ascii_prefix(&bytes), ends(quoted || byte >= 0x80));
+                assert_eq!(unescaped_prefix(&bytes), ends(quoted || byte >= 0xf0));
             }
         }
     }

@@ -7,8 +7,9 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 
 use super::JsonDialect;
-use super::number::{push_digits, push_double, push_integer};
-use super::scan::{SHORT, is_unescaped, push_short, unescaped_prefix};
+use super::number::{is_decimal, push_double, push_integer, write_decimal, write_digits};
+use super::output::{Output, ROOM};
+use super::scan::{BLOCK, ascii_in, ascii_prefix, unescaped_prefix};
 use crate::DecodeError;
 use crate::msgpack::{Kind, Reader};
 
@@ -33,125 +34,178 @@ pub fn append_json(bytes: &Bytes, out: &mut String) -> Result<(), DecodeError> {
 
 /// What was printed, up to an error if there is one.
 fn print(bytes: &Bytes) -> (String, Result<(), DecodeError>) {
-    let out = Vec::with_capacity(bytes.len() + bytes.len() / 2 + 32);
-    let mut printer = Printer { input: Reader::new(bytes), out, open: Vec::new() };
-    let result = printer.run();
+    let mut out = Vec::with_capacity(bytes.len() + bytes.len() / 2 + ROOM);
+    let result = write_json(bytes, &mut out);
     // All that is written is ASCII or was checked. Looking at it once more, as a whole, costs less than
     // keeping it a string all the time.
-    (String::from_utf8(printer.out).expect("only text is printed"), result)
+    (String::from_utf8(out).expect("only text is printed"), result)
+}
+
+/// Like [`append_json`], for a buffer of bytes. What it appends is UTF-8.
+///
+/// # Errors
+/// A [`DecodeError`].
+pub fn write_json(bytes: &Bytes, out: &mut Vec<u8>) -> Result<(), DecodeError> {
+    let mut printer = Printer { bytes, rest: bytes, out: Output::new(out) };
+    let result = printer.run();
+    printer.out.finish();
+    result
 }
 
 /// A container that is being printed.
+#[derive(Clone, Copy)]
 struct Open {
     is_map: bool,
-    is_first: bool,
-    left: u32,
+    /// Entries that are not printed to their end.
+    left: usize,
 }
 
+/// Prints containers and the frequent kinds of values. All others, and whatever is wrong, are for [`AnyValue`].
 struct Printer<'a> {
-    input: Reader<'a>,
-    out: Vec<u8>,
-    open: Vec<Open>,
+    bytes: &'a Bytes,
+    rest: &'a [u8],
+    out: Output<'a>,
 }
 
+// All is inlined, so that the positions stay in registers.
 impl Printer<'_> {
-    fn run(&mut self) -> Result<(), DecodeError> {
-        loop {
-            if !self.frequent() {
-                self.value()?;
-            }
-            loop {
-                let Some(open) = self.open.last_mut() else { return Ok(()) };
-                if open.left > 0 {
-                    open.left -= 1;
-                    let first = std::mem::replace(&mut open.is_first, false);
-                    let is_map = open.is_map;
-                    if !first {
-                        self.out.push(b',');
-                    }
-                    if is_map {
-                        if !self.short_text() {
-                            self.key()?;
-                        }
-                        self.out.push(b':');
-                    }
-                    break;
-                }
-                self.out.push(if open.is_map { b'}' } else { b']' });
-                self.open.pop();
-            }
-        }
-    }
-
-    fn open(&mut self, is_map: bool, left: usize) -> Result<(), DecodeError> {
-        let offset = self.input.position();
-        let limit = JsonDialect::Lenient.max_depth();
-        if self.open.len() == limit {
-            return Err(DecodeError::TooDeep { offset, limit });
-        }
-        // Sizes have at most 32 bits on the wire.
-        let left = u32::try_from(left)
-            .map_err(|_| DecodeError::OutOfRange { offset, what: "a container" })?;
-        self.out.push(if is_map { b'{' } else { b'[' });
-        self.open.push(Open { is_map, is_first: true, left });
-        Ok(())
-    }
-
-    /// Prints a value of a frequent kind, and says whether it was one. All others, and whatever is wrong, are for
-    /// [`Printer::value`].
     #[inline(always)]
-    fn frequent(&mut self) -> bool {
-        let Some((first, rest)) = self.input.rest().split_first() else { return false };
-        let number = |bytes: Option<[u8; 8]>| bytes.map(u64::from_be_bytes);
-        let (value, size) = match first {
-            0x00..=0x7f => (Some(u64::from(*first)), 1),
-            0xcc => (rest.first().map(|byte| u64::from(*byte)), 2),
-            0xcd => (rest.first_chunk().map(|two| u16::from_be_bytes(*two).into()), 3),
-            0xce => (rest.first_chunk().map(|four| u32::from_be_bytes(*four).into()), 5),
-            0xcf => (number(rest.first_chunk().copied()), 9),
-            0xcb => {
-                let Some(bits) = number(rest.first_chunk().copied()) else { return false };
-                push_double(&mut self.out, f64::from_bits(bits));
-                self.input.advance(9);
-                return true;
+    fn run(&mut self) -> Result<(), DecodeError> {
+        let (mut inner, mut outer) = (Open { is_map: false, left: 1 }, Vec::new());
+        loop {
+            if inner.is_map {
+                if !self.short_text() {
+                    self.any(|any| any.key())?;
+                }
+                self.out.push(b':');
             }
-            _ => return self.short_text(),
+            if let Some(opened) = self.value()? {
+                let limit = JsonDialect::Lenient.max_depth();
+                if outer.len() == limit {
+                    let offset = self.bytes.len() - self.rest.len();
+                    return Err(DecodeError::TooDeep { offset, limit });
+                }
+                self.out.push(if opened.is_map { b'{' } else { b'[' });
+                outer.push(std::mem::replace(&mut inner, opened));
+                if inner.left > 0 {
+                    continue;
+                }
+            }
+            while inner.left <= 1 {
+                let Some(around) = outer.pop() else { return Ok(()) };
+                self.out.push(if inner.is_map { b'}' } else { b']' });
+                inner = around;
+            }
+            inner.left -= 1;
+            self.out.push(b',');
+        }
+    }
+
+    /// Prints a scalar, or reads the header of a container.
+    #[inline(always)]
+    fn value(&mut self) -> Result<Option<Open>, DecodeError> {
+        if self.short_text() {
+            return Ok(None);
+        }
+        let Some((&[first, ref after @ ..], _)) = self.rest.split_first_chunk::<9>() else {
+            return self.any(|any| any.value());
         };
-        let Some(value) = value else { return false };
-        push_digits(&mut self.out, value);
-        self.input.advance(size);
-        true
+        let after = u64::from_be_bytes(*after);
+        let size = match first {
+            0x00..=0x7f => self.integer(first.into(), 1),
+            0x80..=0x9f => {
+                self.rest = &self.rest[1..];
+                return Ok(Some(Open { is_map: first < 0x90, left: usize::from(first & 0x0f) }));
+            }
+            0xcb if is_decimal(f64::from_bits(after).abs()) => {
+                let value = f64::from_bits(after);
+                if value < 0.0 {
+                    self.out.push(b'-');
+                }
+                self.out.piece(|room| write_decimal(room, value.abs()));
+                9
+            }
+            0xcc..=0xcf => {
+                let width = 1 << (first - 0xcc);
+                self.integer(after >> (64 - 8 * width), 1 + width)
+            }
+            0xc0 => self.word(b"null"),
+            0xc2 => self.word(b"false"),
+            0xc3 => self.word(b"true"),
+            _ => return self.any(|any| any.value()),
+        };
+        self.rest = &self.rest[size..];
+        Ok(None)
+    }
+
+    /// Prints a number that took `size` bytes, and gives that size.
+    #[inline(always)]
+    fn integer(&mut self, value: u64, size: usize) -> usize {
+        self.out.piece(
+            #[inline(always)]
+            |room| write_digits(room, value),
+        );
+        size
+    }
+
+    /// The same for a value of one byte.
+    #[inline(always)]
+    fn word<const N: usize>(&mut self, word: &[u8; N]) -> usize {
+        self.out.piece(|room| {
+            room[..N].copy_from_slice(word);
+            N
+        });
+        1
     }
 
     /// Prints a short text that needs no escapes, and says whether it was one.
     #[inline(always)]
     fn short_text(&mut self) -> bool {
-        let Some((first @ 0xa0..=0xbf, rest)) = self.input.rest().split_first() else {
+        let Some([first @ 0xa0..=0xbf, text @ ..]) = self.rest.first_chunk::<{ 1 + 2 * BLOCK }>()
+        else {
             return false;
         };
-        let len = usize::from(first & 0x1f);
-        let text = match rest.first_chunk::<SHORT>() {
-            Some(text) if len <= SHORT && is_unescaped(*text, len) => text,
-            _ => return false,
-        };
-        self.out.push(b'"');
-        push_short(&mut self.out, *text, len);
-        self.out.push(b'"');
-        self.input.advance(1 + len);
+        let (len, (blocks, _)) = (usize::from(first & 0x1f), text.as_chunks());
+        let plain = ascii_in(&blocks[0]);
+        if plain < len && (plain < BLOCK || BLOCK + ascii_in(&blocks[1]) < len) {
+            return false;
+        }
+        self.out.piece(|room| {
+            room[0] = b'"';
+            room[1..=2 * BLOCK].copy_from_slice(text);
+            room[1 + len] = b'"';
+            len + 2
+        });
+        self.rest = &self.rest[1 + len..];
         true
     }
 
-    /// Prints a scalar or the opening of a container.
-    fn value(&mut self) -> Result<(), DecodeError> {
+    #[inline(always)]
+    fn any<T>(&mut self, print: impl FnOnce(&mut AnyValue<'_>) -> T) -> T {
+        let mut input = Reader::new(self.bytes);
+        input.advance(self.bytes.len() - self.rest.len());
+        let (printed, position) = self.out.append(|out| {
+            let mut any = AnyValue { input, out };
+            (print(&mut any), any.input.position())
+        });
+        self.rest = &self.bytes[position..];
+        printed
+    }
+}
+
+/// Prints one value or key of any kind.
+struct AnyValue<'a> {
+    input: Reader<'a>,
+    out: &'a mut Vec<u8>,
+}
+
+impl AnyValue<'_> {
+    /// As [`Printer::value`].
+    #[inline(never)]
+    fn value(&mut self) -> Result<Option<Open>, DecodeError> {
         match self.input.kind()? {
-            Kind::Map => {
-                let size = self.input.map()?;
-                self.open(true, size)?;
-            }
-            Kind::Array => {
-                let size = self.input.array()?;
-                self.open(false, size)?;
-            }
+            Kind::Map => return Ok(Some(Open { is_map: true, left: self.input.map()? })),
+            Kind::Array => return Ok(Some(Open { is_map: false, left: self.input.array()? })),
             Kind::Str => {
                 let text = self.input.str_bytes()?;
                 self.quoted(text);
@@ -161,13 +215,14 @@ impl Printer<'_> {
                 let text = BASE64_STANDARD.encode(bytes);
                 self.quoted(text.as_bytes());
             }
-            Kind::Float => push_double(&mut self.out, self.input.f64()?),
+            Kind::Float => push_double(self.out, self.input.f64()?),
             kind => self.plain(kind)?,
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Prints the key of a map entry; what is not text becomes text.
+    #[inline(never)]
     fn key(&mut self) -> Result<(), DecodeError> {
         match self.input.kind()? {
             Kind::Str => {
@@ -208,7 +263,7 @@ impl Printer<'_> {
                 let text: &[u8] = if self.input.bool()? { b"true" } else { b"false" };
                 self.out.extend_from_slice(text);
             }
-            Kind::Int => push_integer(&mut self.out, self.input.int128()?),
+            Kind::Int => push_integer(self.out, self.input.int128()?),
             _ => {
                 let offset = self.input.position();
                 return Err(DecodeError::Invalid { offset, what: "value without JSON form" });
@@ -219,7 +274,7 @@ impl Printer<'_> {
 
     fn quoted(&mut self, bytes: &[u8]) {
         self.out.push(b'"');
-        let (plain, rest) = bytes.split_at(unescaped_prefix(bytes));
+        let (plain, rest) = bytes.split_at(ascii_prefix(bytes));
         self.out.extend_from_slice(plain);
         if !rest.is_empty() {
             match std::str::from_utf8(rest) {
@@ -247,13 +302,11 @@ impl Printer<'_> {
                 '\t' => self.out.extend_from_slice(b"\\t"),
                 '\u{8}' => self.out.extend_from_slice(b"\\b"),
                 '\u{c}' => self.out.extend_from_slice(b"\\f"),
-                '\0'..'\x20' => self.unit(char as u16),
-                '\u{1_0000}'.. => {
+                _ => {
                     for unit in char.encode_utf16(&mut [0; 2]) {
                         self.unit(*unit);
                     }
                 }
-                _ => self.out.extend_from_slice(char.encode_utf8(&mut [0; 4]).as_bytes()),
             }
         }
     }

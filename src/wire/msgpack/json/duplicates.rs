@@ -1,0 +1,60 @@
+//! Entries of a map that a later one of the same name supersedes.
+
+use super::patch::Patches;
+
+/// Notes them in `patches`, and gives their number. `entries` are the offsets of all entries of the map
+/// that `out` ends with.
+pub(super) fn remove_duplicates(out: &[u8], entries: &[u32], patches: &mut Patches) -> u32 {
+    let name = |entry: u32| written_str(out, entry as usize);
+    let end = |index: usize| entries.get(index + 1).map_or(out.len() as u32, |end| *end);
+    if are_all_unlike(entries.iter().map(|entry| name(*entry))) {
+        return 0;
+    }
+    let mut removed = 0;
+    // Few names are compared with each other; many are sorted, so that time stays bounded.
+    if entries.len() <= 16 {
+        for (index, entry) in entries.iter().enumerate() {
+            if entries[index + 1..].iter().any(|later| name(*later) == name(*entry)) {
+                patches.remove(*entry, end(index));
+                removed += 1;
+            }
+        }
+        return removed;
+    }
+    let mut order: Vec<u32> = (0..entries.len() as u32).collect();
+    order.sort_unstable_by_key(|index| (name(entries[*index as usize]), *index));
+    for pair in order.windows(2) {
+        let index = pair[0] as usize;
+        if name(entries[index]) == name(entries[pair[1] as usize]) {
+            patches.remove(entries[index], end(index));
+            removed += 1;
+        }
+    }
+    removed
+}
+
+/// Whether a look at their lengths and ends shows that no two are equal.
+fn are_all_unlike<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
+    let mut seen = [0_u64; 4];
+    names.all(|name| {
+        let [first, last] = [name.first(), name.last()].map(|end| usize::from(*end.unwrap_or(&0)));
+        let mark = (name.len() * 67 + first * 11 + last) % 256;
+        let (word, bit) = (&mut seen[mark / 64], 1 << (mark % 64));
+        std::mem::replace(word, *word | bit) & bit == 0
+    })
+}
+
+/// The string that was written at `at`.
+fn written_str(out: &[u8], at: usize) -> &[u8] {
+    let rest = &out[at..];
+    match *rest {
+        [len @ 0xa0..=0xbf, ref rest @ ..] => &rest[..usize::from(len & 0x1f)],
+        [0xd9, len, ref rest @ ..] => &rest[..usize::from(len)],
+        [0xda, l0, l1, ref rest @ ..] => &rest[..usize::from(u16::from_be_bytes([l0, l1]))],
+        [0xdb, l0, l1, l2, l3, ref rest @ ..] => {
+            &rest[..u32::from_be_bytes([l0, l1, l2, l3]) as usize]
+        }
+        // Only names are looked up, and names are strings.
+        _ => rest,
+    }
+}
