@@ -1,7 +1,7 @@
 //! The whole in-process path, each part beside the one it contains, so that every figure is a ratio
 //! of its own run.
 //!
-//! `scripted`: a command through session, dispatcher and leader connection to a broker on loopback
+//! `scripted`: a command through dispatcher and leader connection to a broker on loopback
 //! that answers at once, beside a bare framed round trip to the same broker: the floor.
 //! `embedded`: CreateProcessInstance, which ends at once, on the embedded broker: bare, through
 //! the actors' door, and through gRPC with a client in the same process, whose cost is included.

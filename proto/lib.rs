@@ -1,7 +1,5 @@
 //! The messages and services of the `.proto` files here. `tests/protos.rs` writes their code.
 
-mod codec;
-
 /// Zeebe's API, from `gateway.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
 pub mod gateway {

@@ -4,7 +4,7 @@
 //!
 //! A client's request arrives in [`api`] (gRPC or REST), is checked and translated into a
 //! [`model::Command`], and enters the actors through their one door, [`actors::gateway`]. The
-//! client's session passes it to the dispatcher, which chooses a partition by the rules of
+//! client's session admits it, the dispatcher chooses a partition by the rules of
 //! [`routing`] and the cluster view, and the partition's leader connection sends it with the codecs
 //! of [`wire`] over the sockets of [`net`]. The reply goes straight back to the waiting frontend.
 //!

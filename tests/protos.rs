@@ -26,7 +26,7 @@ fn gateway(out: &Path) {
     let descriptors = compile(["proto/gateway.proto"], ["proto"]).expect("a valid definition");
     fs::write(out.join("gateway_descriptor.bin"), descriptors.encode_to_vec()).expect("room");
     tonic_prost_build::configure()
-        .codec_path("crate::codec::FittingCodec")
+        .build_server(false)
         .bytes(".gateway_protocol.Resource.content")
         .bytes(".gateway_protocol.ProcessRequestObject.definition")
         .out_dir(out)

@@ -1528,7 +1528,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/ActivateJobs",
             );
@@ -1552,7 +1552,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/StreamActivatedJobs",
             );
@@ -1578,7 +1578,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/CancelProcessInstance",
             );
@@ -1604,7 +1604,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/CompleteJob",
             );
@@ -1628,7 +1628,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/CreateProcessInstance",
             );
@@ -1656,7 +1656,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/CreateProcessInstanceWithResult",
             );
@@ -1685,7 +1685,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/EvaluateDecision",
             );
@@ -1710,7 +1710,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/DeployProcess",
             );
@@ -1734,7 +1734,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/DeployResource",
             );
@@ -1758,7 +1758,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/FailJob",
             );
@@ -1782,7 +1782,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/ThrowError",
             );
@@ -1806,7 +1806,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/PublishMessage",
             );
@@ -1830,7 +1830,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/ResolveIncident",
             );
@@ -1854,7 +1854,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/SetVariables",
             );
@@ -1878,7 +1878,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/Topology",
             );
@@ -1902,7 +1902,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/UpdateJobRetries",
             );
@@ -1926,7 +1926,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/ModifyProcessInstance",
             );
@@ -1952,7 +1952,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/MigrateProcessInstance",
             );
@@ -1978,7 +1978,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/UpdateJobTimeout",
             );
@@ -2002,7 +2002,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/DeleteResource",
             );
@@ -2026,7 +2026,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/BroadcastSignal",
             );
@@ -2050,7 +2050,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/EvaluateConditional",
             );
@@ -2076,7 +2076,7 @@ pub mod gateway_client {
                         format!("Service was not ready: {}", e.into()),
                     )
                 })?;
-            let codec = crate::codec::FittingCodec::default();
+            let codec = tonic_prost::ProstCodec::default();
             let path = http::uri::PathAndQuery::from_static(
                 "/gateway_protocol.Gateway/UpdateJobPriority",
             );
@@ -2087,1350 +2087,5 @@ pub mod gateway_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-    }
-}
-/// Generated server implementations.
-pub mod gateway_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with GatewayServer.
-    #[async_trait]
-    pub trait Gateway: std::marker::Send + std::marker::Sync + 'static {
-        /// Server streaming response type for the ActivateJobs method.
-        type ActivateJobsStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::ActivateJobsResponse, tonic::Status>,
-            >
-            + std::marker::Send
-            + 'static;
-        async fn activate_jobs(
-            &self,
-            request: tonic::Request<super::ActivateJobsRequest>,
-        ) -> std::result::Result<
-            tonic::Response<Self::ActivateJobsStream>,
-            tonic::Status,
-        >;
-        /// Server streaming response type for the StreamActivatedJobs method.
-        type StreamActivatedJobsStream: tonic::codegen::tokio_stream::Stream<
-                Item = std::result::Result<super::ActivatedJob, tonic::Status>,
-            >
-            + std::marker::Send
-            + 'static;
-        async fn stream_activated_jobs(
-            &self,
-            request: tonic::Request<super::StreamActivatedJobsRequest>,
-        ) -> std::result::Result<
-            tonic::Response<Self::StreamActivatedJobsStream>,
-            tonic::Status,
-        >;
-        async fn cancel_process_instance(
-            &self,
-            request: tonic::Request<super::CancelProcessInstanceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::CancelProcessInstanceResponse>,
-            tonic::Status,
-        >;
-        async fn complete_job(
-            &self,
-            request: tonic::Request<super::CompleteJobRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::CompleteJobResponse>,
-            tonic::Status,
-        >;
-        async fn create_process_instance(
-            &self,
-            request: tonic::Request<super::CreateProcessInstanceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::CreateProcessInstanceResponse>,
-            tonic::Status,
-        >;
-        async fn create_process_instance_with_result(
-            &self,
-            request: tonic::Request<super::CreateProcessInstanceWithResultRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::CreateProcessInstanceWithResultResponse>,
-            tonic::Status,
-        >;
-        async fn evaluate_decision(
-            &self,
-            request: tonic::Request<super::EvaluateDecisionRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::EvaluateDecisionResponse>,
-            tonic::Status,
-        >;
-        async fn deploy_process(
-            &self,
-            request: tonic::Request<super::DeployProcessRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DeployProcessResponse>,
-            tonic::Status,
-        >;
-        async fn deploy_resource(
-            &self,
-            request: tonic::Request<super::DeployResourceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DeployResourceResponse>,
-            tonic::Status,
-        >;
-        async fn fail_job(
-            &self,
-            request: tonic::Request<super::FailJobRequest>,
-        ) -> std::result::Result<tonic::Response<super::FailJobResponse>, tonic::Status>;
-        async fn throw_error(
-            &self,
-            request: tonic::Request<super::ThrowErrorRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ThrowErrorResponse>,
-            tonic::Status,
-        >;
-        async fn publish_message(
-            &self,
-            request: tonic::Request<super::PublishMessageRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::PublishMessageResponse>,
-            tonic::Status,
-        >;
-        async fn resolve_incident(
-            &self,
-            request: tonic::Request<super::ResolveIncidentRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ResolveIncidentResponse>,
-            tonic::Status,
-        >;
-        async fn set_variables(
-            &self,
-            request: tonic::Request<super::SetVariablesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::SetVariablesResponse>,
-            tonic::Status,
-        >;
-        async fn topology(
-            &self,
-            request: tonic::Request<super::TopologyRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::TopologyResponse>,
-            tonic::Status,
-        >;
-        async fn update_job_retries(
-            &self,
-            request: tonic::Request<super::UpdateJobRetriesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::UpdateJobRetriesResponse>,
-            tonic::Status,
-        >;
-        async fn modify_process_instance(
-            &self,
-            request: tonic::Request<super::ModifyProcessInstanceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ModifyProcessInstanceResponse>,
-            tonic::Status,
-        >;
-        async fn migrate_process_instance(
-            &self,
-            request: tonic::Request<super::MigrateProcessInstanceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MigrateProcessInstanceResponse>,
-            tonic::Status,
-        >;
-        async fn update_job_timeout(
-            &self,
-            request: tonic::Request<super::UpdateJobTimeoutRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::UpdateJobTimeoutResponse>,
-            tonic::Status,
-        >;
-        async fn delete_resource(
-            &self,
-            request: tonic::Request<super::DeleteResourceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DeleteResourceResponse>,
-            tonic::Status,
-        >;
-        async fn broadcast_signal(
-            &self,
-            request: tonic::Request<super::BroadcastSignalRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::BroadcastSignalResponse>,
-            tonic::Status,
-        >;
-        async fn evaluate_conditional(
-            &self,
-            request: tonic::Request<super::EvaluateConditionalRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::EvaluateConditionalResponse>,
-            tonic::Status,
-        >;
-        async fn update_job_priority(
-            &self,
-            request: tonic::Request<super::UpdateJobPriorityRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::UpdateJobPriorityResponse>,
-            tonic::Status,
-        >;
-    }
-    #[derive(Debug)]
-    pub struct GatewayServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> GatewayServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for GatewayServer<T>
-    where
-        T: Gateway,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/gateway_protocol.Gateway/ActivateJobs" => {
-                    #[allow(non_camel_case_types)]
-                    struct ActivateJobsSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::ServerStreamingService<super::ActivateJobsRequest>
-                    for ActivateJobsSvc<T> {
-                        type Response = super::ActivateJobsResponse;
-                        type ResponseStream = T::ActivateJobsStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ActivateJobsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::activate_jobs(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ActivateJobsSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.server_streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/StreamActivatedJobs" => {
-                    #[allow(non_camel_case_types)]
-                    struct StreamActivatedJobsSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::ServerStreamingService<
-                        super::StreamActivatedJobsRequest,
-                    > for StreamActivatedJobsSvc<T> {
-                        type Response = super::ActivatedJob;
-                        type ResponseStream = T::StreamActivatedJobsStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::StreamActivatedJobsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::stream_activated_jobs(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = StreamActivatedJobsSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.server_streaming(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/CancelProcessInstance" => {
-                    #[allow(non_camel_case_types)]
-                    struct CancelProcessInstanceSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::CancelProcessInstanceRequest>
-                    for CancelProcessInstanceSvc<T> {
-                        type Response = super::CancelProcessInstanceResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CancelProcessInstanceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::cancel_process_instance(&inner, request)
-                                    .await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CancelProcessInstanceSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/CompleteJob" => {
-                    #[allow(non_camel_case_types)]
-                    struct CompleteJobSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::CompleteJobRequest>
-                    for CompleteJobSvc<T> {
-                        type Response = super::CompleteJobResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CompleteJobRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::complete_job(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CompleteJobSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/CreateProcessInstance" => {
-                    #[allow(non_camel_case_types)]
-                    struct CreateProcessInstanceSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::CreateProcessInstanceRequest>
-                    for CreateProcessInstanceSvc<T> {
-                        type Response = super::CreateProcessInstanceResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CreateProcessInstanceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::create_process_instance(&inner, request)
-                                    .await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CreateProcessInstanceSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/CreateProcessInstanceWithResult" => {
-                    #[allow(non_camel_case_types)]
-                    struct CreateProcessInstanceWithResultSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<
-                        super::CreateProcessInstanceWithResultRequest,
-                    > for CreateProcessInstanceWithResultSvc<T> {
-                        type Response = super::CreateProcessInstanceWithResultResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<
-                                super::CreateProcessInstanceWithResultRequest,
-                            >,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::create_process_instance_with_result(
-                                        &inner,
-                                        request,
-                                    )
-                                    .await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CreateProcessInstanceWithResultSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/EvaluateDecision" => {
-                    #[allow(non_camel_case_types)]
-                    struct EvaluateDecisionSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::EvaluateDecisionRequest>
-                    for EvaluateDecisionSvc<T> {
-                        type Response = super::EvaluateDecisionResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::EvaluateDecisionRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::evaluate_decision(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = EvaluateDecisionSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/DeployProcess" => {
-                    #[allow(non_camel_case_types)]
-                    struct DeployProcessSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::DeployProcessRequest>
-                    for DeployProcessSvc<T> {
-                        type Response = super::DeployProcessResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DeployProcessRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::deploy_process(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DeployProcessSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/DeployResource" => {
-                    #[allow(non_camel_case_types)]
-                    struct DeployResourceSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::DeployResourceRequest>
-                    for DeployResourceSvc<T> {
-                        type Response = super::DeployResourceResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DeployResourceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::deploy_resource(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DeployResourceSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/FailJob" => {
-                    #[allow(non_camel_case_types)]
-                    struct FailJobSvc<T: Gateway>(pub Arc<T>);
-                    impl<T: Gateway> tonic::server::UnaryService<super::FailJobRequest>
-                    for FailJobSvc<T> {
-                        type Response = super::FailJobResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FailJobRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::fail_job(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = FailJobSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/ThrowError" => {
-                    #[allow(non_camel_case_types)]
-                    struct ThrowErrorSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::ThrowErrorRequest>
-                    for ThrowErrorSvc<T> {
-                        type Response = super::ThrowErrorResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ThrowErrorRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::throw_error(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ThrowErrorSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/PublishMessage" => {
-                    #[allow(non_camel_case_types)]
-                    struct PublishMessageSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::PublishMessageRequest>
-                    for PublishMessageSvc<T> {
-                        type Response = super::PublishMessageResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PublishMessageRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::publish_message(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = PublishMessageSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/ResolveIncident" => {
-                    #[allow(non_camel_case_types)]
-                    struct ResolveIncidentSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::ResolveIncidentRequest>
-                    for ResolveIncidentSvc<T> {
-                        type Response = super::ResolveIncidentResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ResolveIncidentRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::resolve_incident(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ResolveIncidentSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/SetVariables" => {
-                    #[allow(non_camel_case_types)]
-                    struct SetVariablesSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::SetVariablesRequest>
-                    for SetVariablesSvc<T> {
-                        type Response = super::SetVariablesResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::SetVariablesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::set_variables(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = SetVariablesSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/Topology" => {
-                    #[allow(non_camel_case_types)]
-                    struct TopologySvc<T: Gateway>(pub Arc<T>);
-                    impl<T: Gateway> tonic::server::UnaryService<super::TopologyRequest>
-                    for TopologySvc<T> {
-                        type Response = super::TopologyResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TopologyRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::topology(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = TopologySvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/UpdateJobRetries" => {
-                    #[allow(non_camel_case_types)]
-                    struct UpdateJobRetriesSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::UpdateJobRetriesRequest>
-                    for UpdateJobRetriesSvc<T> {
-                        type Response = super::UpdateJobRetriesResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::UpdateJobRetriesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::update_job_retries(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UpdateJobRetriesSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/ModifyProcessInstance" => {
-                    #[allow(non_camel_case_types)]
-                    struct ModifyProcessInstanceSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::ModifyProcessInstanceRequest>
-                    for ModifyProcessInstanceSvc<T> {
-                        type Response = super::ModifyProcessInstanceResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ModifyProcessInstanceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::modify_process_instance(&inner, request)
-                                    .await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ModifyProcessInstanceSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/MigrateProcessInstance" => {
-                    #[allow(non_camel_case_types)]
-                    struct MigrateProcessInstanceSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::MigrateProcessInstanceRequest>
-                    for MigrateProcessInstanceSvc<T> {
-                        type Response = super::MigrateProcessInstanceResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MigrateProcessInstanceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::migrate_process_instance(&inner, request)
-                                    .await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MigrateProcessInstanceSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/UpdateJobTimeout" => {
-                    #[allow(non_camel_case_types)]
-                    struct UpdateJobTimeoutSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::UpdateJobTimeoutRequest>
-                    for UpdateJobTimeoutSvc<T> {
-                        type Response = super::UpdateJobTimeoutResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::UpdateJobTimeoutRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::update_job_timeout(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UpdateJobTimeoutSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/DeleteResource" => {
-                    #[allow(non_camel_case_types)]
-                    struct DeleteResourceSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::DeleteResourceRequest>
-                    for DeleteResourceSvc<T> {
-                        type Response = super::DeleteResourceResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DeleteResourceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::delete_resource(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DeleteResourceSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/BroadcastSignal" => {
-                    #[allow(non_camel_case_types)]
-                    struct BroadcastSignalSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::BroadcastSignalRequest>
-                    for BroadcastSignalSvc<T> {
-                        type Response = super::BroadcastSignalResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::BroadcastSignalRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::broadcast_signal(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = BroadcastSignalSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/EvaluateConditional" => {
-                    #[allow(non_camel_case_types)]
-                    struct EvaluateConditionalSvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::EvaluateConditionalRequest>
-                    for EvaluateConditionalSvc<T> {
-                        type Response = super::EvaluateConditionalResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::EvaluateConditionalRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::evaluate_conditional(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = EvaluateConditionalSvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/gateway_protocol.Gateway/UpdateJobPriority" => {
-                    #[allow(non_camel_case_types)]
-                    struct UpdateJobPrioritySvc<T: Gateway>(pub Arc<T>);
-                    impl<
-                        T: Gateway,
-                    > tonic::server::UnaryService<super::UpdateJobPriorityRequest>
-                    for UpdateJobPrioritySvc<T> {
-                        type Response = super::UpdateJobPriorityResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::UpdateJobPriorityRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Gateway>::update_job_priority(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UpdateJobPrioritySvc(inner);
-                        let codec = crate::codec::FittingCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for GatewayServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "gateway_protocol.Gateway";
-    impl<T> tonic::server::NamedService for GatewayServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -123,6 +123,13 @@ impl ActorCell {
         self.messages_out.fetch_add(1, Relaxed);
     }
 
+    /// A command was passed on in the actor's name, without its mailbox.
+    pub(super) fn passed_on(&self) {
+        self.last_poll.store(self.clock.now().0, Relaxed);
+        self.received();
+        self.sent();
+    }
+
     /// Announces that the actor ends on purpose: its supervisor will not restart it.
     pub fn exit(&self) {
         self.exiting.store(true, Relaxed);

@@ -1,6 +1,6 @@
 //! Sends each command to the leader of its partition, and decides what follows a failure.
 //!
-//! Session → **dispatcher** → leader connection. Reads the cluster view, never waits. Commands
+//! Frontend → **dispatcher** → leader connection. Reads the cluster view, never waits. Commands
 //! between two attempts rest in one queue with one timer. Rules: [`routing`](beegate_routing).
 //!
 //! Each data thread has a dispatcher, with leader connections of its own to the first partitions
@@ -8,6 +8,7 @@
 //! partitions are few, and brokers do not get a connection for each thread where they are many.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -101,7 +102,7 @@ impl Observe for Gauges {
 /// See the module.
 pub struct Dispatcher {
     parts: DispatcherParts,
-    leaders: BTreeMap<PartitionId, LeaderHandle>,
+    leaders: BTreeMap<PartitionId, Rc<LeaderHandle>>,
     queue: QueueTime,
     lag: LoopLag,
     resting: RetryQueue<Ticket>,
@@ -154,6 +155,7 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
 impl Dispatcher {
     fn new(parts: DispatcherParts) -> Self {
         let leaders = parts.leaders.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let leaders = leaders.into_iter().map(|(id, leader)| (id, Rc::new(leader))).collect();
         Self {
             parts,
             leaders,
@@ -179,7 +181,7 @@ impl Dispatcher {
         if let Err(error) = passed {
             return self.refuse(ticket, error);
         }
-        let (leaders, now) = (&self.leaders, self.parts.shared.clock().now());
+        let (leaders, now) = (&self.leaders, shared.clock().at(at));
         let admits =
             |partition| leaders.get(&partition).is_none_or(|leader| leader.breaker.admits(now));
         let chosen = self.parts.router.choose(ticket.command(), &self.parts.shared.view(), admits);
@@ -204,10 +206,10 @@ impl Dispatcher {
         if !view.has_leader(partition) {
             return self.without_leader(ticket, partition, context);
         }
-        if let Err(error) = ticket.fit_leader(&self.parts.shared.view()) {
+        if let Err(error) = ticket.fit_leader(&view) {
             return self.refuse(ticket, error);
         }
-        let leader = self.leader(partition).clone();
+        let leader = Rc::clone(self.leader(partition));
         if ticket.command().kind == CommandKind::ActivateJobs && self.passes_over(&leader, &view) {
             let error = does_not_answer(partition, &leader.breaker);
             return self.after(ticket, error, context);
@@ -289,7 +291,7 @@ impl Dispatcher {
         let _nobody = ticket.answer(Err(error));
     }
 
-    fn leader(&mut self, partition: PartitionId) -> &LeaderHandle {
+    fn leader(&mut self, partition: PartitionId) -> &Rc<LeaderHandle> {
         let parts = &self.parts;
         self.leaders.entry(partition).or_insert_with(|| {
             let start = || {
@@ -305,7 +307,7 @@ impl Dispatcher {
             };
             let known = if partition <= OWN { &parts.leaders } else { &parts.common };
             let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
-            known.entry(partition).or_insert_with(start).clone()
+            Rc::new(known.entry(partition).or_insert_with(start).clone())
         })
     }
 

@@ -3,17 +3,19 @@
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll};
 
 use tokio::sync::{mpsc, oneshot};
 
 use super::admission::Permits;
 use super::delivery::DeliverySender;
+use super::dispatcher::Dispatch;
 use super::jobs::Jobs;
 use super::mailbox::Mailbox;
 use super::management::{Manage, Management};
 use super::paths::{DataPath, Paths};
 use super::quotas::{Held, Wanted};
-use super::session::{self, Close, Execute, Session, SessionState};
+use super::session::{self, Close, Session, SessionState};
 use super::ticket::{Answered, Holder, ReplyTo, Ticket};
 use super::usage::Open;
 use beegate_config::Config;
@@ -158,8 +160,7 @@ impl Gateway {
         info: SessionInfo,
     ) -> Result<SessionHandle, GatewayError> {
         let id = self.whole.next_session.fetch_add(1, Relaxed);
-        let dispatcher = self.path.submitter.dispatcher(thread).clone();
-        let (mailbox, state) = session::open(&self.path.shared, dispatcher, id, info, thread)?;
+        let (mailbox, state) = session::open(&self.path.shared, id, info, thread)?;
         let gateway = self.clone();
         let inner = Arc::new(OpenSession { gateway, mailbox, state });
         Ok(SessionHandle { inner, elsewhere: None, caller: None, good_until: None })
@@ -527,11 +528,11 @@ impl SessionHandle {
     fn submit(&self, command: Command, permits: Permits, caller: oneshot::Sender<Answered>) {
         let submitter = &self.path().submitter;
         let mut ticket = submitter.ticket(command, permits, ReplyTo::Caller(caller));
-        ticket.held_by(Holder::Session);
-        let thread = self.inner.state.thread;
-        let elsewhere =
-            self.elsewhere.as_ref().map(|other| other.submitter.dispatcher(thread).clone());
-        self.inner.mailbox.send(Execute { ticket, elsewhere });
+        let OpenSession { mailbox, state, .. } = &*self.inner;
+        state.commands.fetch_add(1, Relaxed);
+        mailbox.cell().passed_on();
+        ticket.held_by(Holder::Dispatcher);
+        submitter.dispatcher(state.thread).send(Dispatch(ticket));
     }
 }
 
@@ -554,5 +555,18 @@ impl JobDeliveries {
     /// The next delivery; `None` when the poll is complete.
     pub async fn next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
         self.receiver.recv().await.map(|delivery| *delivery)
+    }
+
+    /// The same for who polls.
+    pub fn poll_next(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
+        self.receiver.poll_recv(cx).map(|next| next.map(|delivery| *delivery))
+    }
+
+    /// The next delivery, if it is there already.
+    pub fn try_next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
+        self.receiver.try_recv().ok().map(|delivery| *delivery)
     }
 }

@@ -1,22 +1,13 @@
 //! The actors, in the order a command meets them, and the door the frontends use.
 //!
 //! ```text
-//! frontend ─▶ Gateway ─▶ Session ─▶ Dispatcher ─▶ LeaderConnection[p] ─▶ broker leading p
-//!    ▲        (door)                    ▲  ▲               │
-//!    └── answer, straight from the request table ──────────┘
-//!                    JobActivation ─────┘  └── ClusterView ── Topology ◀── gossip
+//! frontend ─▶ SessionHandle ─▶ Dispatcher ─▶ LeaderConnection[p] ─▶ broker leading p
+//!    ▲        (admits)            ▲  ▲               │
+//!    └── answer, straight from the request table ────┘
+//!              JobActivation ─────┘  └── ClusterView ── Topology ◀── gossip
 //! ```
 //!
-//! | actor | started by | arbiter | after a failure |
-//! |---|---|---|---|
-//! | session | the door, one per client connection | data, that of the connection | ends; its connection is closed |
-//! | dispatcher | the gateway, one per data arbiter | data | restarts; 5 in 60 s end the process |
-//! | leader-connection | the dispatcher, one per partition | data, that of the dispatcher | restarts, always |
-//! | topology | the gateway | control | restarts; 5 in 60 s end the process |
-//! | job-activation | the gateway | data, first | restarts; 5 in 60 s end the process |
-//! | idempotency | the gateway | data, first | restarts; 5 in 60 s end the process |
-//! | management | the gateway | control | restarts, always |
-//! | fleet | the gateway | control | restarts, always |
+//! `docs/development/architecture.md` lists the actors, their threads and what follows a failure.
 //!
 //! Each partition group besides the default one has a dispatcher, leader connections, job actors and
 //! idempotency keys of its own (`paths`); their names end with the group.

@@ -1,8 +1,8 @@
 //! One client connection: what it may have in flight, and what it did.
 //!
-//! First actor on the path of a command: frontend → **session** → dispatcher. A session is not
-//! restarted after a panic: what waits in it fails, it takes no more, and its frontend closes the
-//! connection.
+//! Commands are admitted against its state and go straight to the dispatcher. The actor holds the
+//! connection's place among all until it is closed. It is not restarted after a panic: the session takes no
+//! more commands, and its frontend closes the connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -13,19 +13,17 @@ use serde_json::{Value, json};
 use super::admission::{Budget, Permit};
 use super::cell::Observe;
 pub use super::client::SessionInfo;
-use super::dispatcher::{Dispatch, Dispatcher};
 use super::mailbox::{Mail, Mailbox};
 use super::quotas::Seat;
 use super::shared::Shared;
 use super::supervise::{self, Policy};
-use super::ticket::{Holder, Ticket};
 use super::usage::Open;
 use beegate_error::GatewayError;
 use beegate_journal::Client;
 use beegate_model::Frontend;
 
 /// Kind of this actor.
-pub const KIND: &str = Holder::Session.name();
+pub const KIND: &str = "session";
 
 /// Of a session, what the frontend, the actor and the admin endpoint share.
 #[derive(Debug)]
@@ -38,7 +36,7 @@ pub(super) struct SessionState {
     pub thread: usize,
     pub in_flight: Budget,
     pub seat: Seat,
-    commands: AtomicU64,
+    pub commands: AtomicU64,
     pub refused: AtomicU64,
     pub polls: AtomicU64,
     pub streams: AtomicU64,
@@ -80,30 +78,19 @@ impl Observe for SessionState {
 #[derive(Debug)]
 pub struct Session {
     mailbox: Mailbox<Session>,
-    state: Arc<SessionState>,
-    dispatcher: Mailbox<Dispatcher>,
-}
-
-/// A command of the client.
-#[derive(Debug)]
-pub struct Execute {
-    /// The command.
-    pub ticket: Ticket,
-    /// Where it goes, if not to the default partition group.
-    pub elsewhere: Option<Mailbox<Dispatcher>>,
+    _state: Arc<SessionState>,
 }
 
 /// The connection is gone.
 #[derive(Debug)]
 pub struct Close;
 
-/// Opens a session on a data thread, which `dispatcher` is on.
+/// Opens a session on a data thread.
 ///
 /// # Errors
 /// [`GatewayError::Overloaded`], [`GatewayError::ShuttingDown`].
 pub(super) fn open(
     shared: &Shared,
-    dispatcher: Mailbox<Dispatcher>,
     id: u64,
     info: SessionInfo,
     thread: usize,
@@ -134,8 +121,7 @@ pub(super) fn open(
     let mailbox =
         supervise::start(shared.spawner().nth(thread), cell, supervision, move |mailbox| Session {
             mailbox,
-            state: own,
-            dispatcher,
+            _state: own,
         });
     Ok((mailbox, state))
 }
@@ -145,18 +131,6 @@ impl Actor for Session {
 }
 
 impl Supervised for Session {}
-
-impl Handler<Mail<Execute>> for Session {
-    type Result = ();
-
-    fn handle(&mut self, mail: Mail<Execute>, _: &mut Self::Context) {
-        let Execute { mut ticket, elsewhere } = mail.open();
-        self.state.commands.fetch_add(1, Relaxed);
-        ticket.held_by(Holder::Dispatcher);
-        self.mailbox.cell().sent();
-        elsewhere.as_ref().unwrap_or(&self.dispatcher).send(Dispatch(ticket));
-    }
-}
 
 impl Handler<Mail<Close>> for Session {
     type Result = ();

@@ -1,6 +1,6 @@
 //! A command on its way through the actors, together with the right to its answer.
 //!
-//! Frontend → session → dispatcher → leader connection; forwarding moves the ticket. Invariant: every
+//! Frontend → dispatcher → leader connection; forwarding moves the ticket. Invariant: every
 //! ticket answers exactly once. Whoever knows the answer gives it with [`Ticket::answer`]; a ticket
 //! that is dropped, by a restart or by the end of the gateway, answers that itself. Permits are freed
 //! before the answer is given, so a client that waited for it finds room.
@@ -45,8 +45,6 @@ impl fmt::Debug for ReplyTo {
 pub enum Holder {
     /// Nobody yet.
     Gateway,
-    /// The session of the client's connection.
-    Session,
     /// The dispatcher.
     Dispatcher,
     /// The connection to a leader, which may have sent it.
@@ -59,16 +57,18 @@ impl Holder {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Gateway => "gateway",
-            Self::Session => "session",
             Self::Dispatcher => "dispatcher",
             Self::LeaderConnection => "leader-connection",
         }
     }
 }
 
-/// See the module.
+/// See the module. One pointer, because it is moved often.
 #[derive(Debug)]
-pub struct Ticket {
+pub struct Ticket(Box<Contents>);
+
+#[derive(Debug)]
+struct Contents {
     command: Command,
     reply: Option<ReplyTo>,
     permits: Option<Permits>,
@@ -100,7 +100,7 @@ impl Ticket {
         reply: ReplyTo,
         admitted: Instant,
     ) -> Self {
-        Self {
+        Self(Box::new(Contents {
             timeout: command.timeout.unwrap_or(timeout),
             command,
             reply: Some(reply),
@@ -115,7 +115,7 @@ impl Ticket {
             queued: admitted,
             written: None,
             settled: None,
-        }
+        }))
     }
 
     /// What memory a command counts for.
@@ -127,59 +127,59 @@ impl Ticket {
     /// The command.
     #[must_use]
     pub fn command(&self) -> &Command {
-        &self.command
+        &self.0.command
     }
 
     /// The partition it is sent to now.
     #[must_use]
     pub fn partition(&self) -> PartitionId {
-        self.partition
+        self.0.partition
     }
 
     /// When it must be answered.
     #[must_use]
     pub fn deadline(&self) -> Millis {
-        self.deadline
+        self.0.deadline
     }
 
     /// The time it was given, of which the deadline is the end.
     #[must_use]
     pub fn timeout(&self) -> Duration {
-        self.timeout
+        self.0.timeout
     }
 
     /// Attempts to send it so far.
     #[must_use]
     pub fn attempt(&self) -> u32 {
-        self.attempt
+        self.0.attempt
     }
 
     /// Says who holds it from now on.
     pub fn held_by(&mut self, holder: Holder) {
-        self.holder = holder;
+        self.0.holder = holder;
     }
 
     /// It begins to wait for the next actor.
     pub fn queue(&mut self, now: Instant) {
-        self.queued = now;
+        self.0.queued = now;
     }
 
     /// How long it has waited for the actor that handles it now.
     #[must_use]
     pub fn waited(&self, now: Instant) -> Duration {
-        now.saturating_duration_since(self.queued)
+        now.saturating_duration_since(self.0.queued)
     }
 
     /// Starts the clock. Creations do this for each attempt anew (command-api §3.4).
     pub fn start_clock(&mut self, now: Millis) {
-        let timeout = i64::try_from(self.timeout.as_millis()).unwrap_or(i64::MAX);
-        self.deadline = now + Millis(timeout);
+        let timeout = i64::try_from(self.0.timeout.as_millis()).unwrap_or(i64::MAX);
+        self.0.deadline = now + Millis(timeout);
     }
 
     /// Sets where the next attempt goes.
     pub fn route_to(&mut self, partition: PartitionId) {
-        self.partition = partition;
-        self.attempt = self.attempt.saturating_add(1);
+        self.0.partition = partition;
+        self.0.attempt = self.0.attempt.saturating_add(1);
     }
 
     /// Makes the command one that the leader of its partition understands.
@@ -187,52 +187,52 @@ impl Ticket {
     /// # Errors
     /// [`GatewayError::Unsupported`].
     pub fn fit_leader(&mut self, view: &ClusterView) -> Result<(), GatewayError> {
-        versions::fit(&mut self.command, self.partition, view)
+        versions::fit(&mut self.0.command, self.0.partition, view)
     }
 
     /// Notes that an attempt at this broker ended `now`; `written` is when the command was.
     pub fn note_attempt(&mut self, broker: BrokerId, written: Option<Instant>, now: Instant) {
         if let Some(at) = written {
-            self.written = Some((broker, at));
-            self.settled = Some(now);
+            self.0.written = Some((broker, at));
+            self.0.settled = Some(now);
         }
     }
 
     /// Where it went until now.
     fn course(&self) -> Course {
-        let (until, broker) = match self.written {
+        let (until, broker) = match self.0.written {
             Some((broker, at)) => (at, Some(broker)),
             None => (instant(), None),
         };
         Course {
-            partition: (self.attempt > 0).then_some(self.partition),
+            partition: (self.0.attempt > 0).then_some(self.0.partition),
             broker,
-            attempts: self.attempt,
-            queue: Some(until.saturating_duration_since(self.admitted)),
-            broker_time: self.settled.map(|at| at.saturating_duration_since(until)),
+            attempts: self.0.attempt,
+            queue: Some(until.saturating_duration_since(self.0.admitted)),
+            broker_time: self.0.settled.map(|at| at.saturating_duration_since(until)),
         }
     }
 
     /// For a creation: the partitions left to try.
     pub fn candidates_mut(&mut self) -> &mut Option<Candidates> {
-        &mut self.candidates
+        &mut self.0.candidates
     }
 
     /// Notes a failed attempt of a creation.
     pub fn note_failure(&mut self, error: GatewayError) {
-        self.failures.push(error);
+        self.0.failures.push(error);
     }
 
     /// The failed attempts of a creation, as its answer.
     pub fn answer_all_failed(mut self) {
-        let attempts = std::mem::take(&mut self.failures);
+        let attempts = std::mem::take(&mut self.0.failures);
         self.answer(Err(GatewayError::AllPartitionsFailed { attempts }));
     }
 
     /// What follows when this attempt failed with `error`.
     #[must_use]
     pub fn after_failure(&self, error: &GatewayError) -> Next {
-        after_failure(&self.command, error)
+        after_failure(&self.0.command, error)
     }
 
     /// Holds a unit of a partition's budget and of what its leader takes, instead of those held
@@ -245,9 +245,9 @@ impl Ticket {
         budget: &Budget,
         throttle: &Arc<Throttle>,
     ) -> Result<(), GatewayError> {
-        let Some(permits) = &mut self.permits else { return Ok(()) };
+        let Some(permits) = &mut self.0.permits else { return Ok(()) };
         permits.hold_partition(None);
-        let kind = self.command.kind;
+        let kind = self.0.command.kind;
         let entered = throttle.enter(kind).map_err(|share| GatewayError::Overloaded {
             limit: "limits.adaptive_concurrency",
             detail: format!(
@@ -263,7 +263,7 @@ impl Ticket {
     /// Whether nobody waits for the answer any more.
     #[must_use]
     pub fn is_abandoned(&self) -> bool {
-        matches!(&self.reply, Some(ReplyTo::Caller(caller)) if caller.is_closed())
+        matches!(&self.0.reply, Some(ReplyTo::Caller(caller)) if caller.is_closed())
     }
 
     /// Gives the answer. When the caller is gone, it comes back.
@@ -272,8 +272,8 @@ impl Ticket {
     }
 
     fn give(&mut self, answer: CommandResult) -> Option<CommandResult> {
-        let reply = self.reply.take()?;
-        drop(self.permits.take());
+        let reply = self.0.reply.take()?;
+        drop(self.0.permits.take());
         match reply {
             ReplyTo::Caller(caller) => {
                 caller.send((answer, self.course())).err().map(|(answer, _)| answer)
@@ -288,19 +288,19 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        if self.reply.is_none() {
+        if self.0.reply.is_none() {
             return;
         }
-        let stopping = self.permits.as_ref().is_some_and(|p| p.admission.is_stopping());
+        let stopping = self.0.permits.as_ref().is_some_and(|p| p.admission.is_stopping());
         // Its connection may have written it.
-        let partition = (self.holder == Holder::LeaderConnection).then_some(self.partition);
+        let partition = (self.0.holder == Holder::LeaderConnection).then_some(self.0.partition);
         self.give(Err(match (stopping, partition) {
             (true, None) => GatewayError::ShuttingDown,
             (true, Some(partition)) => GatewayError::ConnectionClosed {
                 detail: format!("The gateway stopped while partition {partition} had the command"),
             },
             (false, partition) => {
-                GatewayError::ActorRestarted { actor: self.holder.name(), partition }
+                GatewayError::ActorRestarted { actor: self.0.holder.name(), partition }
             }
         }));
     }
@@ -406,7 +406,7 @@ mod tests {
     fn the_course_tells_of_the_attempt_that_was_written_last() {
         let (caller, mut answer) = oneshot::channel();
         let mut sent = ticket(&admission(), ReplyTo::Caller(caller));
-        let admitted = sent.admitted;
+        let admitted = sent.0.admitted;
         let at = |millis| admitted + Duration::from_millis(millis);
         let (first, second, read) = (at(10), at(40), at(100));
         sent.route_to(PartitionId(1));

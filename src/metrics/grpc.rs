@@ -1,6 +1,5 @@
 //! gRPC calls in the families of the JVM gateway (monitoring §4): how many, how long, how they ended.
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -81,7 +80,8 @@ pub struct Rpc {
 #[derive(Debug)]
 pub struct GrpcMetrics {
     rows: Vec<Arc<Row>>,
-    by_path: HashMap<String, usize>,
+    /// Of each row. Few have the same length, so a search is quicker than a hash.
+    paths: Vec<String>,
     unknown: AtomicU64,
 }
 
@@ -112,6 +112,12 @@ impl RunningCall {
         self.row.latency.get_or_init(|| Histogram::new(BOUNDS)).observe(self.began.elapsed());
     }
 
+    /// Whether its messages are counted.
+    #[must_use]
+    pub fn streams(&self) -> bool {
+        self.row.rpc.streams != Streams::None
+    }
+
     /// Messages were sent.
     pub fn sent(&self, messages: u64) {
         self.row.sent.fetch_add(messages, Relaxed);
@@ -122,9 +128,7 @@ impl GrpcMetrics {
     /// Metrics of these rpcs.
     #[must_use]
     pub fn new(rpcs: Vec<Rpc>) -> Self {
-        let path =
-            |(place, rpc): (usize, &Rpc)| (format!("/{}/{}", rpc.service, rpc.method), place);
-        let by_path = rpcs.iter().enumerate().map(path).collect();
+        let paths = rpcs.iter().map(|rpc| format!("/{}/{}", rpc.service, rpc.method)).collect();
         let row = |rpc| {
             Arc::new(Row {
                 rpc,
@@ -134,13 +138,14 @@ impl GrpcMetrics {
                 sent: AtomicU64::new(0),
             })
         };
-        Self { rows: rpcs.into_iter().map(row).collect(), by_path, unknown: AtomicU64::new(0) }
+        Self { rows: rpcs.into_iter().map(row).collect(), paths, unknown: AtomicU64::new(0) }
     }
 
     /// A call of this path begins; `None` where no rpc has it, so that callers cannot make series.
     #[must_use]
     pub fn begin(&self, path: &str) -> Option<RunningCall> {
-        let Some(row) = self.by_path.get(path).and_then(|place| self.rows.get(*place)) else {
+        let Some((_, row)) = self.paths.iter().zip(&self.rows).find(|(known, _)| *known == path)
+        else {
             self.unknown.fetch_add(1, Relaxed);
             return None;
         };

@@ -1,8 +1,7 @@
 //! Starts tasks.
 //!
-//! The runtime's code for a task is compiled anew for each type of future. Boxed, all have one type: a
-//! large part of this crate is not compiled, for one allocation a task. Calls of clients are tasks of a
-//! type of their own (`api::grpc::driver`).
+//! The runtime's code for a task is compiled anew for each type of future. Boxed, all have one type: much
+//! less is compiled, for one allocation a task.
 
 use std::future::Future;
 use std::pin::Pin;

@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -114,6 +115,8 @@ where
     W: AsyncWrite + Unpin,
 {
     let mut scratch = BytesMut::new();
+    // One timer for all pauses: to move it to a later time costs next to nothing.
+    let mut timer = pin!(tokio::time::sleep(HEARTBEAT_TIMEOUT));
     loop {
         mux.fill(&mut writer, &mut scratch);
         if writer.buffered() > 0 {
@@ -140,9 +143,10 @@ where
             }
             Due::At(None) => mux.wake.notified().await,
             Due::At(Some(at)) => {
+                timer.as_mut().reset(at.into());
                 select! {
                     () = mux.wake.notified() => {}
-                    () = tokio::time::sleep_until(at.into()) => {}
+                    () = &mut timer => {}
                 }
             }
         }

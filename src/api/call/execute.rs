@@ -7,13 +7,13 @@ use beegate_model::{Command, CommandKind, Key, Reply};
 use beegate_runtime::clock::instant;
 
 /// Header and metadata that name an idempotency key. Both are known to both frontends.
-const KEY_NAMES: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
+pub(crate) const IDEMPOTENCY_HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 
 /// The idempotency key that a call names, found with `header`.
 pub(crate) fn idempotency_key<'a>(
     header: impl Fn(&'static str) -> Option<&'a [u8]>,
 ) -> Option<&'a [u8]> {
-    KEY_NAMES.into_iter().find_map(header)
+    IDEMPOTENCY_HEADERS.into_iter().find_map(header)
 }
 
 /// Sends a command and waits for its answer.
@@ -27,7 +27,7 @@ pub(crate) async fn execute(
     execute_as(session, command, None).await
 }
 
-/// The same for a creation that may name an idempotency key.
+/// The same for a call that may name an idempotency key. It counts only for creations.
 ///
 /// # Errors
 /// As [`SessionHandle::execute_once`].
@@ -52,8 +52,15 @@ pub(crate) async fn execute_as(
         }
     });
     let tenant = tenant.as_ref().map(|name| name.as_str());
-    let (answer, course) = match idempotency_key {
-        Some(name) => session.execute_once(name, principal().as_deref(), command, tenant).await,
+    let creates = matches!(
+        kind,
+        CommandKind::CreateProcessInstance | CommandKind::CreateProcessInstanceWithResult
+    );
+    let (answer, course) = match idempotency_key.filter(|_| creates) {
+        // Boxed, so that calls without a key have no room for it.
+        Some(name) => {
+            Box::pin(session.execute_once(name, principal().as_deref(), command, tenant)).await
+        }
         None => session.execute_traced(command, tenant).await,
     };
     note(|note| {

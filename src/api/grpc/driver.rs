@@ -3,35 +3,40 @@
 //! The server's accept loop → **this** → `connection`. Who must go gracefully gets two GOAWAYs, as RFC
 //! 9113 has it: the first lets through what the client sent before it read it.
 
-use std::error::Error as _;
+use std::future::{pending, poll_fn};
 use std::net::SocketAddr;
+use std::pin::pin;
+use std::rc::Rc;
 use std::sync::Arc;
+use std::task::{Poll, ready};
 use std::time::Duration;
 
-use hyper::rt::Executor;
-use hyper::server::conn::http2;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use bytes::Bytes;
+use h2::{Ping, PingPong};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
-use super::connection::ConnectionService;
+use super::connection::Connection;
+use super::response::SEND_BUFFER;
 use super::transport::{ClientIo, ClientSocket};
 use crate::limits::flood::FloodWatch;
 use crate::limits::frame_guard::FrameGuard;
 use crate::limits::lifetime::{Facts, Lifetime, Verdict};
 use crate::limits::shedding::Place;
 use beegate_metrics::connections::{Connections, Reason};
+use beegate_runtime::task;
 
 /// HTTP/2 windows of a stream and of a connection, in bytes (gateway-behaviour §1).
 const WINDOW: u32 = 1 << 20;
+/// Largest frame, in bytes.
+const MAX_FRAME: u32 = 16 << 10;
 /// Longest request headers, in bytes. Longer ones end their call, and from four times as long on the
 /// library ends the connection; the JVM gateway's 8 KiB would make that a large token.
 const MAX_HEADERS: u32 = 32 << 10;
 /// Concurrent streams the JVM gateway announces; `limits.calls_per_connection` answers before.
 const MAX_STREAMS: u32 = i32::MAX as u32;
-/// Response bytes a stream may have buffered before its call is asked for no more: what makes a
-/// slow reader of a job stream count as blocked (gateway-behaviour §9.4).
-const SEND_BUFFER: usize = 32 * 1024;
 /// A connection whose peer answers no ping for this long after an idle interval is dead.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
@@ -45,7 +50,7 @@ const MAX_RESETS_FOR_MISTAKES: usize = 1024;
 /// A connection and all that decides how long it stays.
 pub struct Drive {
     /// Its socket.
-    pub socket: Arc<ClientSocket>,
+    pub socket: Rc<ClientSocket>,
     /// The same as HTTP/2 sees it.
     pub io: ClientIo,
     /// Its client.
@@ -65,40 +70,34 @@ pub struct Drive {
 }
 
 /// Serves the connection to its end.
-pub async fn serve(drive: Drive, service: ConnectionService) {
-    let (socket, peer) = (Arc::clone(&drive.socket), drive.peer);
-    run(drive, service).await;
+pub async fn serve(drive: Drive, calls: Rc<Connection>) {
+    let (socket, peer) = (Rc::clone(&drive.socket), drive.peer);
+    run(drive, calls).await;
     socket.closed(peer).await;
 }
 
-async fn run(drive: Drive, service: ConnectionService) {
+/// Decides how long the connection stays. HTTP/2 has a task of its own, so no call pays for this.
+async fn run(drive: Drive, calls: Rc<Connection>) {
     let Drive { socket, io, peer, mut lifetime, mut place, watch, ended, shutdown, abort } = drive;
     let activity = Arc::clone(socket.activity());
-    let mut http = http2::Builder::new(OnThisThread);
-    http.timer(TokioTimer::new())
-        .initial_stream_window_size(WINDOW)
-        .initial_connection_window_size(WINDOW)
-        .max_concurrent_streams(MAX_STREAMS)
-        .max_header_list_size(MAX_HEADERS)
-        .max_send_buf_size(SEND_BUFFER)
-        .max_pending_accept_reset_streams(MAX_RESETS_PENDING)
-        .max_local_error_reset_streams(MAX_RESETS_FOR_MISTAKES)
-        .auto_date_header(false)
-        .keep_alive_interval(PING_INTERVAL)
-        .keep_alive_timeout(PING_TIMEOUT);
     let offence = {
         let ended = Arc::clone(&ended);
         Box::new(move |reason| ended.ended(reason, peer))
     };
     let io = FrameGuard::new(io, watch, Arc::clone(&activity), offence);
-    let mut connection = std::pin::pin!(http.serve_connection(TokioIo::new(io), service));
+    let ((leave, leaving), (greeted, pings)) = (mpsc::channel(1), oneshot::channel());
+    // It fails when it was said before, or the connection is gone.
+    let say_goodbye = || _ = leave.try_send(());
+    let http = speak_http2(io, Rc::clone(&socket), calls, leaving, greeted);
+    let mut http = AbortOnDropHandle::new(task::spawn_here(http));
+    let mut dead = pin!(stops_answering(pings, &socket));
     let accepted = Instant::from_std(activity.accepted());
-    let mut look = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
+    let mut look = pin!(tokio::time::sleep(Duration::ZERO));
     let (mut draining, mut told) = (false, false);
     loop {
         tokio::select! {
-            outcome = connection.as_mut() => {
-                if let Err(e) = outcome {
+            outcome = &mut http => {
+                if let Ok(Err(e)) = outcome {
                     if is_abuse(&e) {
                         ended.ended(Reason::Http2Abuse, peer);
                     }
@@ -108,7 +107,10 @@ async fn run(drive: Drive, service: ConnectionService) {
             }
             () = shutdown.cancelled(), if !draining => {
                 draining = true;
-                connection.as_mut().graceful_shutdown();
+                say_goodbye();
+            }
+            () = &mut dead => {
+                return log::debug!("event=grpc_connection_ended peer={peer} cause=\"no pong\"");
             }
             () = abort.cancelled() => return,
             () = place.told(), if !told => {
@@ -116,7 +118,7 @@ async fn run(drive: Drive, service: ConnectionService) {
                 if lifetime.send_away(activity.age(), Reason::FleetBalance) {
                     ended.ended(Reason::FleetBalance, peer);
                     place.leaves();
-                    connection.as_mut().graceful_shutdown();
+                    say_goodbye();
                     look.as_mut().reset(Instant::now());
                 }
             }
@@ -134,7 +136,7 @@ async fn run(drive: Drive, service: ConnectionService) {
                     Verdict::Leave(reason) => {
                         ended.ended(reason, peer);
                         place.leaves();
-                        connection.as_mut().graceful_shutdown();
+                        say_goodbye();
                         look.as_mut().reset(Instant::now());
                     }
                     Verdict::Cut(reason) => {
@@ -147,24 +149,64 @@ async fn run(drive: Drive, service: ConnectionService) {
     }
 }
 
-/// Has calls polled beside their connection and the actors, by the same scheduler: two on one thread wake each
-/// other through the system.
-#[derive(Clone, Copy, Debug)]
-struct OnThisThread;
+/// Accepts calls and moves their frames, until the connection ends.
+async fn speak_http2(
+    io: FrameGuard<ClientIo>,
+    socket: Rc<ClientSocket>,
+    calls: Rc<Connection>,
+    mut leaving: mpsc::Receiver<()>,
+    greeted: oneshot::Sender<Option<PingPong>>,
+) -> Result<(), h2::Error> {
+    let mut http = h2::server::Builder::new()
+        .initial_window_size(WINDOW)
+        .initial_connection_window_size(WINDOW)
+        .max_frame_size(MAX_FRAME)
+        .max_concurrent_streams(MAX_STREAMS)
+        .max_header_list_size(MAX_HEADERS)
+        .max_send_buffer_size(SEND_BUFFER)
+        .max_pending_accept_reset_streams(MAX_RESETS_PENDING)
+        .max_local_error_reset_streams(Some(MAX_RESETS_FOR_MISTAKES))
+        .handshake::<_, Bytes>(io)
+        .await?;
+    // Without a receiver this task is about to be aborted.
+    greeted.send(http.ping_pong()).ok();
+    poll_fn(|cx| {
+        if leaving.poll_recv(cx).is_ready() {
+            http.graceful_shutdown();
+        }
+        socket.corked(cx, |cx| {
+            while let Some((request, back)) = ready!(http.poll_accept(cx)?) {
+                calls.accept(request, back);
+            }
+            Poll::Ready(Ok(()))
+        })
+    })
+    .await
+}
 
-impl<F: Future + 'static> Executor<F> for OnThisThread {
-    fn execute(&self, call: F) {
-        drop(tokio::task::spawn_local(call));
+/// Pings a client that is silent. Resolves when it does not answer.
+async fn stops_answering(pings: oneshot::Receiver<Option<PingPong>>, socket: &ClientSocket) {
+    if let Ok(Some(mut pings)) = pings.await {
+        loop {
+            let heard = socket.heard();
+            tokio::time::sleep_until(heard + PING_INTERVAL).await;
+            if socket.heard() == heard {
+                match tokio::time::timeout(PING_TIMEOUT, pings.ping(Ping::opaque())).await {
+                    Ok(Ok(_pong)) => {}
+                    Ok(Err(_closed)) => break,
+                    Err(_elapsed) => return,
+                }
+            }
+        }
     }
+    // The connection ends by itself.
+    pending().await
 }
 
 /// Longer than a gateway lives.
 const FAR: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 /// Whether the library ended the connection because its client overdid something.
-fn is_abuse(error: &hyper::Error) -> bool {
-    let cause = error.source().and_then(|cause| cause.downcast_ref::<h2::Error>());
-    cause.is_some_and(|cause| {
-        cause.is_library() && cause.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM)
-    })
+fn is_abuse(error: &h2::Error) -> bool {
+    error.is_library() && error.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM)
 }

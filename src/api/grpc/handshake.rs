@@ -1,6 +1,7 @@
 //! TLS on a client's connection, before HTTP/2 begins.
 
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -49,21 +50,21 @@ impl Handshake {
     /// when there is no handshake.
     pub(super) async fn shake(
         &self,
-        socket: &Arc<ClientSocket>,
+        socket: &Rc<ClientSocket>,
         early: Bytes,
         peer: SocketAddr,
     ) -> Option<(ClientIo, Option<Principal>)> {
         let Some((acceptor, surface)) = &self.acceptor else {
-            return Some((ClientIo::plain(Arc::clone(socket), early), None));
+            return Some((ClientIo::plain(Rc::clone(socket), early), None));
         };
-        let io = SocketIo::new(Arc::clone(socket), early);
+        let io = SocketIo::new(Rc::clone(socket), early);
         let accepting =
             acceptor.accept_with(io, |connection| connection.set_buffer_limit(Some(SEND_BUFFER)));
         let error = match tokio::time::timeout(HANDSHAKE_TIMEOUT, accepting).await {
             Ok(Ok(stream)) => {
                 let shown = stream.get_ref().1.peer_certificates();
                 let principal = shown.and_then(<[_]>::first).map(tls::principal);
-                return Some((ClientIo::secure(Arc::clone(socket), stream), principal));
+                return Some((ClientIo::secure(Rc::clone(socket), stream), principal));
             }
             Ok(Err(error)) => Some(error),
             Err(_elapsed) => None,

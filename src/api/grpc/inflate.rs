@@ -1,8 +1,6 @@
 //! Inflates one message as it arrives, into memory that is paid for first.
 
-use std::collections::VecDeque;
 use std::io::{self, Write as _};
-use std::sync::Arc;
 
 use bytes::Bytes;
 use flate2::write::GzDecoder;
@@ -27,27 +25,27 @@ pub enum InflateError {
 
 /// A message that is being inflated.
 #[derive(Debug)]
-pub struct Inflate {
-    decoder: GzDecoder<Output>,
+pub struct Inflate<'a> {
+    decoder: GzDecoder<Output<'a>>,
 }
 
 /// Where what comes out goes: pieces, so that nothing is copied when it grows. Their capacity is
 /// held in `bytes`.
 #[derive(Debug)]
-struct Output {
+struct Output<'a> {
     pieces: Vec<Vec<u8>>,
     length: usize,
     capacity: usize,
-    bytes: Arc<RequestBytes>,
+    bytes: &'a RequestBytes,
     limit: usize,
     /// Why it takes no more; writers can only say that they failed.
     refused: Option<InflateError>,
 }
 
-impl Inflate {
+impl<'a> Inflate<'a> {
     /// Nothing yet of a message of at most `limit` bytes.
     #[must_use]
-    pub fn new(bytes: Arc<RequestBytes>, limit: usize) -> Self {
+    pub fn new(bytes: &'a RequestBytes, limit: usize) -> Self {
         let (pieces, length, capacity) = (Vec::new(), 0, 0);
         let output = Output { pieces, length, capacity, bytes, limit, refused: None };
         Self { decoder: GzDecoder::new(output) }
@@ -68,20 +66,15 @@ impl Inflate {
         Ok(())
     }
 
-    /// The message in pieces, framed as one that is not compressed.
+    /// The whole message.
     ///
     /// # Errors
     /// [`InflateError`].
-    pub fn finish(&mut self) -> Result<VecDeque<Bytes>, InflateError> {
+    pub fn finish(&mut self) -> Result<Bytes, InflateError> {
         if let Err(error) = self.decoder.try_finish() {
             return Err(self.why(error));
         }
-        let output = self.decoder.get_mut();
-        let length = u32::try_from(output.length).map_err(|_| InflateError::TooLarge)?;
-        let [a, b, c, d] = length.to_be_bytes();
-        let header = Bytes::copy_from_slice(&[0, a, b, c, d]);
-        let pieces = std::mem::take(&mut output.pieces);
-        Ok(std::iter::once(header).chain(pieces.into_iter().map(Bytes::from)).collect())
+        Ok(std::mem::take(&mut self.decoder.get_mut().pieces).concat().into())
     }
 
     fn why(&mut self, error: io::Error) -> InflateError {
@@ -89,7 +82,7 @@ impl Inflate {
     }
 }
 
-impl Output {
+impl Output<'_> {
     /// Takes as much as fits into the last piece, or into a new one.
     fn take(&mut self, data: &[u8]) -> Result<usize, InflateError> {
         if self.length + data.len() > self.limit {
@@ -111,7 +104,7 @@ impl Output {
     }
 }
 
-impl io::Write for Output {
+impl io::Write for Output<'_> {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
         self.take(data).map_err(|why| {
             self.refused = Some(why);

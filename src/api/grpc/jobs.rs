@@ -1,88 +1,199 @@
-//! Job deliveries as response streams.
+//! Sends the jobs of a poll or a stream, and says which of them left (ADR 0008).
+//!
+//! Nothing more is taken until what was sent has left. So a client that does not read holds one burst,
+//! which goes back to the brokers when its call ends.
 
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::rc::Rc;
+use std::task::Poll;
 use std::time::Duration;
 
-use futures::stream;
-use prost::Message as _;
-use tokio_stream::Stream;
 use tonic::Status;
 
-use super::body::Ledger;
-use super::convert::job::activated;
+use super::convert::activated::{self, WrittenJob};
+use super::framing::{self, PREFIX};
 use super::proto as pb;
+use super::response::{Response, Stop};
 use super::status::status;
-use beegate_actors::gateway::{JobDeliveries, JobDelivery, Returned};
+use super::transport::ClientSocket;
+use beegate_actors::gateway::{ActivatedJob, JobDeliveries, JobDelivery, Returned};
 use beegate_config::Compatibility;
+use beegate_error::GatewayError;
 use beegate_model::Millis;
 
-/// The answers of a poll.
-pub fn poll(
-    deliveries: JobDeliveries,
-    ledger: Ledger,
-    limit: usize,
-    compatibility: Compatibility,
-) -> Pin<Box<dyn Stream<Item = Result<pb::ActivateJobsResponse, Status>> + Send>> {
-    Box::pin(stream::unfold((deliveries, ledger), move |(mut deliveries, ledger)| async move {
-        loop {
-            let answer = match deliveries.next().await? {
-                Ok(delivery) => batch(delivery, &ledger, limit, compatibility),
-                Err(e) => Some(Err(status(&e, compatibility))),
-            };
-            if let Some(answer) = answer {
-                return Some((answer, (deliveries, ledger)));
-            }
-        }
-    }))
-}
-
+/// Deliveries that are ready go out together until they have so many bytes.
+const BURST: usize = 32 * 1024;
 /// How long a job that no message can hold is kept from being activated. Given back at once, as the
 /// JVM gateway does, it would be activated again at once by the poll that waits for jobs.
 const OVERSIZED_PAUSE: Millis = Millis(10_000);
 
-/// The message with the jobs of a delivery that fit into `limit` bytes, in order; `None` when none
-/// does. The others are given back (command-api §4.1). Those too large for any message have failed:
-/// they lose a retry, and have a pause for a client that fetches fewer variables; the last retry
-/// leaves an incident that says why.
-fn batch(
-    mut delivery: JobDelivery,
-    ledger: &Ledger,
-    limit: usize,
-    compatibility: Compatibility,
-) -> Option<Result<pb::ActivateJobsResponse, Status>> {
-    let mut jobs = Vec::with_capacity(delivery.jobs.len());
-    let mut returned = Vec::new();
-    let mut size = 0;
-    for (index, job) in std::mem::take(&mut delivery.jobs).into_iter().enumerate() {
-        let job = match activated(job.key, job.record, compatibility) {
-            Ok(job) => job,
-            // Dropping the delivery gives all its jobs back.
-            Err(e) => return Some(Err(status(&e, compatibility))),
-        };
-        let framed = framed_len(&job);
-        if size + framed <= limit {
-            size += framed;
-            jobs.push(job);
-        } else if framed <= limit {
-            returned.push(Returned::at_once(index));
-        } else {
-            let fault = Some(too_large(&job, framed, limit));
-            returned.push(Returned { index, pause: OVERSIZED_PAUSE, fault });
+/// How jobs are asked for.
+#[derive(Clone, Copy)]
+pub enum Form {
+    /// ActivateJobs: a message for each delivery.
+    Poll,
+    /// StreamActivatedJobs: a message for each job, for as long as the caller's token is good.
+    Stream { good_for: Option<Duration> },
+}
+
+/// The jobs of one call.
+pub struct Jobs {
+    pub deliveries: JobDeliveries,
+    pub form: Form,
+    pub socket: Rc<ClientSocket>,
+    /// Largest message, in bytes.
+    pub limit: usize,
+    pub compatibility: Compatibility,
+}
+
+/// A delivery that was written, but for the jobs that are `returned`. Dropped, it gives all back.
+struct Outgoing {
+    delivery: JobDelivery,
+    returned: Vec<Returned>,
+    reason: String,
+}
+
+impl Jobs {
+    /// Sends jobs until the call is over.
+    pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
+        let mut expiry = None;
+        if let Form::Stream { good_for } = self.form {
+            response.begin()?;
+            expiry = good_for.map(|time| Box::pin(tokio::time::sleep(time)));
+        }
+        loop {
+            let next = poll_fn(|cx| {
+                if expiry.as_mut().is_some_and(|end| end.as_mut().poll(cx).is_ready()) {
+                    log::debug!("event=grpc_stream_ended cause=\"the token has expired\"");
+                    let status = Status::unauthenticated("The token of this stream has expired");
+                    return Poll::Ready(Err(status.into()));
+                }
+                self.deliveries.poll_next(cx).map(Ok)
+            });
+            // Boxed, so that a call that waits has no room for it.
+            let burst = match response.wait(pin!(next)).await? {
+                Some(first) => Box::pin(self.send_burst(first, response)),
+                None => return Ok(()),
+            };
+            burst.await?;
         }
     }
-    let reason = format!("the response is bigger than the maximum allowed message size {limit}");
-    if jobs.is_empty() {
-        delivery.delivered_except(returned, reason);
-        return None;
+
+    /// Sends a delivery and those that are ready behind it.
+    async fn send_burst(
+        &mut self,
+        first: Result<JobDelivery, GatewayError>,
+        response: &mut Response,
+    ) -> Result<(), Stop> {
+        let (mut messages, mut outgoing, mut outcome) = (Vec::new(), Vec::new(), Ok(()));
+        let mut next = Some(first);
+        while let Some(delivery) = next {
+            let whole = messages.len();
+            match delivery.and_then(|delivery| self.write(delivery, &mut messages)) {
+                Ok(written) => outgoing.push(written),
+                Err(error) => {
+                    messages.truncate(whole);
+                    outcome = Err(status(&error, self.compatibility).into());
+                    break;
+                }
+            }
+            next = if messages.len() < BURST { self.deliveries.try_next() } else { None };
+        }
+        if !messages.is_empty() {
+            response.send(messages.into()).await?;
+            response.flush(&self.socket).await?;
+        }
+        for Outgoing { mut delivery, returned, reason } in outgoing {
+            if let Some(recall) = delivery.recall(&returned) {
+                self.socket.left(recall);
+            }
+            delivery.delivered_except(returned, reason);
+        }
+        outcome
     }
-    ledger.enter(delivery, returned, reason);
-    Some(Ok(pb::ActivateJobsResponse { jobs }))
+
+    fn write(
+        &self,
+        mut delivery: JobDelivery,
+        out: &mut Vec<u8>,
+    ) -> Result<Outgoing, GatewayError> {
+        let jobs = std::mem::take(&mut delivery.jobs);
+        out.reserve(PREFIX + jobs.iter().map(activated::size_hint).sum::<usize>());
+        let (returned, reason) = match self.form {
+            Form::Poll => self.write_batch(jobs, out)?,
+            Form::Stream { .. } => self.write_pushed(jobs, out),
+        };
+        Ok(Outgoing { delivery, returned, reason })
+    }
+
+    /// Writes a message with the jobs that fit into one, if any does. The others are given back
+    /// (command-api §4.1). A job too large for any message loses a retry; the last one leaves an incident.
+    fn write_batch(
+        &self,
+        jobs: Vec<ActivatedJob>,
+        out: &mut Vec<u8>,
+    ) -> Result<(Vec<Returned>, String), GatewayError> {
+        let (limit, count, mut returned) = (self.limit, jobs.len(), Vec::new());
+        let message = framing::begin(out);
+        for (index, job) in jobs.into_iter().enumerate() {
+            let before = out.len();
+            let job = activated::write_element(job, self.compatibility, out)?;
+            if out.len() - message - PREFIX <= limit {
+                continue;
+            }
+            let bytes = out.len() - before;
+            out.truncate(before);
+            returned.push(if bytes <= limit {
+                Returned::at_once(index)
+            } else {
+                let fault = Some(too_large(&job, bytes, limit));
+                Returned { index, pause: OVERSIZED_PAUSE, fault }
+            });
+        }
+        match returned.len() == count {
+            true => out.truncate(message),
+            false => framing::end(out, message, false),
+        }
+        let reason = match returned.is_empty() {
+            true => String::new(),
+            false => {
+                format!("the response is bigger than the maximum allowed message size {limit}")
+            }
+        };
+        Ok((returned, reason))
+    }
+
+    /// Writes a message for each job. One that cannot be written as JSON, or that would break the client's
+    /// stream by its size, is refused; the broker then leaves it to polls.
+    fn write_pushed(&self, jobs: Vec<ActivatedJob>, out: &mut Vec<u8>) -> (Vec<Returned>, String) {
+        let (mut returned, mut reason) = (Vec::new(), String::new());
+        for (index, job) in jobs.into_iter().enumerate() {
+            let (key, message) = (job.key, framing::begin(out));
+            let written = activated::write(job, self.compatibility, out);
+            let bytes = out.len() - message - PREFIX;
+            reason = match written {
+                Ok(_) if bytes <= self.limit => {
+                    framing::end(out, message, false);
+                    continue;
+                }
+                Ok(job) => too_large(&job, bytes, self.limit),
+                Err(e) => {
+                    log::warn!("event=pushed_job_not_written key={key} cause=\"{e}\"");
+                    format!("Failed to send activated jobs to client, failed with: {e}")
+                }
+            };
+            out.truncate(message);
+            returned.push(Returned::at_once(index));
+        }
+        (returned, reason)
+    }
 }
 
 /// Logs a job that no message can hold, and says what is wrong with it.
-fn too_large(job: &pb::ActivatedJob, bytes: usize, limit: usize) -> String {
-    let pb::ActivatedJob { key, r#type, bpmn_process_id, element_id, .. } = job;
-    let (instance, variables) = (job.process_instance_key, job.variables.len());
+fn too_large(job: &WrittenJob, bytes: usize, limit: usize) -> String {
+    let pb::ActivatedJob { key, r#type, bpmn_process_id, element_id, .. } = &job.fields;
+    let (instance, variables) = (job.fields.process_instance_key, job.variable_bytes);
     log::warn!(
         "event=job_too_large_for_a_message key={key} type={type} process={bpmn_process_id} \
          element={element_id} instance={instance} bytes={bytes} variables={variables} max={limit}"
@@ -93,90 +204,4 @@ fn too_large(job: &pb::ActivatedJob, bytes: usize, limit: usize) -> String {
          maximum allowed message size is {limit}: no client can get it. Fetch fewer variables or \
          make them smaller."
     )
-}
-
-/// Bytes a job takes as an element of the response: tag, length, content.
-fn framed_len(job: &pb::ActivatedJob) -> usize {
-    let len = job.encoded_len();
-    1 + prost::length_delimiter_len(len) + len
-}
-
-/// The jobs of a stream of pushed jobs. It fails with UNAUTHENTICATED when the caller's token ends
-/// after `good_for`; a client reopens it with a new token.
-pub fn stream(
-    deliveries: JobDeliveries,
-    ledger: Ledger,
-    limit: usize,
-    compatibility: Compatibility,
-    good_for: Option<Duration>,
-) -> Pin<Box<dyn Stream<Item = Result<pb::ActivatedJob, Status>> + Send>> {
-    let end = good_for.map(|duration| Box::pin(tokio::time::sleep(duration)));
-    let state = (Some(deliveries), ledger, Vec::new().into_iter(), end);
-    Box::pin(stream::unfold(state, move |(deliveries, ledger, mut ready, mut end)| async move {
-        let mut deliveries = deliveries;
-        loop {
-            // Jobs that are entered in the ledger go out in any case.
-            if let Some(item) = ready.next() {
-                return Some((item, (deliveries, ledger, ready, end)));
-            }
-            let next = tokio::select! {
-                biased;
-                () = ended(&mut end) => None,
-                next = deliveries.as_mut()?.next() => Some(next?),
-            };
-            let items = match next {
-                Some(Ok(delivery)) => pushed(delivery, &ledger, limit, compatibility),
-                Some(Err(e)) => vec![Err(status(&e, compatibility))],
-                None => {
-                    // Brokers push nothing more; what they have pushed goes back to them.
-                    (deliveries, end) = (None, None);
-                    log::debug!("event=grpc_stream_ended cause=\"the token has expired\"");
-                    vec![Err(Status::unauthenticated("The token of this stream has expired"))]
-                }
-            };
-            ready = items.into_iter();
-        }
-    }))
-}
-
-/// Resolves at the end, if there is one.
-async fn ended(end: &mut Option<Pin<Box<tokio::time::Sleep>>>) {
-    match end {
-        Some(sleep) => sleep.as_mut().await,
-        None => std::future::pending().await,
-    }
-}
-
-/// The messages of a push. A job that cannot be written as JSON, or that would break the client's
-/// stream by its size, is refused; the broker then leaves it to polls.
-fn pushed(
-    mut delivery: JobDelivery,
-    ledger: &Ledger,
-    limit: usize,
-    compatibility: Compatibility,
-) -> Vec<Result<pb::ActivatedJob, Status>> {
-    let mut items = Vec::with_capacity(delivery.jobs.len());
-    let mut returned = Vec::new();
-    let mut reason = String::new();
-    for (index, job) in std::mem::take(&mut delivery.jobs).into_iter().enumerate() {
-        let key = job.key;
-        match activated(key, job.record, compatibility) {
-            Ok(job) if job.encoded_len() <= limit => items.push(Ok(job)),
-            Ok(job) => {
-                reason = too_large(&job, job.encoded_len(), limit);
-                returned.push(Returned::at_once(index));
-            }
-            Err(e) => {
-                log::warn!("event=pushed_job_not_written key={key} cause=\"{e}\"");
-                returned.push(Returned::at_once(index));
-                reason = format!("Failed to send activated jobs to client, failed with: {e}");
-            }
-        }
-    }
-    if items.is_empty() {
-        delivery.delivered_except(returned, reason);
-    } else {
-        ledger.enter(delivery, returned, reason);
-    }
-    items
 }

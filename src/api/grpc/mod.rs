@@ -1,30 +1,30 @@
 //! The gRPC frontend: `gateway_protocol.Gateway`, `grpc.health.v1.Health` and
 //! `beegate.fleet.v1.Fleet` over HTTP/2.
 //!
-//! Path of a call: [`server`] accepts the connection and opens a session for it, [`connection`]
-//! checks the HTTP side and bounds the call, [`service`] holds one function per rpc, [`convert`]
-//! translates, and the actors' door executes. [`status`] and [`dialect`] make sure that every
-//! failure looks as clients know it.
+//! Path of a call: `server` accepts the connection, `driver` speaks HTTP/2 on it, and `connection`
+//! takes each call from its `head` and `request` to its `response`. `rpcs` is the table of Zeebe's rpcs
+//! and `convert` translates them. All other services are tonic's servers (`services`; ADR 0013).
 
-pub mod body;
-pub mod connection;
-pub mod convert;
-pub mod dialect;
+mod connection;
+mod convert;
 mod driver;
 mod fleet;
+mod framing;
 mod handshake;
-pub mod health;
+mod head;
+mod health;
 mod inflate;
-pub mod jobs;
-mod measured;
-mod operation;
+mod jobs;
+mod metrics;
 mod reflection;
-mod request_body;
-pub mod server;
-pub mod service;
-pub mod status;
-pub mod topology;
-pub mod transport;
+mod request;
+mod response;
+mod rpcs;
+mod server;
+mod services;
+mod status;
+mod topology;
+mod transport;
 pub mod xds;
 
 pub use beegate_proto::{fleet as fleet_proto, gateway as proto};

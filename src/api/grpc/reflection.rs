@@ -5,7 +5,6 @@ use std::convert::Infallible;
 
 use futures::future::BoxFuture;
 use http::{Request, Response};
-use hyper::body::Incoming;
 use tonic::body::Body;
 use tonic_reflection::server::{Builder, Error};
 use tower::ServiceExt as _;
@@ -24,7 +23,7 @@ const QUESTION_MAX: usize = 16 * 1024;
 /// What the library's services answer, sooner or later.
 pub(super) type Answering = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
-type Service = BoxCloneSyncService<Request<Incoming>, Response<Body>, Infallible>;
+type Service = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
 /// Both services.
 #[derive(Clone, Debug)]
@@ -62,7 +61,7 @@ impl Reflection {
     }
 
     /// Answers a call of such a path.
-    pub fn call(&self, request: Request<Incoming>) -> Answering {
+    pub fn call(&self, request: Request<Body>) -> Answering {
         let service = if request.uri().path().starts_with(V1) { &self.v1 } else { &self.v1alpha };
         Box::pin(service.clone().oneshot(request))
     }

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
@@ -11,13 +12,13 @@ use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::connection::{Common, ConnectionService};
+use super::connection::{Common, Connection};
 use super::driver::{self, Drive};
 use super::handshake::Handshake;
 use super::health::HealthService;
-use super::measured;
+use super::metrics::metrics;
 use super::reflection::Reflection;
-use super::service::{GatewayService, Settings};
+use super::services::Services;
 use super::transport::{ClientIo, ClientSocket};
 use super::xds::Xds;
 use crate::addresses::{Addresses, Counted};
@@ -32,7 +33,6 @@ use beegate_actors::gateway::{Gateway, SessionInfo};
 use beegate_auth::Authenticator;
 use beegate_config::{self as config, Config};
 use beegate_metrics::connections::{Connections, Reason};
-use beegate_metrics::grpc::GrpcMetrics;
 use beegate_model::{Frontend, Principal};
 use beegate_runtime::task;
 use beegate_tls::TlsError;
@@ -59,9 +59,6 @@ pub enum ServeError {
     /// The descriptors for reflection cannot be read.
     #[error("cannot serve gRPC reflection: {0}")]
     Reflection(#[from] tonic_reflection::server::Error),
-    /// The descriptors of the rpcs cannot be read.
-    #[error("cannot count gRPC calls: {0}")]
-    Descriptors(#[from] prost::DecodeError),
     /// Callers cannot be authenticated.
     #[error(transparent)]
     Authentication(#[from] beegate_auth::StartError),
@@ -141,39 +138,16 @@ pub fn serve_guarded(
     let (serving, health) = watch::channel(true);
     let handshake = Handshake::new(config, gateway.metrics())?;
     let tls = if handshake.is_secure() { "on" } else { "off" };
-    let metrics = Arc::new(measured::metrics()?);
-    gateway.metrics().add(metrics.clone());
-    let xds = Xds::start(config, &gateway, shutdown.clone());
     let acceptor = Arc::new(Acceptor {
-        proxies: Proxies::new(config, config.grpc.proxy_protocol),
         handshake,
-        caller: Arc::new(Caller::unknown(Frontend::Grpc, &config.multi_tenancy)),
-        guard: authenticator
-            .map(|one| Guard::new(one, Frontend::Grpc, config.multi_tenancy.enabled)),
-        health: HealthService::new(health),
-        xds,
-        reflection: match config.grpc.reflection {
-            true => Some(Reflection::new(!config.compatibility.exact)?),
-            false => None,
-        },
-        fleet: Fleet::new(config, &gateway),
         pool: Pool::new(gateway.fleet().clone()),
-        gateway,
-        settings: Settings {
-            max_message_size: config.grpc.max_message_size,
-            compression: config.grpc.compression,
-            compatibility: config.compatibility,
-            calls: config.limits.calls_per_connection,
-            body_timeout: config.abuse.body_timeout,
-            end_streams: config.authentication.end_streams_at_expiry && !config.compatibility.exact,
-        },
+        common: Arc::new(common(config, gateway, authenticator, health, &shutdown)?),
         config: config.clone(),
         allowance: Allowance::new(&config.grpc, &config.abuse, config.compatibility),
         ended,
         places: Arc::new(Semaphore::new(config.limits.connections.min(Semaphore::MAX_PERMITS))),
         addresses: Addresses::new(config.limits.connections_per_address),
         tasks: TaskTracker::new(),
-        metrics,
         shutdown,
         abort: CancellationToken::new(),
     });
@@ -183,7 +157,7 @@ pub fn serve_guarded(
     let (alive, end) = mpsc::channel();
     // Both tell of the end, also when the thread ends first.
     let done = (stopped.clone().drop_guard(), alive);
-    let place = acceptor.gateway.first_thread().clone();
+    let place = acceptor.common.gateway.first_thread().clone();
     let started = place.spawn(move || async move {
         let _done = done;
         match bound.into_iter().map(TcpListener::from_std).collect::<io::Result<_>>() {
@@ -198,9 +172,43 @@ pub fn serve_guarded(
     Ok(GrpcServer { address: local, end: Mutex::new(end), stopped, serving: announced })
 }
 
+fn common(
+    config: &Config,
+    gateway: Gateway,
+    authenticator: Option<Authenticator>,
+    serving: watch::Receiver<bool>,
+    shutdown: &CancellationToken,
+) -> Result<Common, ServeError> {
+    let (fleet, exact) = (Fleet::new(config, &gateway), config.compatibility.exact);
+    let metrics = Arc::new(metrics());
+    gateway.metrics().add(metrics.clone());
+    Ok(Common {
+        services: Services {
+            health: HealthService::new(serving),
+            fleet: (!exact).then(|| fleet.clone()),
+            reflection: config.grpc.reflection.then(|| Reflection::new(!exact)).transpose()?,
+            xds: Xds::start(config, &gateway, shutdown.clone()),
+            shutdown: shutdown.clone(),
+        },
+        guard: authenticator
+            .map(|one| Guard::new(one, Frontend::Grpc, config.multi_tenancy.enabled)),
+        anonymous: Arc::new(Caller::unknown(Frontend::Grpc, &config.multi_tenancy)),
+        proxies: Proxies::new(config, config.grpc.proxy_protocol),
+        gateway,
+        fleet,
+        metrics,
+        max_message_size: config.grpc.max_message_size,
+        compression: config.grpc.compression,
+        compatibility: config.compatibility,
+        calls_max: config.limits.calls_per_connection,
+        body_timeout: config.abuse.body_timeout,
+        end_streams: config.authentication.end_streams_at_expiry && !exact,
+    })
+}
+
 /// A connection that is ready for HTTP/2.
 struct Shaken {
-    socket: Arc<ClientSocket>,
+    socket: Rc<ClientSocket>,
     io: ClientIo,
     peer: SocketAddr,
     principal: Option<Principal>,
@@ -208,25 +216,15 @@ struct Shaken {
 }
 
 struct Acceptor {
-    gateway: Gateway,
-    proxies: Proxies,
+    common: Arc<Common>,
     handshake: Handshake,
-    /// Who makes calls while nobody is asked who they are.
-    caller: Arc<Caller>,
-    guard: Option<Guard>,
-    health: HealthService,
-    reflection: Option<Reflection>,
-    xds: Option<Xds>,
-    fleet: Fleet,
     pool: Arc<Pool>,
-    settings: Settings,
     config: Config,
     allowance: Allowance,
     ended: Arc<Connections>,
     places: Arc<Semaphore>,
     addresses: Arc<Addresses>,
     tasks: TaskTracker,
-    metrics: Arc<GrpcMetrics>,
     /// Announces the end to connections.
     shutdown: CancellationToken,
     /// Cuts the connections that are left.
@@ -282,24 +280,24 @@ impl Acceptor {
             Ok(stream) => stream,
             Err(e) => return log::warn!("event=grpc_not_accepted cause=\"{e}\""),
         };
-        let thread = self.gateway.thread_for_client(self.config.threads.grpc);
+        let thread = self.common.gateway.thread_for_client(self.config.threads.grpc);
         let (acceptor, place) = (Arc::clone(self), thread.place.clone());
-        let serving = self.tasks.track_future(async move {
+        let tracked = self.tasks.token();
+        // Without the thread the gateway has ended, and the connection with it.
+        place.spawn(move || async move {
             match TcpStream::from_std(stream) {
                 Ok(stream) => acceptor.serve(stream, peer, thread.number).await,
                 Err(e) => log::warn!("event=grpc_not_accepted cause=\"{e}\""),
             }
-            drop((permit, thread));
+            drop((permit, thread, tracked));
         });
-        // Without the thread the gateway has ended, and the connection with it.
-        place.spawn(move || serving);
     }
 
     /// Whose the connection is, and how HTTP/2 is spoken over it.
     async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<Shaken> {
         let patience = self.config.abuse.header_timeout;
         let Opening { client: peer, early } =
-            match proxies::open(&self.proxies, &stream, peer, patience).await {
+            match proxies::open(&self.common.proxies, &stream, peer, patience).await {
                 Ok(opening) => opening,
                 Err(refused) => {
                     if let Some(reason) = refused.reason() {
@@ -328,7 +326,7 @@ impl Acceptor {
             return;
         };
         let info = SessionInfo { frontend: Frontend::Grpc, peer: Some(peer), principal };
-        let session = match self.gateway.open_session_on(thread, info) {
+        let session = match self.common.gateway.open_session_on(thread, info) {
             Ok(session) => session,
             Err(e) => {
                 log::debug!("event=grpc_refused peer={peer} cause=\"{e}\"");
@@ -339,26 +337,7 @@ impl Acceptor {
         let Config { grpc, abuse, .. } = &self.config;
         let number = session.id();
         let lifetime = Lifetime::new(Terms::new(grpc, abuse, number));
-        let service = GatewayService::new(
-            self.gateway.clone(),
-            session,
-            Arc::clone(&self.caller),
-            self.fleet.clone(),
-            self.settings,
-        );
-        let common = Common {
-            guard: self.guard.clone(),
-            health: self.health.clone(),
-            reflection: self.reflection.clone(),
-            xds: self.xds.clone(),
-            fleet: self.fleet.clone(),
-            shutdown: self.shutdown.clone(),
-            door: self.gateway.clone(),
-            settings: self.settings,
-            metrics: Arc::clone(&self.metrics),
-            proxies: self.proxies.clone(),
-        };
-        let service = ConnectionService::new(service, Arc::clone(&socket), common);
+        let calls = Connection::new(Arc::clone(&self.common), Rc::clone(&socket), session);
         let place = self.pool.enter(number, Arc::clone(socket.activity()));
         let drive = Drive {
             place,
@@ -371,6 +350,6 @@ impl Acceptor {
             shutdown: self.shutdown.clone(),
             abort: self.abort.clone(),
         };
-        driver::serve(drive, service).await;
+        driver::serve(drive, calls).await;
     }
 }

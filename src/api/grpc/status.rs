@@ -81,6 +81,16 @@ pub fn too_large(limit: usize, size: Option<usize>, compatibility: Compatibility
     bounded(Code::ResourceExhausted, text, Vec::new(), reason)
 }
 
+/// The status of a path that names no rpc.
+pub fn method_not_found(path: &str) -> Status {
+    Status::unimplemented(format!("Method not found: {}", path.strip_prefix('/').unwrap_or(path)))
+}
+
+/// The status of a message that is no protobuf, in the words of the JVM gateway.
+pub fn undecodable() -> Status {
+    Status::unknown("Application error processing RPC")
+}
+
 fn error_info(reason: &str, metadata: Vec<(&str, String)>) -> Any {
     let info = ErrorInfo {
         reason: reason.to_owned(),

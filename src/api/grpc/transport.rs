@@ -1,6 +1,6 @@
 //! The socket below a client's HTTP/2 connection, and what it shows of the bytes on their way.
 //!
-//! HTTP/2 tells a response body that a frame was taken, not that it left. Here two more facts are
+//! HTTP/2 tells a call that a frame was taken, not that it left. Here two more facts are
 //! read off: that everything HTTP/2 may send was accepted by the system ([`ClientSocket::flushed`]), and
 //! how the connection ended. Jobs in bytes that the client's system threw away unread are given
 //! back, though the system here had accepted them ([`ClientSocket::closed`]).
@@ -9,17 +9,17 @@
 //! client after them: its system resets a connection that is closed with unread bytes, or when
 //! bytes arrive after it was closed; one that read all closes without a reset.
 
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::rc::Rc;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures::task::AtomicWaker;
+use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -35,19 +35,27 @@ const LAST_WORD: Duration = Duration::from_millis(250);
 const LAST_WORD_STEP: Duration = Duration::from_millis(5);
 /// Deliveries remembered for one connection; the oldest goes first.
 const UNCONFIRMED_MAX: usize = 256;
+/// With so many bytes collected they are sent, though more may follow.
+const CORK_MAX: usize = 48 * 1024;
+/// A write of this size is mostly one of several, so there is room made for all at once.
+const LARGE_WRITE: usize = 16 * 1024;
 
 /// One client's socket, seen from above. Shared by the connection and its calls.
 #[derive(Debug)]
 pub struct ClientSocket {
     tcp: TcpStream,
     activity: Arc<Activity>,
-    /// Bytes that HTTP/2 read so far.
-    read: AtomicU64,
-    reset: AtomicBool,
-    flushes: Mutex<Flushes>,
-    /// The task that drives the connection.
-    connection: AtomicWaker,
-    unconfirmed: Mutex<VecDeque<Unconfirmed>>,
+    /// When HTTP/2 last read something.
+    heard: Cell<Instant>,
+    reset: Cell<bool>,
+    corked: Cell<bool>,
+    /// What was written and the system has not taken yet.
+    unsent: RefCell<BytesMut>,
+    /// Whether a write had to wait since the cork was put in.
+    blocked: Cell<bool>,
+    flushes: RefCell<Flushes>,
+    /// Jobs that left since something was last heard.
+    unconfirmed: RefCell<VecDeque<Unconfirmed>>,
 }
 
 #[derive(Debug, Default)]
@@ -60,8 +68,6 @@ struct Flushes {
 #[derive(Debug)]
 struct Unconfirmed {
     at: Instant,
-    /// [`ClientSocket::read`] when they left.
-    read: u64,
     recall: Recall,
 }
 
@@ -72,16 +78,83 @@ pub struct Flush(u64);
 impl ClientSocket {
     /// Watches this socket.
     #[must_use]
-    pub fn new(tcp: TcpStream) -> Arc<Self> {
-        Arc::new(Self {
+    pub fn new(tcp: TcpStream) -> Rc<Self> {
+        Rc::new(Self {
             tcp,
             activity: Activity::new(),
-            read: AtomicU64::new(0),
-            reset: AtomicBool::new(false),
-            flushes: Mutex::default(),
-            connection: AtomicWaker::new(),
-            unconfirmed: Mutex::default(),
+            heard: Cell::new(Instant::now()),
+            reset: Cell::new(false),
+            corked: Cell::new(false),
+            unsent: RefCell::default(),
+            blocked: Cell::new(false),
+            flushes: RefCell::default(),
+            unconfirmed: RefCell::default(),
         })
+    }
+
+    /// When something last came from the client.
+    pub fn heard(&self) -> Instant {
+        self.heard.get()
+    }
+
+    /// Lets HTTP/2 write all that it may, and sends that together. By itself it makes a system call for
+    /// each larger frame.
+    pub fn corked<T>(
+        &self,
+        cx: &mut Context<'_>,
+        http: impl FnOnce(&mut Context<'_>) -> Poll<T>,
+    ) -> Poll<T> {
+        self.blocked.set(false);
+        self.corked.set(true);
+        let polled = http(cx);
+        self.corked.set(false);
+        // Of a broken socket HTTP/2 learns by its next read.
+        let sent = matches!(self.poll_send(cx), Poll::Ready(Ok(())));
+        if sent && !self.blocked.get() && polled.is_pending() {
+            let mut flushes = self.flushes.borrow_mut();
+            flushes.count += 1;
+            flushes.waiting.drain(..).for_each(Waker::wake);
+        }
+        polled
+    }
+
+    fn poll_write(
+        &self,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        if self.unsent.borrow().len() >= CORK_MAX {
+            ready!(self.poll_send(cx))?;
+        }
+        let length = slices.iter().map(|slice| slice.len()).sum();
+        let mut unsent = self.unsent.borrow_mut();
+        let room = if length >= LARGE_WRITE { CORK_MAX - unsent.len() } else { 0 };
+        unsent.reserve(room.max(length));
+        slices.iter().for_each(|slice| unsent.extend_from_slice(slice));
+        Poll::Ready(Ok(length))
+    }
+
+    /// Hands all that was written to the system.
+    fn poll_send(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let mut unsent = self.unsent.borrow_mut();
+        while !unsent.is_empty() {
+            match self.tcp.try_write(&unsent) {
+                // An idle connection keeps no buffer.
+                Ok(taken) if taken == unsent.len() => *unsent = BytesMut::new(),
+                Ok(taken) => unsent.advance(taken),
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
+                    if self.tcp.poll_write_ready(cx)?.is_pending() {
+                        self.blocked.set(true);
+                        return Poll::Pending;
+                    }
+                }
+                Err(e) => {
+                    self.note(&e);
+                    return Poll::Ready(Err(e));
+                }
+            }
+        }
+        Poll::Ready(Ok(()))
     }
 
     /// What the connection is doing.
@@ -90,17 +163,15 @@ impl ClientSocket {
         &self.activity
     }
 
-    /// Asks for a flush that begins after this call: HTTP/2 flushes whenever its task runs.
+    /// The next flush. There will be one if HTTP/2 was just given something to send.
     #[must_use]
     pub fn flush(&self) -> Flush {
-        let target = lock(&self.flushes).count + 1;
-        self.connection.wake();
-        Flush(target)
+        Flush(self.flushes.borrow().count + 1)
     }
 
     /// Resolves when that flush is complete.
     pub fn flushed(&self, flush: Flush, cx: &Context<'_>) -> Poll<()> {
-        let mut flushes = lock(&self.flushes);
+        let mut flushes = self.flushes.borrow_mut();
         if flushes.count >= flush.0 {
             return Poll::Ready(());
         }
@@ -112,21 +183,21 @@ impl ClientSocket {
 
     /// The bytes of these jobs left. Remembers them until there is a sign that they were read.
     pub fn left(&self, recall: Recall) {
-        let (at, read) = (Instant::now(), self.read.load(Relaxed));
-        let mut unconfirmed = lock(&self.unconfirmed);
-        unconfirmed.retain(|delivery| delivery.is_open(at, read));
-        if unconfirmed.len() == UNCONFIRMED_MAX {
+        let mut unconfirmed = self.unconfirmed.borrow_mut();
+        let at = Instant::now();
+        while unconfirmed.len() == UNCONFIRMED_MAX
+            || unconfirmed.front().is_some_and(|oldest| !oldest.is_open(at))
+        {
             unconfirmed.pop_front();
         }
-        unconfirmed.push_back(Unconfirmed { at, read, recall });
+        unconfirmed.push_back(Unconfirmed { at, recall });
     }
 
     /// The connection ended: gives back what was certainly not read. Ends within
     /// `LAST_WORD`.
     pub async fn closed(&self, peer: SocketAddr) {
-        let (now, read) = (Instant::now(), self.read.load(Relaxed));
-        let mut unconfirmed = std::mem::take(&mut *lock(&self.unconfirmed));
-        unconfirmed.retain(|delivery| delivery.is_open(now, read));
+        let (now, mut unconfirmed) = (Instant::now(), self.unconfirmed.take());
+        unconfirmed.retain(|delivery| delivery.is_open(now));
         if unconfirmed.is_empty() {
             return;
         }
@@ -159,32 +230,27 @@ impl ClientSocket {
         if let Ok(Some(error)) = self.tcp.take_error() {
             self.note(&error);
         }
-        self.reset.load(Relaxed)
+        self.reset.get()
     }
 
     fn note(&self, error: &io::Error) {
         use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset};
         if matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset) {
-            self.reset.store(true, Relaxed);
+            self.reset.set(true);
         }
     }
 }
 
 impl Unconfirmed {
-    fn is_open(&self, now: Instant, read: u64) -> bool {
-        self.read == read && now.duration_since(self.at) < CONFIRMED_WITHIN
+    fn is_open(&self, now: Instant) -> bool {
+        now.duration_since(self.at) < CONFIRMED_WITHIN
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // What is inside is whole at every moment, also after a panic elsewhere.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The socket as TLS sees it, or HTTP/2 without TLS.
 #[derive(Debug)]
 pub struct SocketIo {
-    socket: Arc<ClientSocket>,
+    socket: Rc<ClientSocket>,
     /// What was read before.
     early: Bytes,
 }
@@ -192,26 +258,8 @@ pub struct SocketIo {
 impl SocketIo {
     /// Gives `early` before anything else.
     #[must_use]
-    pub fn new(socket: Arc<ClientSocket>, early: Bytes) -> Self {
+    pub fn new(socket: Rc<ClientSocket>, early: Bytes) -> Self {
         Self { socket, early }
-    }
-
-    fn write(
-        &self,
-        cx: &mut Context<'_>,
-        write: impl Fn(&TcpStream) -> io::Result<usize>,
-    ) -> Poll<io::Result<usize>> {
-        loop {
-            ready!(self.socket.tcp.poll_write_ready(cx))?;
-            match write(&self.socket.tcp) {
-                Err(e) if e.kind() == io::ErrorKind::WouldBlock => {}
-                Err(e) => {
-                    self.socket.note(&e);
-                    return Poll::Ready(Err(e));
-                }
-                written => return Poll::Ready(written),
-            }
-        }
     }
 }
 
@@ -223,7 +271,6 @@ impl AsyncRead for SocketIo {
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         let socket = &this.socket;
-        socket.connection.register(cx.waker());
         if !this.early.is_empty() {
             buffer.put_slice(&this.early.split_to(this.early.len().min(buffer.remaining())));
             return Poll::Ready(Ok(()));
@@ -253,7 +300,7 @@ impl AsyncWrite for SocketIo {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.write(cx, |socket| socket.try_write(bytes))
+        self.poll_write_vectored(cx, &[io::IoSlice::new(bytes)])
     }
 
     fn poll_write_vectored(
@@ -261,28 +308,24 @@ impl AsyncWrite for SocketIo {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.write(cx, |socket| socket.try_write_vectored(slices))
+        let written = ready!(self.socket.poll_write(cx, slices))?;
+        // TLS does not flush the alert that ends a handshake. What has to wait goes with the next flush.
+        let _waits = self.poll_flush(cx)?;
+        Poll::Ready(Ok(written))
     }
 
     fn is_write_vectored(&self) -> bool {
         true
     }
 
-    /// HTTP/2 flushes when it has written all that it may send.
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let waiting = {
-            let mut flushes = lock(&self.socket.flushes);
-            flushes.count += 1;
-            std::mem::take(&mut flushes.waiting)
-        };
-        waiting.into_iter().for_each(Waker::wake);
-        Poll::Ready(Ok(()))
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.socket.corked.get() { Poll::Ready(Ok(())) } else { self.socket.poll_send(cx) }
     }
 
     /// Leaves the socket open, so that [`ClientSocket::closed`] still learns of a reset; it is closed when
     /// it is dropped, right after.
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.socket.poll_send(cx)
     }
 }
 
@@ -290,7 +333,7 @@ impl AsyncWrite for SocketIo {
 /// alert that ends TLS is no sign that the client read anything.
 #[derive(Debug)]
 pub struct ClientIo {
-    socket: Arc<ClientSocket>,
+    socket: Rc<ClientSocket>,
     stream: Stream,
 }
 
@@ -303,13 +346,13 @@ enum Stream {
 impl ClientIo {
     /// A connection without TLS.
     #[must_use]
-    pub fn plain(socket: Arc<ClientSocket>, early: Bytes) -> Self {
-        Self { stream: Stream::Plain(SocketIo::new(Arc::clone(&socket), early)), socket }
+    pub fn plain(socket: Rc<ClientSocket>, early: Bytes) -> Self {
+        Self { stream: Stream::Plain(SocketIo::new(Rc::clone(&socket), early)), socket }
     }
 
     /// A connection whose TLS handshake over this socket is done.
     #[must_use]
-    pub fn secure(socket: Arc<ClientSocket>, stream: TlsStream<SocketIo>) -> Self {
+    pub fn secure(socket: Rc<ClientSocket>, stream: TlsStream<SocketIo>) -> Self {
         Self { stream: Stream::Tls(Box::new(stream)), socket }
     }
 }
@@ -325,7 +368,10 @@ impl AsyncRead for ClientIo {
             Stream::Plain(io) => Pin::new(io).poll_read(cx, buffer),
             Stream::Tls(io) => Pin::new(io).poll_read(cx, buffer),
         };
-        self.socket.read.fetch_add((buffer.filled().len() - before) as u64, Relaxed);
+        if buffer.filled().len() > before {
+            self.socket.heard.set(Instant::now());
+            self.socket.unconfirmed.borrow_mut().clear();
+        }
         read
     }
 }

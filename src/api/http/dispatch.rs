@@ -476,13 +476,8 @@ impl Call<'_> {
         answer: Option<WriteAnswer>,
     ) -> Result<HttpResponse, Problem> {
         let command = translate(&self.input(kind))?;
-        let creates = matches!(
-            command.kind,
-            CommandKind::CreateProcessInstance | CommandKind::CreateProcessInstanceWithResult
-        );
         let header = |name: &str| self.request.headers().get(name).map(HeaderValue::as_bytes);
-        let idempotency_key = creates.then(|| idempotency_key(header)).flatten();
-        let reply = execute_as(&self.session()?, command, idempotency_key).await?;
+        let reply = execute_as(&self.session()?, command, idempotency_key(header)).await?;
         match answer {
             Some(answer) => self.json(|members| answer(&reply, members)),
             None => Ok(HttpResponse::NoContent().finish()),

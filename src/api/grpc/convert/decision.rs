@@ -5,6 +5,7 @@ use super::{read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
+use beegate_journal::{About, about};
 use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_wire::record::{
     ConditionalEvaluationRecord, DecisionEvaluationRecord, EvaluatedDecision, EvaluatedInput,
@@ -19,6 +20,7 @@ pub fn evaluate(
     request: pb::EvaluateDecisionRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    about(About::Decision, &request.decision_id);
     let record = DecisionEvaluationRecord {
         tenant_id: caller.tenant("EvaluateDecision", request.tenant_id)?,
         decision_key: request.decision_key,

@@ -3,8 +3,9 @@
 use bytes::Bytes;
 
 use beegate_error::GatewayError;
+use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
-use beegate_wire::record::{Document, RawValue};
+use beegate_wire::record::Document;
 
 /// The document in a `variables` field. Blank text is the empty document (command-api §2.2).
 ///
@@ -23,14 +24,6 @@ pub fn document_text(document: &Document) -> Result<String, GatewayError> {
     text(document.as_msgpack())
 }
 
-/// An inline value as JSON text.
-///
-/// # Errors
-/// As [`document_text`].
-pub fn raw_text(value: &RawValue) -> Result<String, GatewayError> {
-    text(&value.0)
-}
-
 /// One MsgPack value as JSON text. No bytes at all are `null`.
 ///
 /// # Errors
@@ -39,6 +32,10 @@ pub fn text(value: &Bytes) -> Result<String, GatewayError> {
     if value.is_empty() {
         return Ok("null".to_owned());
     }
-    msgpack_to_json(value)
-        .map_err(|e| GatewayError::Internal(format!("the broker's value is not JSON: {e}")))
+    msgpack_to_json(value).map_err(not_json)
+}
+
+/// The failure of a value that JSON cannot express.
+pub fn not_json(error: DecodeError) -> GatewayError {
+    GatewayError::Internal(format!("the broker's value is not JSON: {error}"))
 }

@@ -200,7 +200,12 @@ fn answer(rpc: &str, reply: &Reply) -> Option<Value> {
             }
             let jobs = batch.job_keys.into_iter().zip(batch.jobs);
             let exact = Compatibility { exact: true };
-            let job = |(key, job)| job::activated(Key(key), job, exact).unwrap();
+            let job = |(key, record)| {
+                let job = beegate_actors::gateway::ActivatedJob { key: Key(key), record };
+                let mut out = Vec::new();
+                super::activated::write(job, exact, &mut out).unwrap();
+                crate::grpc::proto::ActivatedJob::decode(&*out).unwrap()
+            };
             let jobs = jobs.map(job).collect();
             crate::grpc::proto::ActivateJobsResponse { jobs }.encode_to_vec()
         }

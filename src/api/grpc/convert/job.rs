@@ -2,16 +2,13 @@
 
 use bytes::Bytes;
 
-use super::document::{document_text, raw_text, variables};
+use super::document::variables;
 use super::{WithReference as _, keyed};
-use crate::call::{Caller, UserTask, is_blank};
+use crate::call::{Caller, is_blank};
 use crate::grpc::proto as pb;
-use beegate_config::Compatibility;
 use beegate_error::GatewayError;
-use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, Key, StreamJobs};
-use beegate_wire::DecodeError;
+use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, StreamJobs};
 use beegate_wire::record::JobRecord;
-use pb::activated_job::{JobKind, ListenerEventType};
 
 /// ActivateJobs, with what only newer brokers know of it. `max_message_size` bounds each answer, in
 /// bytes.
@@ -100,74 +97,6 @@ pub enum StreamRefused {
         "Expected to stream activated jobs with timeout to be greater than zero, but it was {0}"
     )]
     Timeout(i64),
-}
-
-/// An activated job as clients see it; exactly as of 8.6 it does not say what it is for.
-///
-/// # Errors
-/// [`GatewayError::Internal`] when its documents cannot be written as JSON.
-pub fn activated(
-    key: Key,
-    job: JobRecord,
-    compatibility: Compatibility,
-) -> Result<pb::ActivatedJob, GatewayError> {
-    let (kind, listener_event_type, user_task) = match compatibility.exact {
-        true => (0, 0, None),
-        false => (
-            kind(&job.job_kind) as i32,
-            listener_event(&job.job_listener_event_type) as i32,
-            UserTask::of(&job).map_err(unreadable)?.map(user_task),
-        ),
-    };
-    Ok(pb::ActivatedJob {
-        key: key.0,
-        r#type: job.job_type,
-        process_instance_key: job.process_instance_key,
-        bpmn_process_id: job.bpmn_process_id,
-        process_definition_version: job.process_definition_version,
-        process_definition_key: job.process_definition_key,
-        element_id: job.element_id,
-        element_instance_key: job.element_instance_key,
-        custom_headers: raw_text(&job.custom_headers)?,
-        worker: job.worker,
-        retries: job.retries,
-        deadline: job.deadline,
-        variables: document_text(&job.variables)?,
-        tenant_id: job.tenant_id,
-        user_task,
-        kind,
-        listener_event_type,
-        tags: job.tags,
-        priority: job.priority,
-        job_lease_token: Some(job.job_lease_token).filter(|token| !token.is_empty()),
-    })
-}
-
-fn unreadable(error: DecodeError) -> GatewayError {
-    GatewayError::Internal(format!("unreadable headers of a job: {error}"))
-}
-
-fn user_task(task: UserTask) -> pb::UserTaskProperties {
-    pb::UserTaskProperties {
-        action: task.action,
-        assignee: task.assignee,
-        candidate_groups: task.candidate_groups,
-        candidate_users: task.candidate_users,
-        changed_attributes: task.changed_attributes,
-        due_date: task.due_date,
-        follow_up_date: task.follow_up_date,
-        form_key: task.form_key,
-        priority: task.priority,
-        user_task_key: task.user_task_key,
-    }
-}
-
-fn kind(name: &str) -> JobKind {
-    JobKind::from_str_name(name).unwrap_or(JobKind::BpmnElement)
-}
-
-fn listener_event(name: &str) -> ListenerEventType {
-    ListenerEventType::from_str_name(name).unwrap_or(ListenerEventType::Unspecified)
 }
 
 /// CompleteJob.

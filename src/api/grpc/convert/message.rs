@@ -5,6 +5,7 @@ use super::{correlation_route, read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
+use beegate_journal::{About, about};
 use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_wire::record::{MessageRecord, SignalRecord};
 
@@ -16,6 +17,7 @@ pub fn publish(
     request: pb::PublishMessageRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    about(About::Message, &request.name);
     let tenant_id = caller.tenant("PublishMessage", request.tenant_id)?;
     let route = correlation_route(&request.correlation_key);
     let record = MessageRecord {
@@ -47,6 +49,7 @@ pub fn broadcast(
     request: pb::BroadcastSignalRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    about(About::Signal, &request.signal_name);
     let record = SignalRecord {
         tenant_id: caller.tenant("BroadcastSignal", request.tenant_id)?,
         signal_name: request.signal_name,

@@ -4,6 +4,7 @@
 //! (command-api §2.7); requests are never judged here beyond what the JVM gateway judges itself
 //! (tenants and JSON), everything else is the broker's decision.
 
+pub mod activated;
 pub mod decision;
 pub mod deployment;
 pub mod document;

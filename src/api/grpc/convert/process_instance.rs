@@ -7,6 +7,7 @@ use super::{WithReference as _, keyed, read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
+use beegate_journal::{About, about};
 use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_wire::record::{
     ActivateInstruction, CreatedNames, MappingInstruction, ProcessInstanceCreationRecord,
@@ -43,6 +44,7 @@ pub fn create(
     request: pb::CreateProcessInstanceRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    about(About::Process, &request.bpmn_process_id);
     let reference = request.operation_reference;
     let record = creation("CreateProcessInstance", request, caller)?;
     Ok(unkeyed(CommandKind::CreateProcessInstance, Route::Creation, &record, caller)
@@ -76,6 +78,9 @@ pub fn create_with_result(
     request: pb::CreateProcessInstanceWithResultRequest,
     caller: &Caller,
 ) -> Result<Command, GatewayError> {
+    if let Some(request) = &request.request {
+        about(About::Process, &request.bpmn_process_id);
+    }
     let inner = request.request.unwrap_or_default();
     let reference = inner.operation_reference;
     let mut record = creation("CreateProcessInstanceWithResult", inner, caller)?;

@@ -1,0 +1,252 @@
+//! The one message of a call, paid for from the budget in bytes before there is memory for it.
+//!
+//! A plain message is paid for when its length is known, after five bytes. A compressed one is inflated
+//! as it arrives, and paid for as it grows. A second message is refused, as the JVM gateway does
+//! (gateway-behaviour §1).
+
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
+use bytes::{Buf as _, Bytes};
+use h2::RecvStream;
+use tonic::Status;
+
+use super::framing::PREFIX;
+use super::inflate::{Inflate, InflateError};
+use super::response::Stop;
+use super::status::{status, too_large};
+use beegate_actors::gateway::RequestBytes;
+use beegate_config::Compatibility;
+
+const NOT_ANNOUNCED: &str = "Can't decode compressed gRPC message as compression not configured";
+
+/// What holds for the body of a call.
+#[derive(Clone, Copy, Debug)]
+pub struct Rules {
+    /// Whether the call says that its messages are compressed with gzip.
+    pub gzip: bool,
+    /// Largest message, inflated, in bytes.
+    pub limit: usize,
+    /// How long the client may take to send it.
+    pub patience: Duration,
+    /// How failures look.
+    pub compatibility: Compatibility,
+}
+
+/// Reads a body to its end. What its message needs is held in `bytes`.
+pub fn read(
+    mut body: RecvStream,
+    bytes: &RequestBytes,
+    rules: Rules,
+) -> impl Future<Output = Result<Bytes, Stop>> {
+    let mut reader = Reader::new(bytes, rules);
+    // Most messages come with their head and need no timer.
+    let mut timer = None;
+    poll_fn(move |cx| {
+        while let Poll::Ready(data) = body.poll_data(cx)? {
+            let Some(data) = data else { return Poll::Ready(Ok(reader.finish()?)) };
+            body.flow_control().release_capacity(data.len())?;
+            reader.take(data)?;
+        }
+        let patience = rules.patience;
+        let start = || Box::pin(tokio::time::sleep(patience));
+        if patience.is_zero() || timer.get_or_insert_with(start).as_mut().poll(cx).is_pending() {
+            return Poll::Pending;
+        }
+        bytes.was_too_slow();
+        let text = format!("the request did not arrive within {patience:?}");
+        Poll::Ready(Err(Status::deadline_exceeded(text).into()))
+    })
+}
+
+/// Puts a message together from pieces of any size.
+struct Reader<'a> {
+    bytes: &'a RequestBytes,
+    rules: Rules,
+    state: State<'a>,
+    /// Bytes of the message that are to come.
+    left: usize,
+}
+
+enum State<'a> {
+    /// So many bytes of it are here.
+    Prefix([u8; PREFIX], usize),
+    Plain(Vec<u8>),
+    Compressed(Box<Inflate<'a>>),
+    Whole(Bytes),
+}
+
+impl<'a> Reader<'a> {
+    fn new(bytes: &'a RequestBytes, rules: Rules) -> Self {
+        Self { bytes, rules, state: State::Prefix([0; PREFIX], 0), left: 0 }
+    }
+
+    fn take(&mut self, mut data: Bytes) -> Result<(), Status> {
+        if let State::Prefix(prefix, have) = &mut self.state {
+            let more = data.len().min(PREFIX - *have);
+            data.copy_to_slice(&mut prefix[*have..*have + more]);
+            *have += more;
+            if *have < PREFIX {
+                return Ok(());
+            }
+            let [flag, length @ ..] = *prefix;
+            self.left = u32::from_be_bytes(length) as usize;
+            self.state = self.begin(flag)?;
+        }
+        let left = self.left.checked_sub(data.len());
+        self.left = left.ok_or_else(|| Status::internal("Too many requests"))?;
+        match &mut self.state {
+            State::Plain(message) if message.is_empty() && self.left == 0 => {
+                self.state = State::Whole(data);
+            }
+            State::Plain(message) => {
+                message.reserve_exact(data.len() + self.left);
+                message.extend_from_slice(&data);
+            }
+            State::Compressed(inflate) => {
+                inflate.push(&data).map_err(|e| refusal(e, self.rules))?
+            }
+            State::Prefix(..) | State::Whole(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Makes room for the message that the prefix announces.
+    fn begin(&self, flag: u8) -> Result<State<'a>, Status> {
+        let Rules { gzip, limit, compatibility, .. } = self.rules;
+        match flag {
+            _ if self.left > limit => Err(too_large(limit, Some(self.left), compatibility)),
+            0 => match self.bytes.hold(self.left) {
+                Ok(()) => Ok(State::Plain(Vec::new())),
+                Err(error) => Err(status(&error, compatibility)),
+            },
+            1 if gzip => Ok(State::Compressed(Box::new(Inflate::new(self.bytes, limit)))),
+            1 => Err(Status::internal(NOT_ANNOUNCED)),
+            _ => Err(Status::internal(format!("the compression flag is {flag}, not 0 or 1"))),
+        }
+    }
+
+    /// The message, when the body has ended.
+    fn finish(&mut self) -> Result<Bytes, Status> {
+        match (&mut self.state, self.left) {
+            (State::Whole(message), _) => Ok(std::mem::take(message)),
+            (State::Plain(message), 0) => Ok(std::mem::take(message).into()),
+            (State::Compressed(inflate), 0) => inflate.finish().map_err(|e| refusal(e, self.rules)),
+            (State::Prefix(_, 0), _) => Err(Status::internal("Half-closed without a request")),
+            _ => Err(Status::internal("Encountered end-of-stream mid-frame")),
+        }
+    }
+}
+
+fn refusal(error: InflateError, rules: Rules) -> Status {
+    match error {
+        InflateError::TooLarge => too_large(rules.limit, None, rules.compatibility),
+        InflateError::NoRoom(error) => status(&error, rules.compatibility),
+        InflateError::Broken(cause) => {
+            Status::internal(format!("Can't decompress gRPC message: {cause}"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tonic::Code;
+
+    use super::*;
+    use beegate_actors::gateway::Purpose;
+
+    /// The message of a body that comes in pieces of this size, and how much is held for it.
+    fn read(body: &[u8], size: usize, room: usize, gzip: bool) -> Result<(Vec<u8>, usize), Status> {
+        let bytes = RequestBytes::of(room, Purpose::Relief);
+        let compatibility = Compatibility { exact: false };
+        let rules = Rules { gzip, limit: 100_000, patience: Duration::ZERO, compatibility };
+        let mut reader = Reader::new(&bytes, rules);
+        body.chunks(size).try_for_each(|piece| reader.take(Bytes::copy_from_slice(piece)))?;
+        Ok((reader.finish()?.to_vec(), bytes.held()))
+    }
+
+    fn framed(flag: u8, message: &[u8]) -> Vec<u8> {
+        let length = u32::try_from(message.len()).unwrap().to_be_bytes();
+        [&[flag][..], &length, message].concat()
+    }
+
+    fn gzip(message: &[u8]) -> Vec<u8> {
+        use std::io::Write as _;
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(message).unwrap();
+        encoder.finish().unwrap()
+    }
+
+    fn code(result: Result<(Vec<u8>, usize), Status>) -> (Code, String) {
+        let status = result.expect_err("must be refused");
+        (status.code(), status.message().to_owned())
+    }
+
+    #[test]
+    fn one_message_passes_and_what_follows_is_noticed_however_it_is_cut() {
+        let one = framed(0, &[7; 2]);
+        let two = [&one[..], &[0]].concat();
+        for size in 1..=two.len() {
+            assert_eq!(read(&one, size, 10, false).unwrap(), (vec![7; 2], 2));
+            let (refused, text) = code(read(&two, size, 10, false));
+            assert_eq!((refused, &*text), (Code::Internal, "Too many requests"), "{size}");
+            let (refused, text) = code(read(&one[..one.len() - 1], size, 10, false));
+            let cut = "Encountered end-of-stream mid-frame";
+            assert_eq!((refused, &*text), (Code::Internal, cut), "{size}");
+        }
+        assert_eq!(code(read(&[], 1, 10, false)).1, "Half-closed without a request");
+        assert_eq!(read(&[0; 5], 5, 10, false).unwrap(), (vec![], 0));
+    }
+
+    #[test]
+    fn it_is_paid_for_before_it_is_here() {
+        let announced = framed(0, &[7; 90_000]);
+        let (refused, text) = code(read(&announced[..5], 5, 80_000, false));
+        assert_eq!(refused, Code::ResourceExhausted);
+        assert!(text.contains("limits.request_bytes"), "{text}");
+        let huge = [0, 0xff, 0xff, 0xff, 0xff];
+        let (refused, text) = code(read(&huge, 5, 80_000, false));
+        assert_eq!(refused, Code::ResourceExhausted);
+        assert_eq!(text, "gRPC message exceeds maximum size 100000: 4294967295");
+    }
+
+    #[test]
+    fn compressed_messages_come_out_plain_and_are_paid_for_as_they_grow() {
+        let message = vec![7; 60_000];
+        let sent = framed(1, &gzip(&message));
+        for size in [1, 4, 5, 6, 50, 1000] {
+            let (out, held) = read(&sent, size, 200_000, true).unwrap();
+            assert_eq!(out, message, "{size}");
+            assert!((60_000..60_000 + (64 << 10)).contains(&held), "{held}");
+        }
+        let (refused, text) = code(read(&sent, 50, 50_000, true));
+        assert_eq!(refused, Code::ResourceExhausted);
+        assert!(text.contains("limits.request_bytes"), "{text}");
+        let large = framed(1, &gzip(&vec![7; 100_001]));
+        let (refused, text) = code(read(&large, 50, 1_000_000, true));
+        assert_eq!(refused, Code::ResourceExhausted);
+        assert_eq!(text, "Decompressed gRPC message exceeds maximum size 100000");
+        let most = framed(1, &gzip(&vec![7; 100_000]));
+        assert_eq!(read(&most, 50, 1_000_000, true).unwrap().0.len(), 100_000);
+        let empty = framed(1, &gzip(&[]));
+        assert_eq!(read(&empty, 3, 0x8000, true).unwrap().0, b"");
+        assert_eq!(code(read(&sent, 50, 200_000, false)).1, NOT_ANNOUNCED);
+        assert_eq!(code(read(&framed(2, b"a"), 50, 200, true)).0, Code::Internal);
+    }
+
+    #[test]
+    fn spoilt_compression_is_refused() {
+        let good = gzip(&[7; 1000]);
+        for at in 0..good.len() {
+            let mut bad = good.clone();
+            bad[at] ^= 0x55;
+            // Some bits of the header mean nothing.
+            if let Err(status) = read(&framed(1, &bad), 7, 200_000, true) {
+                assert!(matches!(status.code(), Code::Internal | Code::ResourceExhausted));
+            }
+            let short = framed(1, &good[..at]);
+            assert_eq!(code(read(&short, 7, 200_000, true)).0, Code::Internal, "{at}");
+        }
+    }
+}

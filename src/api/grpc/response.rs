@@ -1,0 +1,226 @@
+//! The way back to the client of one call. What is sent is counted here, and the call's end is noted.
+//!
+//! HTTP/2 gets only bytes for which the client's window has room. So a client that does not read keeps
+//! its call open, and after the next flush all that was sent has left.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use h2::SendStream;
+use h2::server::SendResponse;
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use tokio::time::Sleep;
+use tonic::{Code, Status};
+
+use super::framing;
+use super::transport::ClientSocket;
+use crate::limits::activity::OpenCall;
+use beegate_journal::{self as journal, Call, Note};
+use beegate_metrics::grpc::RunningCall;
+
+/// Bytes that one call may have waiting in HTTP/2.
+pub const SEND_BUFFER: usize = 64 * 1024;
+
+const STATUS: HeaderName = HeaderName::from_static("grpc-status");
+const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
+const OK: HeaderValue = HeaderValue::from_static("0");
+const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
+const GZIP: HeaderValue = HeaderValue::from_static("gzip");
+const IDENTITY: HeaderValue = HeaderValue::from_static("identity");
+
+/// Why a call does not end with OK.
+#[derive(Debug)]
+pub enum Stop {
+    Failed(Status),
+    /// It is no gRPC call, so it is answered as HTTP.
+    NotGrpc(StatusCode, String),
+    /// The client gave it up, or its connection ended.
+    Gone,
+}
+
+impl From<Status> for Stop {
+    fn from(status: Status) -> Self {
+        Self::Failed(status)
+    }
+}
+
+impl From<h2::Error> for Stop {
+    fn from(_: h2::Error) -> Self {
+        Self::Gone
+    }
+}
+
+/// See the module. Dropped without an end, the call counts as given up.
+pub struct Response {
+    head: SendResponse<Bytes>,
+    /// There once the head is sent.
+    body: Option<SendStream<Bytes>>,
+    entry: Call,
+    counted: Option<RunningCall>,
+    deadline: Option<Pin<Box<Sleep>>>,
+    gzip: bool,
+    _open: OpenCall,
+}
+
+impl Response {
+    pub fn new(
+        head: SendResponse<Bytes>,
+        entry: Call,
+        counted: Option<RunningCall>,
+        open: OpenCall,
+    ) -> Self {
+        Self { head, body: None, entry, counted, deadline: None, gzip: false, _open: open }
+    }
+
+    /// What the journal will say of the call.
+    pub fn note(&mut self) -> &mut Note {
+        self.entry.note()
+    }
+
+    /// Nothing is waited for after this time.
+    pub fn expire_after(&mut self, timeout: Duration) {
+        self.deadline = Some(Box::pin(tokio::time::sleep(timeout)));
+    }
+
+    /// Messages will be compressed.
+    pub fn compress(&mut self) {
+        self.gzip = true;
+    }
+
+    /// Waits for work of the call, as long as its client does.
+    pub fn wait<T>(
+        &mut self,
+        mut work: Pin<&mut impl Future<Output = Result<T, Stop>>>,
+    ) -> impl Future<Output = Result<T, Stop>> {
+        poll_fn(move |cx| {
+            if let done @ Poll::Ready(_) = Pin::new(&mut self.entry.during(work.as_mut())).poll(cx)
+            {
+                return done;
+            }
+            self.still_wanted(cx)?;
+            if self.deadline.as_mut().is_some_and(|end| end.as_mut().poll(cx).is_ready()) {
+                let status = Status::deadline_exceeded("the call's deadline elapsed");
+                return Poll::Ready(Err(status.into()));
+            }
+            Poll::Pending
+        })
+    }
+
+    fn still_wanted(&mut self, cx: &mut Context<'_>) -> Result<(), Stop> {
+        let reset = match &mut self.body {
+            Some(body) => body.poll_reset(cx),
+            None => self.head.poll_reset(cx),
+        };
+        if reset.is_ready() { Err(Stop::Gone) } else { Ok(()) }
+    }
+
+    /// Sends the head, unless it was sent. Until then a failure is a plain status, as clients know it.
+    pub fn begin(&mut self) -> Result<&mut SendStream<Bytes>, Stop> {
+        match &mut self.body {
+            Some(body) => Ok(body),
+            unsent => {
+                let mut headers = HeaderMap::with_capacity(3);
+                headers.insert(CONTENT_TYPE, GRPC);
+                headers.insert(ENCODING, if self.gzip { GZIP } else { IDENTITY });
+                headers.insert(ACCEPT_ENCODING, GZIP);
+                let mut head = http::Response::new(());
+                *head.headers_mut() = headers;
+                Ok(unsent.insert(self.head.send_response(head, false)?))
+            }
+        }
+    }
+
+    /// Sends whole messages, as fast as the client takes them.
+    pub async fn send(&mut self, mut messages: Bytes) -> Result<(), Stop> {
+        if self.gzip {
+            messages = framing::gzipped(&messages).into();
+        }
+        self.entry.answered(messages.len());
+        if let Some(counted) = self.counted.as_ref().filter(|counted| counted.streams()) {
+            counted.sent(framing::messages(&messages).count() as u64);
+        }
+        let body = self.begin()?;
+        while !messages.is_empty() {
+            body.reserve_capacity(messages.len().min(SEND_BUFFER));
+            let mut room = body.capacity();
+            while room == 0 {
+                room = poll_fn(|cx| body.poll_capacity(cx)).await.ok_or(Stop::Gone)??;
+            }
+            body.send_data(messages.split_to(room.min(messages.len())), false)?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the system has taken all that was sent.
+    pub fn flush(&mut self, socket: &ClientSocket) -> impl Future<Output = Result<(), Stop>> {
+        let flush = socket.flush();
+        poll_fn(move |cx| {
+            // First, because HTTP/2 throws away what waits in a stream that is reset.
+            self.still_wanted(cx)?;
+            socket.flushed(flush, cx).map(Ok)
+        })
+    }
+
+    /// Ends the call.
+    pub fn end(mut self, outcome: Result<(), Stop>) {
+        // Where no status can be sent the client is gone.
+        if let Ok(code) = self.send_status(outcome) {
+            if let Some(counted) = self.counted {
+                counted.end(code as u8);
+            }
+            self.entry.end(journal::Status::Grpc(code as u8));
+        }
+    }
+
+    fn send_status(&mut self, outcome: Result<(), Stop>) -> Result<Code, Stop> {
+        match outcome {
+            Ok(()) => {
+                let mut trailers = HeaderMap::with_capacity(1);
+                trailers.insert(STATUS, OK);
+                self.begin()?.send_trailers(trailers)?;
+                Ok(Code::Ok)
+            }
+            Err(Stop::Failed(status)) => self.fail(status),
+            Err(Stop::NotGrpc(status, text)) => self.refuse(status, text),
+            Err(Stop::Gone) => Err(Stop::Gone),
+        }
+    }
+
+    #[cold]
+    fn fail(&mut self, status: Status) -> Result<Code, Stop> {
+        let code = status.code();
+        match &mut self.body {
+            None => drop(self.head.send_response(status.into_http(), true)?),
+            Some(body) => {
+                let mut trailers = HeaderMap::new();
+                status.add_header(&mut trailers)?;
+                body.send_trailers(trailers)?;
+            }
+        }
+        Ok(code)
+    }
+
+    #[cold]
+    fn refuse(&mut self, status: StatusCode, text: String) -> Result<Code, Stop> {
+        let mut head = http::Response::new(());
+        *head.status_mut() = status;
+        let headers = head.headers_mut();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+        headers.insert(STATUS, (Code::Internal as i32).into());
+        if let Ok(message) = HeaderValue::from_str(&text) {
+            headers.insert("grpc-message", message);
+        }
+        let mut body = self.head.send_response(head, false)?;
+        // No text is kept for a client that does not read: the head has it, too.
+        body.reserve_capacity(text.len());
+        let text = if body.capacity() >= text.len() { text.into() } else { Bytes::new() };
+        self.entry.answered(text.len());
+        body.send_data(text, true)?;
+        Ok(Code::Internal)
+    }
+}

@@ -1,0 +1,298 @@
+//! The rpcs of `gateway_protocol.Gateway`: one row each, with how its request and its answer are translated.
+
+use bytes::Bytes;
+use prost::Message;
+use tonic::Status;
+
+use super::convert::job::StreamRefused;
+use super::convert::newer::AsksForNewer;
+use super::convert::{decision, deployment, job, message, process_instance, variable};
+use super::framing::{PREFIX, framed};
+use super::proto as pb;
+use super::status::{method_not_found, status, undecodable};
+use crate::call::{self, CallKind, Caller, Newer};
+use beegate_actors::gateway::Gateway;
+use beegate_config::Compatibility;
+use beegate_error::GatewayError;
+use beegate_journal::{About, about};
+use beegate_model::{ActivateJobs, Command, CommandKind as Kind, Reply, StreamJobs};
+
+/// What their paths begin with.
+const PATH: &str = "/gateway_protocol.Gateway/";
+
+pub struct Rpc {
+    pub name: &'static str,
+    pub action: Action,
+}
+
+#[derive(Clone, Copy)]
+pub enum Action {
+    Command { kind: Kind, translate: Translate, answer: WriteAnswer },
+    Poll,
+    Stream,
+    Topology,
+}
+
+type Translate = fn(&Input<'_>) -> Result<Command, Status>;
+/// Gives the message behind its prefix.
+type WriteAnswer = fn(&Reply, Compatibility) -> Result<Bytes, GatewayError>;
+
+/// The most frequent first.
+static RPCS: &[Rpc] = &[
+    command("CompleteJob", Kind::CompleteJob, |input| input.with_newer(job::complete), empty),
+    command(
+        "CreateProcessInstance",
+        Kind::CreateProcessInstance,
+        |input| input.with_newer(process_instance::create),
+        |reply, _| {
+            let created = process_instance::created(reply)?;
+            call::created(created.process_instance_key);
+            Ok(encoded(created))
+        },
+    ),
+    Rpc { name: "ActivateJobs", action: Action::Poll },
+    Rpc { name: "StreamActivatedJobs", action: Action::Stream },
+    Rpc { name: "Topology", action: Action::Topology },
+    command(
+        "PublishMessage",
+        Kind::PublishMessage,
+        |input| input.command(message::publish),
+        |reply, _| message::published(reply).map(encoded),
+    ),
+    command(
+        "CreateProcessInstanceWithResult",
+        Kind::CreateProcessInstanceWithResult,
+        |input| input.with_newer(process_instance::create_with_result),
+        |reply, _| process_instance::created_with_result(reply).map(encoded),
+    ),
+    command("FailJob", Kind::FailJob, |input| input.with_newer(job::fail), empty),
+    command("ThrowError", Kind::ThrowError, |input| input.with_newer(job::throw_error), empty),
+    command(
+        "SetVariables",
+        Kind::SetVariables,
+        |input| input.command(|request, caller| variable::set(&request, caller)),
+        |reply, _| Ok(encoded(variable::has_set(reply))),
+    ),
+    command(
+        "UpdateJobRetries",
+        Kind::UpdateJobRetries,
+        |input| input.with_newer(|request, caller| Ok(job::update_retries(&request, caller))),
+        empty,
+    ),
+    command(
+        "UpdateJobTimeout",
+        Kind::UpdateJobTimeout,
+        |input| input.with_newer(|request, caller| Ok(job::update_timeout(&request, caller))),
+        empty,
+    ),
+    command(
+        "UpdateJobPriority",
+        Kind::UpdateJob,
+        |input| {
+            input
+                .after_8_6()?
+                .with_newer(|request, caller| Ok(job::update_priority(&request, caller)))
+        },
+        empty,
+    ),
+    command(
+        "CancelProcessInstance",
+        Kind::CancelProcessInstance,
+        |input| Ok(process_instance::cancel(&input.request()?, input.caller)),
+        empty,
+    ),
+    command(
+        "ModifyProcessInstance",
+        Kind::ModifyProcessInstance,
+        |input| input.with_newer(process_instance::modify),
+        empty,
+    ),
+    command(
+        "MigrateProcessInstance",
+        Kind::MigrateProcessInstance,
+        |input| Ok(process_instance::migrate(input.request()?, input.caller)),
+        empty,
+    ),
+    command(
+        "ResolveIncident",
+        Kind::ResolveIncident,
+        |input| Ok(variable::resolve_incident(&input.request()?, input.caller)),
+        empty,
+    ),
+    command(
+        "EvaluateDecision",
+        Kind::EvaluateDecision,
+        |input| input.command(decision::evaluate),
+        |reply, compatibility| decision::evaluated(reply, compatibility.exact).map(encoded),
+    ),
+    command(
+        "EvaluateConditional",
+        Kind::EvaluateConditional,
+        |input| input.after_8_6()?.command(decision::evaluate_conditional),
+        |reply, _| decision::conditional_evaluated(reply).map(encoded),
+    ),
+    command(
+        "BroadcastSignal",
+        Kind::BroadcastSignal,
+        |input| input.command(message::broadcast),
+        |reply, _| message::broadcasted(reply).map(encoded),
+    ),
+    command(
+        "DeployResource",
+        Kind::Deploy,
+        |input| input.command(deployment::deploy),
+        |reply, _| deployment::deployed(reply).map(encoded),
+    ),
+    command(
+        "DeployProcess",
+        Kind::Deploy,
+        |input| Ok(deployment::deploy_process(input.request()?, input.caller)),
+        |reply, _| deployment::process_deployed(reply).map(encoded),
+    ),
+    command(
+        "DeleteResource",
+        Kind::DeleteResource,
+        |input| input.with_newer(|request, caller| Ok(deployment::delete(&request, caller))),
+        empty,
+    ),
+];
+
+const fn command(name: &'static str, kind: Kind, translate: Translate, answer: WriteAnswer) -> Rpc {
+    Rpc { name, action: Action::Command { kind, translate, answer } }
+}
+
+fn encoded(message: impl Message) -> Bytes {
+    framed(&message).into()
+}
+
+/// An answer without content.
+fn empty(_: &Reply, _: Compatibility) -> Result<Bytes, GatewayError> {
+    Ok(Bytes::from_static(&[0; PREFIX]))
+}
+
+impl Rpc {
+    /// The rpc that a path names.
+    pub fn find(path: &str) -> Option<&'static Self> {
+        let name = path.strip_prefix(PATH)?;
+        RPCS.iter().find(|rpc| rpc.name == name)
+    }
+
+    pub fn all() -> &'static [Self] {
+        RPCS
+    }
+
+    pub fn kind(&self) -> CallKind {
+        match self.action {
+            Action::Command { kind, .. } => CallKind::Command(kind),
+            Action::Poll | Action::Stream => CallKind::Jobs,
+            Action::Topology => CallKind::State,
+        }
+    }
+}
+
+/// A request, ready to be translated.
+pub struct Input<'a> {
+    pub rpc: &'static str,
+    pub message: Bytes,
+    pub caller: &'a Caller,
+    /// Leads to the brokers, some of which may be too old for it.
+    pub gateway: &'a Gateway,
+    pub compatibility: Compatibility,
+}
+
+impl Input<'_> {
+    pub fn request<R: Message + Default>(&self) -> Result<R, Status> {
+        R::decode(self.message.clone()).map_err(|_| undecodable())
+    }
+
+    /// The request of ActivateJobs; no answer is to have more than `limit` bytes.
+    pub fn poll(&self, limit: usize) -> Result<ActivateJobs, Status> {
+        let mut request: pb::ActivateJobsRequest = self.request()?;
+        about(About::JobType, &request.r#type);
+        let newer = self.newer_properties(&mut request)?;
+        job::activate(request, newer, self.caller, limit).map_err(|e| self.status(&e))
+    }
+
+    /// The request of StreamActivatedJobs.
+    pub fn stream(&self) -> Result<StreamJobs, Status> {
+        let mut request: pb::StreamActivatedJobsRequest = self.request()?;
+        about(About::JobType, &request.r#type);
+        let newer = self.newer_properties(&mut request)?;
+        job::stream(request, newer, self.caller).map_err(|e| match e {
+            StreamRefused::Mapped(e) => self.status(&e),
+            other => Status::invalid_argument(other.to_string()),
+        })
+    }
+
+    fn command<R: Message + Default>(
+        &self,
+        convert: fn(R, &Caller) -> Result<Command, GatewayError>,
+    ) -> Result<Command, Status> {
+        convert(self.request()?, self.caller).map_err(|e| self.status(&e))
+    }
+
+    /// The same for a request with fields that only newer brokers know.
+    fn with_newer<R: Message + Default + AsksForNewer>(
+        &self,
+        convert: fn(R, &Caller) -> Result<Command, GatewayError>,
+    ) -> Result<Command, Status> {
+        let mut request = self.request()?;
+        let newer = self.newer(&mut request)?;
+        let command = convert(request, self.caller).map_err(|e| self.status(&e))?;
+        newer.onto(command, &self.gateway.view()).map_err(|old| self.status(&old.of_rpc(self.rpc)))
+    }
+
+    fn newer_properties(
+        &self,
+        request: &mut impl AsksForNewer,
+    ) -> Result<Vec<(&'static str, Bytes)>, Status> {
+        let properties = self.newer(request)?.properties(&self.gateway.view());
+        properties.map_err(|old| self.status(&old.of_rpc(self.rpc)))
+    }
+
+    /// What of a request only newer brokers can do; exactly as 8.6 it is ignored.
+    fn newer(&self, request: &mut impl AsksForNewer) -> Result<Newer, Status> {
+        let mut newer = Newer::default();
+        if !self.compatibility.exact {
+            request.newer(&mut newer).map_err(|e| self.status(&e))?;
+        }
+        Ok(newer)
+    }
+
+    /// For an rpc that gateways of 8.6 do not know (gateway-behaviour §16).
+    fn after_8_6(&self) -> Result<&Self, Status> {
+        match self.compatibility.exact {
+            true => Err(method_not_found(&format!("{PATH}{}", self.rpc))),
+            false => Ok(self),
+        }
+    }
+
+    fn status(&self, error: &GatewayError) -> Status {
+        status(error, self.compatibility)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn table_has_every_rpc_of_the_contract() {
+        let set = prost_types::FileDescriptorSet::decode(pb::FILE_DESCRIPTOR_SET).unwrap();
+        let services = set.file.iter().flat_map(|file| &file.service);
+        let methods: Vec<_> = services.flat_map(|service| &service.method).collect();
+        assert_eq!(methods.len(), RPCS.len());
+        for method in methods {
+            let rpc = Rpc::find(&format!("{PATH}{}", method.name()))
+                .unwrap_or_else(|| panic!("{} has no row", method.name()));
+            assert_eq!(rpc.kind() == CallKind::Jobs, method.server_streaming(), "{}", rpc.name);
+        }
+    }
+
+    #[test]
+    fn find_wants_the_exact_path() {
+        for path in ["", "/", PATH, "/gateway_protocol.Gateway/CompleteJobX", "/CompleteJob"] {
+            assert!(Rpc::find(path).is_none(), "{path}");
+        }
+    }
+}

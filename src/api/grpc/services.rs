@@ -1,0 +1,162 @@
+//! The services beside Zeebe's: health, fleet, reflection and xDS. tonic's servers answer them.
+
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::task::{Poll, ready};
+
+use bytes::Bytes;
+use h2::RecvStream;
+use http::request::Parts;
+use http::{HeaderMap, Request};
+use http_body::Frame;
+use http_body_util::{BodyExt as _, Full, StreamBody};
+use tokio_util::sync::CancellationToken;
+use tonic::body::Body;
+use tonic::codec::CompressionEncoding::Gzip;
+use tonic::{Code, Status};
+use tonic_health::pb::health_server::HealthServer;
+use tower::Service as _;
+
+use super::fleet::{FLEET, FleetService};
+use super::fleet_proto::fleet_server::FleetServer;
+use super::framing::prefix;
+use super::health::HealthService;
+use super::reflection::Reflection;
+use super::request::{self, Rules};
+use super::response::{Response, Stop};
+use super::status::{method_not_found, undecodable};
+use super::xds::{self, Xds};
+use crate::call::CallKind;
+use crate::fleet::Fleet;
+use beegate_actors::gateway::RequestBytes;
+
+const HEALTH: &str = "/grpc.health.v1.Health/";
+/// Largest question about the fleet, in bytes.
+const FLEET_QUESTION_MAX: usize = 16 * 1024;
+
+/// Their operations, by what the paths begin with.
+pub const OPERATIONS: [(&str, CallKind); 6] = [
+    ("grpc.health.v1.Health/Check", CallKind::State),
+    ("grpc.health.v1.Health/Watch", CallKind::StateChanges),
+    ("beegate.fleet.v1.Fleet/Gateways", CallKind::State),
+    ("beegate.fleet.v1.Fleet/Watch", CallKind::StateChanges),
+    ("grpc.reflection", CallKind::StateChanges),
+    ("envoy.service.discovery.v3.AggregatedDiscoveryService", CallKind::StateChanges),
+];
+
+/// The operation that a path names; clients cannot make up others.
+pub fn operation(path: &str) -> Option<(&'static str, CallKind)> {
+    let path = path.strip_prefix('/')?;
+    OPERATIONS.into_iter().find(|(name, _)| path.starts_with(name))
+}
+
+/// Those that are switched on.
+pub struct Services {
+    pub health: HealthService,
+    pub fleet: Option<Fleet>,
+    pub reflection: Option<Reflection>,
+    pub xds: Option<Xds>,
+    /// Announces the end of the gateway.
+    pub shutdown: CancellationToken,
+}
+
+impl Services {
+    /// Whether this path may be called without a proof of who calls.
+    pub fn is_open_for(&self, path: &str) -> bool {
+        path.starts_with(HEALTH) || self.xds.as_ref().is_some_and(|xds| xds.is_open_for(path))
+    }
+
+    /// Gives a call to the service that its path names, and waits until the answer begins.
+    pub async fn call(
+        &self,
+        head: &Parts,
+        body: RecvStream,
+        bytes: &RequestBytes,
+        rules: Rules,
+        peer: Option<SocketAddr>,
+    ) -> Result<Body, Stop> {
+        let path = head.uri.path();
+        let request = |body| Request::from_parts(head.clone(), body);
+        let Ok(response) = match self {
+            Self { health, .. } if path.starts_with(HEALTH) => {
+                let server = HealthServer::new(health.clone()).accept_compressed(Gzip);
+                let request = request(one_message(body, bytes, rules).await?);
+                server.max_decoding_message_size(rules.limit).call(request).await
+            }
+            Self { fleet: Some(fleet), .. } if path.starts_with(FLEET) => {
+                let service = FleetService::new(fleet.clone(), peer, self.shutdown.clone());
+                let server = FleetServer::new(service).accept_compressed(Gzip);
+                let request = request(one_message(body, bytes, rules).await?);
+                server.max_decoding_message_size(FLEET_QUESTION_MAX).call(request).await
+            }
+            Self { reflection: Some(reflection), .. } if Reflection::serves(path) => {
+                reflection.call(request(streamed(body))).await
+            }
+            Self { xds: Some(xds), .. } if path.starts_with(xds::PATH) => {
+                xds.clone().server().call(request(streamed(body))).await
+            }
+            _ => return Err(method_not_found(path).into()),
+        };
+        let (mut head, body) = response.into_parts();
+        let failure = match head.extensions.remove::<Status>() {
+            Some(status) if status.message().starts_with("failed to decode") => undecodable(),
+            Some(status) => status,
+            // The generated servers say "no such method" without a status object.
+            None if head.headers.contains_key("grpc-status") => method_not_found(path),
+            None => return Ok(body),
+        };
+        Err(failure.into())
+    }
+}
+
+/// Passes on what a service answers.
+pub async fn relay(mut body: Body, response: &mut Response) -> Result<(), Stop> {
+    response.begin()?;
+    loop {
+        let next = pin!(async { Ok(body.frame().await.transpose()?) });
+        let Some(frame) = response.wait(next).await? else { return Ok(()) };
+        match frame.into_data() {
+            Ok(messages) => response.send(messages).await?,
+            Err(other) => return other.trailers_ref().map_or(Ok(()), outcome),
+        }
+    }
+}
+
+fn outcome(trailers: &HeaderMap) -> Result<(), Stop> {
+    match Status::from_header_map(trailers) {
+        Some(status) if status.code() != Code::Ok => Err(status.into()),
+        _ => Ok(()),
+    }
+}
+
+/// A request of one message, read within the limits that hold for all calls.
+async fn one_message(body: RecvStream, bytes: &RequestBytes, rules: Rules) -> Result<Body, Stop> {
+    let message = request::read(body, bytes, rules).await?;
+    let framed = [&prefix(false, message.len()), &*message].concat();
+    Ok(Body::new(Full::new(Bytes::from(framed))))
+}
+
+/// A request of many messages, as they come.
+fn streamed(mut body: RecvStream) -> Body {
+    Body::new(StreamBody::new(futures::stream::poll_fn(move |cx| {
+        Poll::Ready(ready!(body.poll_data(cx)).map(|data| {
+            let data = data?;
+            body.flow_control().release_capacity(data.len())?;
+            Ok::<_, h2::Error>(Frame::data(data))
+        }))
+    })))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn operation_is_one_of_the_table_or_none() {
+        let reflection = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
+        assert_eq!(operation(reflection).unwrap().0, "grpc.reflection");
+        for path in ["", "/", "/gateway_protocol.Gateway/X", "/grpc.health.v2/Check"] {
+            assert_eq!(operation(path), None, "{path}");
+        }
+    }
+}
