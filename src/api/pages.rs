@@ -124,10 +124,10 @@ impl Pages {
     /// Why a request is not answered, if it is a page's. Reading is left to the browser: it shows a page
     /// nothing of another origin. `reads` is whether that is all that the request does.
     pub(crate) fn refusal(&self, request: &HttpRequest, reads: bool) -> Option<Problem> {
-        self.judge(Signs::of(request), reads)
+        self.refusal_by(Signs::of(request), reads)
     }
 
-    fn judge(&self, signs: Signs<'_>, reads: bool) -> Option<Problem> {
+    fn refusal_by(&self, signs: Signs<'_>, reads: bool) -> Option<Problem> {
         let foreign = |host: &str| !is_private(host) && !self.knows(host);
         if signs.over_loopback && !self.guarded && signs.host.is_some_and(foreign) {
             let detail = "This port was reached over loopback by a name that a page elsewhere may have: \
@@ -210,7 +210,7 @@ mod tests {
     }
 
     fn status(pages: &Pages, signs: Signs<'_>, reads: bool) -> u16 {
-        pages.judge(signs, reads).map_or(200, |problem| problem.status().as_u16())
+        pages.refusal_by(signs, reads).map_or(200, |problem| problem.status().as_u16())
     }
 
     #[test]

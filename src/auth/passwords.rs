@@ -2,7 +2,7 @@
 //!
 //! To check a password is slow on purpose, so it is done on few threads of its own, once for all
 //! calls that show the same, and what passed is remembered by a keyed digest. At most `WAITING_MAX`
-//! checks wait; addresses take turns, and the names of an address ([`Turns`]), so that who shows many wrong
+//! checks wait; addresses take turns, and the names of an address ([`FairQueue`]), so that who shows many wrong
 //! passwords waits for itself. What has no place is told to try again. A name that is not known costs as
 //! much time as one that is.
 
@@ -20,7 +20,7 @@ use tokio::sync::watch;
 
 use super::core::Refusal;
 use super::core::credentials::Credentials;
-use super::core::turns::Turns;
+use super::core::fair_queue::FairQueue;
 use super::core::verdicts::{Digest, Verdicts};
 use super::identity::StartError;
 use beegate_config::{Authentication, PasswordHash, User as Configured};
@@ -119,7 +119,7 @@ struct Shared {
 }
 
 struct Waiting {
-    jobs: Turns<Job>,
+    jobs: FairQueue<Job>,
     over: bool,
 }
 
@@ -164,7 +164,7 @@ impl Passwords {
                 verdicts: Verdicts::new(settings.token_cache, kept),
                 running: HashMap::new(),
             }),
-            waiting: Mutex::new(Waiting { jobs: Turns::new(WAITING_MAX), over: false }),
+            waiting: Mutex::new(Waiting { jobs: FairQueue::new(WAITING_MAX), over: false }),
             news: Condvar::new(),
             clock: Clock::system(),
         });

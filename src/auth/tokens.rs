@@ -173,7 +173,7 @@ impl Tokens {
     }
 }
 
-/// What a withdrawn key or another mapping of tenants makes doubtful.
+/// What a withdrawn key or another mapping of tenants makes invalid.
 fn forget(memory: &Mutex<Memory>) {
     let mut memory = locked(memory);
     memory.withdrawals += 1;

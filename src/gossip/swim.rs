@@ -239,9 +239,9 @@ impl Swim {
             }
             return;
         }
-        let doubted = matches!(rumour.state, Some(MemberState::Suspect | MemberState::Dead));
+        let suspected = matches!(rumour.state, Some(MemberState::Suspect | MemberState::Dead));
         let outdated = rumour.incarnation > self.own.incarnation;
-        if outdated || (doubted && rumour.incarnation == self.own.incarnation) {
+        if outdated || (suspected && rumour.incarnation == self.own.incarnation) {
             self.refute(rumour.incarnation);
         }
     }

@@ -221,9 +221,9 @@ mod tests {
 
     /// Holds writes back until it is opened.
     #[derive(Clone, Default)]
-    struct Gate(Arc<(Mutex<State>, Condvar)>);
+    struct BlockingWriter(Arc<(Mutex<State>, Condvar)>);
 
-    impl Gate {
+    impl BlockingWriter {
         fn open(&self) {
             self.0.0.lock().unwrap().0 = true;
             self.0.1.notify_all();
@@ -234,7 +234,7 @@ mod tests {
         }
     }
 
-    impl Write for Gate {
+    impl Write for BlockingWriter {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             let state = self.0.0.lock().unwrap_or_else(PoisonError::into_inner);
             let mut state = self.0.1.wait_while(state, |state| !state.0).unwrap();
@@ -249,7 +249,7 @@ mod tests {
 
     #[test]
     fn a_disk_that_stands_still_holds_nobody_up_and_costs_counted_lines() {
-        let gate = Gate::default();
+        let gate = BlockingWriter::default();
         let lines = Lines::to("test", Output::Other(Box::new(gate.clone()))).unwrap();
         let pushed = QUEUE * 2;
         for _ in 0..pushed {

@@ -242,6 +242,15 @@ pub struct Command {
     pub timeout: Option<Duration>,
 }
 
+impl Command {
+    /// The command with the client's reference. Its 64 bits are copied as they are
+    /// (gateway-behaviour §3).
+    #[must_use]
+    pub fn with_reference(self, reference: Option<u64>) -> Self {
+        Self { operation_reference: reference.map(u64::cast_signed), ..self }
+    }
+}
+
 /// Where a command went, and how long each part of the way took: what its caller learns beside the
 /// answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -66,7 +66,7 @@ impl QueueTime {
             *self = Self::default();
             return Ok(());
         }
-        self.judge(waited, most, now);
+        self.close_interval(waited, most, now);
         self.least = if self.count == 0 { waited } else { self.least.min(waited) };
         self.count = self.count.saturating_add(1);
         let Some(allowed) = allowance(class, most) else { return Ok(()) };
@@ -75,7 +75,7 @@ impl QueueTime {
     }
 
     /// At the end of a stretch, when somebody comes who `waited`: whether the queue ever was short in it.
-    fn judge(&mut self, waited: Duration, most: Duration, now: Millis) {
+    fn close_interval(&mut self, waited: Duration, most: Duration, now: Millis) {
         let length = stretch(most);
         let elapsed = self.began.map(|began| now - began);
         if elapsed.is_some_and(|elapsed| elapsed < length) {

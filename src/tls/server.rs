@@ -174,7 +174,7 @@ struct Clients {
 }
 
 impl Clients {
-    fn judge(&self) -> Result<Arc<dyn ClientCertVerifier>, Error> {
+    fn verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, Error> {
         let none = || Error::General("no authorities for clients".to_owned());
         self.current.current().clients.clone().ok_or_else(none)
     }
@@ -196,7 +196,7 @@ impl ClientCertVerifier for Clients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.judge()?.verify_client_cert(end_entity, intermediates, now)
+        self.verifier()?.verify_client_cert(end_entity, intermediates, now)
     }
 
     fn verify_tls12_signature(
@@ -205,7 +205,7 @@ impl ClientCertVerifier for Clients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.judge()?.verify_tls12_signature(message, certificate, signature)
+        self.verifier()?.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -214,7 +214,7 @@ impl ClientCertVerifier for Clients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.judge()?.verify_tls13_signature(message, certificate, signature)
+        self.verifier()?.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

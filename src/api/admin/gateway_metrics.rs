@@ -348,7 +348,7 @@ fn configuration(view: &ClusterView, out: &mut Exposition) {
     }
 }
 
-/// What the gossip among members had to refuse, doubt or correct.
+/// What the gossip among members had to refuse, suspect or correct.
 fn gossip(actors: &[ActorSnapshot], out: &mut Exposition) {
     let told = &observed(actors, "topology")["gossip"];
     for (name, help, member) in [

@@ -3,6 +3,7 @@
 
 pub mod algorithm;
 pub mod credentials;
+pub mod fair_queue;
 pub mod generations;
 pub mod jwks;
 pub mod jwt;
@@ -11,7 +12,6 @@ pub mod mapping;
 mod refusal;
 pub mod rules;
 pub mod tenants;
-pub mod turns;
 pub mod verdicts;
 
 pub use refusal::Refusal;

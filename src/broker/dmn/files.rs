@@ -22,13 +22,13 @@ pub(super) struct Element<'a, 'input> {
     pub node: Node<'a, 'input>,
     /// Its id; without one its name.
     pub id: &'a str,
-    pub required: Vec<Link<'a>>,
+    pub required: Vec<Dependency<'a>>,
 }
 
 /// What an element requires, in the order of the document.
 #[derive(Clone, Copy)]
-pub(super) struct Link<'a> {
-    pub kind: LinkKind,
+pub(super) struct Dependency<'a> {
+    pub kind: DependencyKind,
     /// The name of the import that it comes by.
     pub import: Option<&'a str>,
     /// Its place among the elements.
@@ -36,7 +36,7 @@ pub(super) struct Link<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum LinkKind {
+pub(super) enum DependencyKind {
     Decision,
     Knowledge,
     /// A business knowledge model that is only named where it is called.
@@ -47,9 +47,9 @@ pub(super) enum LinkKind {
 }
 
 /// Requirements: the element that holds the reference, and the reference.
-const LINKS: [(LinkKind, &str, &str); 2] = [
-    (LinkKind::Decision, "informationRequirement", "requiredDecision"),
-    (LinkKind::Knowledge, "knowledgeRequirement", "requiredKnowledge"),
+const LINKS: [(DependencyKind, &str, &str); 2] = [
+    (DependencyKind::Decision, "informationRequirement", "requiredDecision"),
+    (DependencyKind::Knowledge, "knowledgeRequirement", "requiredKnowledge"),
 ];
 
 /// All elements of all files.
@@ -109,7 +109,7 @@ impl<'a, 'input: 'a> Elements<'a, 'input> {
             .map(|(place, element)| ((element.file, element.id), place))
             .collect();
         let mut missing = Vec::new();
-        let required: Vec<Vec<Link<'a>>> =
+        let required: Vec<Vec<Dependency<'a>>> =
             all.iter().map(|element| links(element, files, &all, &places, &mut missing)).collect();
         for (element, required) in all.iter_mut().zip(required) {
             element.required = required;
@@ -119,7 +119,7 @@ impl<'a, 'input: 'a> Elements<'a, 'input> {
 
     /// The places of all elements, each after those that it requires. What is left out requires
     /// itself, or such an element.
-    pub fn ordered(&self, follows: impl Fn(LinkKind) -> bool) -> Vec<usize> {
+    pub fn ordered(&self, follows: impl Fn(DependencyKind) -> bool) -> Vec<usize> {
         let mut waiting: Vec<usize> = Vec::with_capacity(self.all.len());
         let mut dependants: Vec<Vec<usize>> = vec![Vec::new(); self.all.len()];
         for (place, element) in self.all.iter().enumerate() {
@@ -161,7 +161,7 @@ fn links<'a, 'input: 'a>(
     all: &[Element<'a, 'input>],
     places: &HashMap<(usize, &str), usize>,
     missing: &mut Vec<String>,
-) -> Vec<Link<'a>> {
+) -> Vec<Dependency<'a>> {
     let mut found = Vec::new();
     let Some(file) = files.get(element.file) else { return found };
     let mut add = |kind, href: &'a str| {
@@ -169,14 +169,14 @@ fn links<'a, 'input: 'a>(
         let (namespace, id) = href.rsplit_once('#').unwrap_or(("", href));
         if namespace.is_empty() || namespace == space(file.root) {
             let to = places.get(&(element.file, id));
-            found.extend(to.map(|to| Link { kind, import: None, to: *to }));
+            found.extend(to.map(|to| Dependency { kind, import: None, to: *to }));
             return;
         }
         let import = file.imports.iter().find(|(_, known)| *known == namespace);
         let other = files.iter().position(|file| space(file.root) == namespace);
         let to = other.and_then(|other| places.get(&(other, id)));
         match import.zip(to) {
-            Some(((name, _), to)) => found.push(Link { kind, import: Some(name), to: *to }),
+            Some(((name, _), to)) => found.push(Dependency { kind, import: Some(name), to: *to }),
             None => missing.push(href.to_owned()),
         }
     };
@@ -187,7 +187,9 @@ fn links<'a, 'input: 'a>(
             }
         }
     }
-    for (kind, name) in [(LinkKind::Output, "outputDecision"), (LinkKind::Input, "inputDecision")] {
+    for (kind, name) in
+        [(DependencyKind::Output, "outputDecision"), (DependencyKind::Input, "inputDecision")]
+    {
         for href in children(element.node, name).filter_map(|node| node.attribute("href")) {
             add(kind, href);
         }
@@ -200,7 +202,11 @@ fn links<'a, 'input: 'a>(
                 && other.node.tag_name().name() == "businessKnowledgeModel"
                 && other.node.attribute("name") == Some(name.trim())
         });
-        found.extend(called.map(|to| Link { kind: LinkKind::Called, import: None, to }));
+        found.extend(called.map(|to| Dependency {
+            kind: DependencyKind::Called,
+            import: None,
+            to,
+        }));
     }
     found
 }

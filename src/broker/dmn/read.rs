@@ -6,7 +6,7 @@ use std::sync::Arc;
 use roxmltree::{Document, Node};
 
 use super::error::DmnError;
-use super::files::{self, Element, Elements, File, LinkKind};
+use super::files::{self, DependencyKind, Element, Elements, File};
 use super::logic_read::{logic_of, parameters};
 use super::model::{Body, Decision, DecisionRequirements, Knowledge, Logic, Parameter, Required};
 use super::names::Names;
@@ -136,7 +136,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
     fn decisions(&mut self) -> Vec<Arc<Decision>> {
         let count = self.elements.all.len();
         let order = self.elements.ordered(|_| true);
-        if self.elements.ordered(|kind| kind == LinkKind::Decision).len() < count {
+        if self.elements.ordered(|kind| kind == DependencyKind::Decision).len() < count {
             self.fault("Invalid DMN model: Cyclic dependencies between decisions detected.");
         } else if order.len() < count {
             self.fault("Invalid DMN model: Cyclic dependencies between BKMs detected.");
@@ -164,7 +164,11 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         .collect()
     }
 
-    fn linked(&self, element: &Element<'a, 'input>, kind: LinkKind) -> Vec<Required<Decision>> {
+    fn linked(
+        &self,
+        element: &Element<'a, 'input>,
+        kind: DependencyKind,
+    ) -> Vec<Required<Decision>> {
         let links = element.required.iter().filter(|link| link.kind == kind);
         links
             .filter_map(|link| match self.read.get(link.to) {
@@ -178,7 +182,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
     }
 
     fn knowledge(&self, element: &Element<'a, 'input>) -> Vec<Required<Knowledge>> {
-        let links = element.required.iter().filter(|link| link.kind == LinkKind::Knowledge);
+        let links = element.required.iter().filter(|link| link.kind == DependencyKind::Knowledge);
         links
             .filter_map(|link| match self.read.get(link.to) {
                 Some(Some(Read::Knowledge(knowledge))) => {
@@ -225,7 +229,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             logic,
             result_name: named.map_or_else(|| id.clone(), str::to_owned),
             result_type: variable.and_then(|v| v.attribute("typeRef")).map(str::to_owned),
-            required: self.linked(element, LinkKind::Decision),
+            required: self.linked(element, DependencyKind::Decision),
             knowledge: self.knowledge(element),
             id,
         }
@@ -241,8 +245,8 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
     /// A service takes its input data first, then its input decisions.
     fn service(&mut self, element: &Element<'a, 'input>) -> Knowledge {
         let decisions = |kind| self.linked(element, kind).into_iter().map(|link| link.what);
-        let outputs = decisions(LinkKind::Output).collect();
-        let given: Vec<Arc<Decision>> = decisions(LinkKind::Input).collect();
+        let outputs = decisions(DependencyKind::Output).collect();
+        let given: Vec<Arc<Decision>> = decisions(DependencyKind::Input).collect();
         let root = self.files.get(element.file).map(|file| file.root);
         let data = |href: &str| {
             let id = href.rsplit_once('#').map_or(href, |(_, id)| id);

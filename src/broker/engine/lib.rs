@@ -178,7 +178,7 @@ impl Engine {
             held_requests: state.requests.len()
                 + state.messages.held_requests()
                 + state.deletions.len(),
-            unacknowledged: state.links.unacknowledged_count(),
+            unacknowledged: state.channels.unacknowledged_count(),
             queued_steps: state.postponed.len(),
         }
     }

@@ -30,18 +30,18 @@ pub fn partition_of_correlation_key(key: &str, partitions: u16) -> PartitionId {
 pub fn receive(tx: &mut Transaction<'_>, from: PartitionId, message: PartitionMessage) {
     match message {
         PartitionMessage::Acknowledge { through } => {
-            if tx.state.links.unacknowledged(from).next().is_some_and(|(n, _)| n <= through) {
+            if tx.state.channels.unacknowledged(from).next().is_some_and(|(n, _)| n <= through) {
                 tx.emit(Event::CommandsAcknowledged { by: from, through });
             }
         }
         PartitionMessage::Command { sequence, command } => {
-            let received = tx.state.links.received(from);
+            let received = tx.state.channels.received(from);
             if sequence == received + 1 {
                 tx.emit(Event::CommandExecuted { from, sequence });
                 execute(tx, from, command);
             }
             // A gap is not acknowledged beyond its begin: the sender will repeat from there.
-            let through = tx.state.links.received(from);
+            let through = tx.state.channels.received(from);
             tx.tell(from, PartitionMessage::Acknowledge { through });
         }
     }
@@ -91,7 +91,7 @@ pub fn resend(tx: &mut Transaction<'_>, to: PartitionId) {
     let next = tx.now + Millis(tx.config.resend_after_ms);
     let commands: Vec<_> = tx
         .state
-        .links
+        .channels
         .unacknowledged(to)
         .take(RESENT_AT_ONCE)
         .map(|(sequence, command)| (sequence, command.clone()))

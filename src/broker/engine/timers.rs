@@ -4,7 +4,7 @@ use super::element;
 use super::event::Event;
 use super::jobs;
 use super::remote;
-use super::state::Due;
+use super::state::Deadline;
 use super::suspension;
 use super::transaction::Transaction;
 use beegate_model::Key;
@@ -13,13 +13,13 @@ use beegate_model::Key;
 pub fn fire(tx: &mut Transaction<'_>) {
     for due in tx.state.schedule.due(tx.now, tx.config.max_due) {
         match due {
-            Due::JobTimeout(key) | Due::JobBackoff(key) => jobs::reactivate(tx, key),
-            Due::Timer(key) => match suspended(tx, key) {
+            Deadline::JobTimeout(key) | Deadline::JobBackoff(key) => jobs::reactivate(tx, key),
+            Deadline::Timer(key) => match suspended(tx, key) {
                 Some(process_instance) => tx.emit(Event::TimerHeld { process_instance, key }),
                 None => element::timer_fired(tx, key),
             },
-            Due::MessageExpiry(key) => tx.emit(Event::MessageExpired { key }),
-            Due::Resend(to) => remote::resend(tx, to),
+            Deadline::MessageExpiry(key) => tx.emit(Event::MessageExpired { key }),
+            Deadline::Resend(to) => remote::resend(tx, to),
         }
     }
 }

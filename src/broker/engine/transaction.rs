@@ -156,7 +156,7 @@ impl<'a> Transaction<'a> {
         if to == self.config.partition {
             return self.push(Step::Execute(Box::new(command)));
         }
-        let sequence = self.state.links.next_sequence(to);
+        let sequence = self.state.channels.next_sequence(to);
         let resend_at = self.now + Millis(self.config.resend_after_ms);
         let kept = Box::new(command.clone());
         self.emit(Event::CommandSent { to, command: kept, resend_at });

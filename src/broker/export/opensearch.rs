@@ -72,7 +72,7 @@ pub fn lines(exported: &Exported) -> String {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct BulkResponse {
     errors: bool,
     #[serde(default)]
     items: Vec<Item>,
@@ -97,7 +97,7 @@ struct Done {
 /// # Errors
 /// Some may be taken later.
 pub fn refused(answer: &[u8]) -> Result<Vec<String>, String> {
-    let answer: Answer = serde_json::from_slice(answer)
+    let answer: BulkResponse = serde_json::from_slice(answer)
         .map_err(|error| format!("an answer that no OpenSearch gives: {error}"))?;
     if !answer.errors {
         return Ok(Vec::new());

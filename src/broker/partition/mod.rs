@@ -41,7 +41,7 @@ pub struct Submission {
 }
 
 #[derive(Debug)]
-enum Work {
+enum Request {
     Command(Box<Submission>),
     Remote { from: PartitionId, message: PartitionMessage },
     PushFailed(Key),
@@ -58,7 +58,7 @@ enum Work {
 pub struct Partition {
     id: PartitionId,
     limits: Limits,
-    work: mpsc::UnboundedSender<Work>,
+    work: mpsc::UnboundedSender<Request>,
     shared: Arc<Shared>,
 }
 
@@ -145,7 +145,7 @@ impl Partition {
         } else {
             self.shared.queued_commands.fetch_add(1, Ordering::Relaxed);
             self.shared.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-            self.send(Work::Command(Box::new(submission)));
+            self.send(Request::Command(Box::new(submission)));
             return;
         };
         self.shared.stats().refused += 1;
@@ -159,45 +159,45 @@ impl Partition {
             return;
         }
         self.shared.queued_messages.fetch_add(1, Ordering::Relaxed);
-        self.send(Work::Remote { from, message });
+        self.send(Request::Remote { from, message });
     }
 
     /// Nobody took the pushed job.
     pub fn push_failed(&self, key: Key) {
-        self.send(Work::PushFailed(key));
+        self.send(Request::PushFailed(key));
     }
 
     /// The job streams are these now.
     pub fn streams_changed(&self, streams: Vec<JobStream>) {
-        self.send(Work::Streams(streams));
+        self.send(Request::Streams(streams));
     }
 
     /// This holds for all processes now.
     pub fn cluster_wide_changed(&self, all: Arc<ClusterWide>) {
-        self.send(Work::ClusterWide(all));
+        self.send(Request::ClusterWide(all));
     }
 
     /// This broker leads it from now on, with these job streams.
     pub fn lead(&self, streams: Vec<JobStream>) {
-        self.send(Work::Lead(streams));
+        self.send(Request::Lead(streams));
     }
 
     /// Another broker leads it from now on, with all that it knows.
     pub fn hand_over(&self, to: BrokerId) {
-        self.send(Work::HandOver(to));
+        self.send(Request::HandOver(to));
     }
 
     /// Looks at what is due.
     pub fn wake(&self) {
-        self.send(Work::Wake);
+        self.send(Request::Wake);
     }
 
     /// Forgets everything: once all wait at the barrier, and before all do so again.
     pub fn purge(&self, barrier: Arc<Barrier>) {
-        self.send(Work::Purge(barrier));
+        self.send(Request::Purge(barrier));
     }
 
-    fn send(&self, work: Work) {
+    fn send(&self, work: Request) {
         if self.work.send(work).is_err() {
             log::debug!("event=partition_stopped partition={}", self.id);
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::{Barrier, mpsc};
 use tokio::time::{Instant, sleep_until};
 
-use super::{Engines, Partition, Shared, Submission, Work, exhausted, finishes_work};
+use super::{Engines, Partition, Request, Shared, Submission, exhausted, finishes_work};
 use crate::engine::{Input, JobStream, Output, Record, RequestId, Response};
 use crate::hub::Hub;
 use crate::journal::{Batch, Journal};
@@ -33,7 +33,7 @@ pub struct PartitionTask<P> {
     id: PartitionId,
     limits: Limits,
     clock: Time,
-    queue: mpsc::UnboundedReceiver<Work>,
+    queue: mpsc::UnboundedReceiver<Request>,
     /// None once it panicked, and while another broker leads.
     led: Option<Led<P>>,
     engines: Engines<P>,
@@ -165,20 +165,20 @@ impl<P: Processor> PartitionTask<P> {
         if self.due() == Some(due) { TICK_PAUSE } else { Duration::ZERO }
     }
 
-    fn process(&mut self, work: Work) {
+    fn process(&mut self, work: Request) {
         match work {
-            Work::Command(submission) => self.command(*submission),
-            Work::Remote { from, message } => {
+            Request::Command(submission) => self.command(*submission),
+            Request::Remote { from, message } => {
                 self.shared.queued_messages.fetch_sub(1, Ordering::Relaxed);
                 self.handle(Input::FromPartition { from, message });
             }
-            Work::PushFailed(key) => self.handle(Input::PushFailed { key }),
-            Work::Streams(streams) => self.handle(Input::StreamsChanged { streams }),
-            Work::ClusterWide(all) => self.handle(Input::ClusterWide(all)),
-            Work::Lead(streams) => self.lead(streams),
-            Work::HandOver(to) => self.hand_over(to),
-            Work::Wake => {}
-            Work::Purge(barrier) => self.purge = Some(barrier),
+            Request::PushFailed(key) => self.handle(Input::PushFailed { key }),
+            Request::Streams(streams) => self.handle(Input::StreamsChanged { streams }),
+            Request::ClusterWide(all) => self.handle(Input::ClusterWide(all)),
+            Request::Lead(streams) => self.lead(streams),
+            Request::HandOver(to) => self.hand_over(to),
+            Request::Wake => {}
+            Request::Purge(barrier) => self.purge = Some(barrier),
         }
     }
 
@@ -256,7 +256,7 @@ impl<P: Processor> PartitionTask<P> {
         let mut later = Vec::new();
         while let Ok(work) = self.queue.try_recv() {
             match work {
-                Work::Remote { .. } => {
+                Request::Remote { .. } => {
                     self.shared.queued_messages.fetch_sub(1, Ordering::Relaxed);
                 }
                 other => later.push(other),

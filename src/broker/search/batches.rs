@@ -7,7 +7,7 @@ use rusqlite::{Connection, OptionalExtension as _, params, params_from_iter};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use super::change::{Change, JobChanges, Migration, Step};
+use super::change::{Change, ElementMove, JobChanges, Migration};
 use super::columns::Table;
 use super::filter::condition;
 use super::forgetting;
@@ -24,7 +24,7 @@ struct Request {
     filter: Option<Map<String, Json>>,
     operation_reference: Option<i64>,
     migration_plan: Option<Migration>,
-    move_instructions: Option<Vec<Step>>,
+    move_instructions: Option<Vec<ElementMove>>,
     changeset: Option<JobChanges>,
 }
 

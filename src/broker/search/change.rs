@@ -14,7 +14,7 @@ pub enum Change {
     /// The process instance goes on with another definition.
     Migrate(Migration),
     /// Tokens of the process instance are moved.
-    Move(Vec<Step>),
+    Move(Vec<ElementMove>),
     /// The process instance is suspended.
     Suspend,
     /// It goes on.
@@ -47,13 +47,13 @@ pub struct Migration {
     #[serde(with = "key")]
     pub target_process_definition_key: Key,
     /// From which of its elements to which.
-    pub mapping_instructions: Vec<Step>,
+    pub mapping_instructions: Vec<ElementMove>,
 }
 
 /// From one element to another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Step {
+pub struct ElementMove {
     /// Where it is.
     pub source_element_id: String,
     /// Where it goes.

@@ -81,7 +81,7 @@ pub struct Retention {
     pub bytes: usize,
 }
 
-enum Work {
+enum Request {
     Records(PartitionId, Vec<Record>),
     Ask(Question, oneshot::Sender<Answer>),
     Other(Box<dyn FnOnce(&Connection) + Send>),
@@ -92,7 +92,7 @@ enum Work {
 /// The way to the tables.
 #[derive(Debug)]
 pub struct Search {
-    queue: Mutex<Option<mpsc::Sender<Work>>>,
+    queue: Mutex<Option<mpsc::Sender<Request>>>,
     waiting: Arc<AtomicUsize>,
     /// The last position that each partition had told when it was opened.
     known: BTreeMap<PartitionId, u64>,
@@ -161,7 +161,7 @@ impl Search {
     pub fn happened(&self, partition: PartitionId, records: Vec<Record>) {
         let count = records.len();
         self.waiting.fetch_add(count, Ordering::Relaxed);
-        if !self.send(Work::Records(partition, records)) {
+        if !self.send(Request::Records(partition, records)) {
             // Nobody will take them, and partitions must not wait for that.
             self.waiting.fetch_sub(count, Ordering::Relaxed);
         }
@@ -180,7 +180,7 @@ impl Search {
     pub async fn ask(&self, question: Question) -> Option<Answer> {
         let (answer, answered) = oneshot::channel();
         let changes = question.changes();
-        self.send(Work::Ask(question, answer));
+        self.send(Request::Ask(question, answer));
         let answer = answered.await.ok();
         if changes {
             self.batches.notify_one();
@@ -260,7 +260,7 @@ impl Search {
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Option<T> {
         let (result, done) = oneshot::channel();
-        self.send(Work::Other(Box::new(move |database| {
+        self.send(Request::Other(Box::new(move |database| {
             // Who wants it may have left.
             result.send(work(database)).unwrap_or_default();
         })));
@@ -273,18 +273,18 @@ impl Search {
     /// Waits until all that it was told is on the disk.
     pub fn flush(&self) {
         let (done, flushed) = mpsc::sync_channel(1);
-        self.send(Work::Flush(done));
+        self.send(Request::Flush(done));
         // An error only means that it has ended.
         flushed.recv().unwrap_or_default();
     }
 
     /// Forgets everything.
     pub fn clear(&self) {
-        self.send(Work::Clear);
+        self.send(Request::Clear);
     }
 
     /// False if the thread has ended.
-    fn send(&self, work: Work) -> bool {
+    fn send(&self, work: Request) -> bool {
         let queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
         let sent = queue.as_ref().is_some_and(|queue| queue.send(work).is_ok());
         if !sent {
@@ -384,7 +384,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn run(mut self, queue: &mpsc::Receiver<Work>) {
+    fn run(mut self, queue: &mpsc::Receiver<Request>) {
         loop {
             // What comes in quick succession is committed as one.
             let first = match self.database.is_autocommit() {
@@ -400,33 +400,33 @@ impl Writer {
             let Some(first) = first else { return self.commit() };
             let mut next = Some(first);
             while let Some(work) = next.take() {
-                next = self.work(queue, work);
+                next = self.handle(queue, work);
             }
         }
     }
 
     /// Does one thing; gives what came meanwhile.
-    fn work(&mut self, queue: &mpsc::Receiver<Work>, work: Work) -> Option<Work> {
+    fn handle(&mut self, queue: &mpsc::Receiver<Request>, work: Request) -> Option<Request> {
         match work {
-            Work::Records(partition, records) => return self.write(queue, partition, records),
-            Work::Ask(question, answer) => {
+            Request::Records(partition, records) => return self.write(queue, partition, records),
+            Request::Ask(question, answer) => {
                 if question.changes() {
                     self.commit();
                 }
                 // Who asked may have left.
                 answer.send(reading::answer(&self.database, &question)).unwrap_or_default();
             }
-            Work::Other(work) => {
+            Request::Other(work) => {
                 self.commit();
                 work(&self.database);
             }
-            Work::Clear => {
+            Request::Clear => {
                 self.commit();
                 if let Err(error) = forgetting::clear(&self.database) {
                     log::error!("event=search_not_cleared cause=\"{error}\"");
                 }
             }
-            Work::Flush(done) => {
+            Request::Flush(done) => {
                 self.commit();
                 let sql = "PRAGMA wal_checkpoint(FULL)";
                 if let Err(error) = self.database.query_row(sql, [], |_| Ok(())) {
@@ -441,16 +441,16 @@ impl Writer {
     /// Writes these records and those that wait behind them; gives what comes next instead of records.
     fn write(
         &mut self,
-        queue: &mpsc::Receiver<Work>,
+        queue: &mpsc::Receiver<Request>,
         partition: PartitionId,
         records: Vec<Record>,
-    ) -> Option<Work> {
+    ) -> Option<Request> {
         let mut count = records.len();
         let mut batch = vec![(partition, records)];
         let mut next = None;
         while count < BATCH {
             match queue.try_recv() {
-                Ok(Work::Records(partition, records)) => {
+                Ok(Request::Records(partition, records)) => {
                     count += records.len();
                     batch.push((partition, records));
                 }

@@ -36,8 +36,6 @@ pub struct AddStreamRequest {
     pub metadata: Bytes,
 }
 
-impl AddStreamRequest {}
-
 impl Message for AddStreamRequest {
     const SCHEMA: u16 = SCHEMA;
     const VERSION: u16 = VERSION;
@@ -69,8 +67,6 @@ pub struct RemoveStreamRequest {
     pub id: Uuid,
 }
 
-impl RemoveStreamRequest {}
-
 impl Message for RemoveStreamRequest {
     const SCHEMA: u16 = SCHEMA;
     const VERSION: u16 = VERSION;
@@ -96,8 +92,6 @@ pub struct PushStreamRequest {
     /// A [`crate::record::JobPush`].
     pub payload: Bytes,
 }
-
-impl PushStreamRequest {}
 
 impl Message for PushStreamRequest {
     const SCHEMA: u16 = SCHEMA;

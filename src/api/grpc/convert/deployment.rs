@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{DEPLOYMENT, WithReference as _, keyed, read, unkeyed};
+use super::{DEPLOYMENT, keyed, read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;

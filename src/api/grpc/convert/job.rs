@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::document::variables;
-use super::{WithReference as _, keyed};
+use super::keyed;
 use crate::call::{Caller, is_blank};
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;

@@ -52,19 +52,6 @@ fn command<R: Record>(
     }
 }
 
-trait WithReference {
-    /// The command with the client's reference. Its 64 bits are copied as they are
-    /// (gateway-behaviour §3).
-    fn with_reference(self, reference: Option<u64>) -> Self;
-}
-
-impl WithReference for Command {
-    fn with_reference(mut self, reference: Option<u64>) -> Self {
-        self.operation_reference = reference.map(u64::cast_signed);
-        self
-    }
-}
-
 /// The partition that takes every deployment.
 const DEPLOYMENT: Route = Route::Partition(PartitionId::DEPLOYMENT);
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::document::{document_text, variables};
-use super::{WithReference as _, keyed, read, unkeyed};
+use super::{keyed, read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;

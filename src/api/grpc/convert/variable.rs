@@ -1,7 +1,7 @@
 //! Variables of a scope, and incidents.
 
 use super::document::variables;
-use super::{WithReference as _, command, keyed};
+use super::{command, keyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;

@@ -303,15 +303,15 @@ impl State {
     fn apply_to_link(&mut self, event: Event) {
         match event {
             Event::CommandSent { to, command, resend_at } => {
-                self.links.sent(to, *command, resend_at, &mut self.schedule);
+                self.channels.sent(to, *command, resend_at, &mut self.schedule);
             }
             Event::CommandsAcknowledged { by, through } => {
-                self.links.acknowledged(by, through, &mut self.schedule);
+                self.channels.acknowledged(by, through, &mut self.schedule);
             }
             Event::CommandsResent { to, next } => {
-                self.links.resent(to, next, &mut self.schedule);
+                self.channels.resent(to, next, &mut self.schedule);
             }
-            Event::CommandExecuted { from, sequence } => self.links.executed(from, sequence),
+            Event::CommandExecuted { from, sequence } => self.channels.executed(from, sequence),
             other => unreachable!("{other:?} is applied above"),
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::links::Link;
+use super::channels::Channel;
 use super::loops::Loop;
 use super::{
     Awaiting, Compensation, ConditionWait, Definition, Deletion, ElementInstance, Entries,
@@ -72,7 +72,8 @@ pub enum Entity {
     /// Who waits for the end of a process instance.
     Awaiting(Key, Awaiting),
     /// The talk with another partition.
-    Link(PartitionId, Link),
+    #[serde(rename = "Link")] // as it is stored
+    Channel(PartitionId, Channel),
     /// Something left to do.
     Step(Step),
 }
@@ -86,7 +87,9 @@ impl State {
             .chain(self.deployed())
             .chain(self.running())
             .chain(self.awaited())
-            .chain(self.links.iter().map(|(peer, link)| Entity::Link(peer, link.clone())))
+            .chain(
+                self.channels.iter().map(|(peer, channel)| Entity::Channel(peer, channel.clone())),
+            )
             .chain(self.postponed.iter().cloned().map(Entity::Step))
     }
 
@@ -170,7 +173,7 @@ impl State {
             Entity::StartLock(process_instance, lock) => self.starts.lock(process_instance, lock),
             Entity::Incident(incident) => self.incidents.insert(*incident),
             Entity::Awaiting(key, awaiting) => self.requests.insert(key, awaiting),
-            Entity::Link(peer, link) => self.links.restore(peer, link, schedule),
+            Entity::Channel(peer, channel) => self.channels.restore(peer, channel, schedule),
             Entity::Step(step) => self.postponed.push_back(step),
         }
     }

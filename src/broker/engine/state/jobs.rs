@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::definitions::Definition;
-use super::schedule::{Due, Schedule};
+use super::schedule::{Deadline, Schedule};
 use beegate_bpmn::TaskEvent;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{Document, JobRecord, RawValue};
@@ -247,12 +247,12 @@ impl Jobs {
             JobState::Activated => {
                 self.activated += 1;
                 if let Some(deadline) = job.deadline {
-                    schedule.add(deadline, Due::JobTimeout(job.key));
+                    schedule.add(deadline, Deadline::JobTimeout(job.key));
                 }
             }
             JobState::Failed => {
                 if let Some(at) = job.recurs_at {
-                    schedule.add(at, Due::JobBackoff(job.key));
+                    schedule.add(at, Deadline::JobBackoff(job.key));
                 }
             }
             JobState::ErrorThrown => {}
@@ -268,12 +268,12 @@ impl Jobs {
             JobState::Activated => {
                 self.activated -= 1;
                 if let Some(deadline) = job.deadline {
-                    schedule.remove(deadline, Due::JobTimeout(job.key));
+                    schedule.remove(deadline, Deadline::JobTimeout(job.key));
                 }
             }
             JobState::Failed => {
                 if let Some(at) = job.recurs_at {
-                    schedule.remove(at, Due::JobBackoff(job.key));
+                    schedule.remove(at, Deadline::JobBackoff(job.key));
                 }
             }
             JobState::ErrorThrown => {}

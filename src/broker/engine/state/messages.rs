@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::schedule::{Due, Schedule};
+use super::schedule::{Deadline, Schedule};
 use crate::api::RequestId;
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::Document;
@@ -153,7 +153,7 @@ impl Messages {
     /// Adds a message.
     pub fn insert(&mut self, message: Message, schedule: &mut Schedule) {
         if let Some(expires) = message.expires {
-            schedule.add(expires, Due::MessageExpiry(message.key));
+            schedule.add(expires, Deadline::MessageExpiry(message.key));
         }
         if !message.message_id.is_empty() {
             self.ids.insert((message.address.clone(), message.message_id.clone()));
@@ -207,7 +207,7 @@ impl Messages {
     pub fn remove(&mut self, key: Key, schedule: &mut Schedule) {
         let Some(message) = self.by_key.remove(&key) else { return };
         if let Some(expires) = message.expires {
-            schedule.remove(expires, Due::MessageExpiry(key));
+            schedule.remove(expires, Deadline::MessageExpiry(key));
         }
         self.held_requests -= usize::from(message.request.is_some());
         if let Some(mailbox) = self.by_address.get_mut(&message.address) {

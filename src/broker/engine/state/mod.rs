@@ -2,6 +2,7 @@
 //! [`State::apply`] only.
 
 mod apply;
+mod channels;
 mod compensations;
 mod conditions;
 mod definitions;
@@ -10,7 +11,6 @@ mod entity;
 mod incidents;
 mod jobs;
 mod keys;
-mod links;
 mod loops;
 mod messages;
 mod migration;
@@ -30,6 +30,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+pub use channels::Channels;
 pub use compensations::{Compensation, Compensations};
 pub use conditions::{ConditionWait, Conditions};
 pub use definitions::{Definition, Definitions};
@@ -38,13 +39,12 @@ pub use entity::Entity;
 pub use incidents::{Incident, IncidentKind, Incidents};
 pub use jobs::{Job, JobState, Jobs, ListenerEvent};
 pub use keys::Keys;
-pub use links::Links;
 pub use loops::Loops;
 pub use messages::{Address, Message, Messages, Subscription, SubscriptionId};
 pub use migration::MigrationPlan;
 pub use requests::{Awaiting, Requests};
 pub use resources::{DeployedDecision, Resource, ResourceKind, Resources};
-pub use schedule::{Due, Schedule};
+pub use schedule::{Deadline, Schedule};
 pub use signals::{SignalWait, Signals};
 pub use starts::{StartLock, StartSubscription, Starts};
 pub use suspensions::{Suspension, Suspensions};
@@ -118,7 +118,7 @@ pub struct State {
     /// Requests that wait for the end of an instance.
     pub requests: Requests,
     /// The talk with other partitions.
-    pub links: Links,
+    pub channels: Channels,
     /// What becomes due when.
     pub schedule: Schedule,
     /// Steps one transaction did not get to.
@@ -151,7 +151,7 @@ impl State {
             starts: Starts::default(),
             incidents: Incidents::default(),
             requests: Requests::default(),
-            links: Links::default(),
+            channels: Channels::default(),
             schedule: Schedule::default(),
             postponed: VecDeque::new(),
         }

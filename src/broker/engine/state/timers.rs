@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::schedule::{Due, Schedule};
+use super::schedule::{Deadline, Schedule};
 use beegate_bpmn::ElementIndex;
 use beegate_feel::{Cron, Interval};
 use beegate_model::{Key, Millis};
@@ -57,8 +57,8 @@ pub struct Timer {
 impl Timer {
     /// What becomes due with it.
     #[must_use]
-    pub fn when_due(&self) -> Due {
-        Due::Timer(self.key)
+    pub fn when_due(&self) -> Deadline {
+        Deadline::Timer(self.key)
     }
 }
 

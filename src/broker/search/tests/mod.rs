@@ -334,7 +334,7 @@ fn what_was_written_before_a_restart_is_not_written_again() {
     let (queue, work) = mpsc::channel();
     *search.queue.lock().unwrap() = Some(queue);
     search.restored(ONE, vec![record(last), record(last + 1)]);
-    let Ok(Work::Records(ONE, again)) = work.try_recv() else { panic!("nothing is written") };
+    let Ok(Request::Records(ONE, again)) = work.try_recv() else { panic!("nothing is written") };
     assert_eq!(again.iter().map(|record| record.position).collect::<Vec<_>>(), [last + 1]);
 }
 

@@ -9,17 +9,17 @@ use std::net::IpAddr;
 
 /// Who wait; see the module.
 #[derive(Debug)]
-pub struct Turns<T> {
-    addresses: VecDeque<Line<Option<IpAddr>, Names<T>>>,
+pub struct FairQueue<T> {
+    addresses: VecDeque<Group<Option<IpAddr>, Names<T>>>,
     waiting: usize,
     most: usize,
 }
 
 /// The names of one address.
-type Names<T> = VecDeque<Line<String, VecDeque<T>>>;
+type Names<T> = VecDeque<Group<String, VecDeque<T>>>;
 
 #[derive(Debug)]
-struct Line<K, V> {
+struct Group<K, V> {
     of: K,
     waiting: V,
     count: usize,
@@ -33,20 +33,20 @@ fn customer(address: IpAddr) -> IpAddr {
     }
 }
 
-/// The place of a line, which is made at the end if there is none.
-fn line<K: PartialEq, V: Default>(lines: &mut VecDeque<Line<K, V>>, of: K) -> usize {
-    lines.iter().position(|line| line.of == of).unwrap_or_else(|| {
-        lines.push_back(Line { of, waiting: V::default(), count: 0 });
-        lines.len() - 1
+/// The place of a group, which is made at the end if there is none.
+fn group<K: PartialEq, V: Default>(groups: &mut VecDeque<Group<K, V>>, of: K) -> usize {
+    groups.iter().position(|group| group.of == of).unwrap_or_else(|| {
+        groups.push_back(Group { of, waiting: V::default(), count: 0 });
+        groups.len() - 1
     })
 }
 
-/// The line in which most wait.
-fn longest<K, V>(lines: &mut VecDeque<Line<K, V>>) -> Option<&mut Line<K, V>> {
-    lines.iter_mut().max_by_key(|line| line.count)
+/// The group in which most wait.
+fn longest<K, V>(groups: &mut VecDeque<Group<K, V>>) -> Option<&mut Group<K, V>> {
+    groups.iter_mut().max_by_key(|group| group.count)
 }
 
-impl<T> Turns<T> {
+impl<T> FairQueue<T> {
     /// Nobody waits yet, and at most so many may.
     #[must_use]
     pub fn new(most: usize) -> Self {
@@ -55,9 +55,9 @@ impl<T> Turns<T> {
 
     /// Has `one` wait. When there is no place, who gives way comes back: `one` itself, or another.
     pub fn push(&mut self, address: Option<IpAddr>, name: &str, one: T) -> Option<T> {
-        let at = line(&mut self.addresses, address.map(customer));
+        let at = group(&mut self.addresses, address.map(customer));
         let address = &mut self.addresses[at];
-        let at = line(&mut address.waiting, name.to_owned());
+        let at = group(&mut address.waiting, name.to_owned());
         let name = &mut address.waiting[at];
         name.waiting.push_back(one);
         name.count += 1;
@@ -105,13 +105,13 @@ mod tests {
         Some(IpAddr::from([10, 0, 0, last]))
     }
 
-    fn all(turns: &mut Turns<u32>) -> Vec<u32> {
+    fn all(turns: &mut FairQueue<u32>) -> Vec<u32> {
         std::iter::from_fn(|| turns.pop()).collect()
     }
 
     #[test]
     fn addresses_take_turns_and_so_do_their_names() {
-        let mut turns = Turns::new(100);
+        let mut turns = FairQueue::new(100);
         for number in 0..4 {
             assert_eq!(turns.push(ip(1), "x", number), None);
         }
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn who_has_most_gives_way() {
-        let mut turns = Turns::new(5);
+        let mut turns = FairQueue::new(5);
         for number in 0..5 {
             assert_eq!(turns.push(ip(1), "x", number), None);
         }
