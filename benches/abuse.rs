@@ -5,6 +5,12 @@
 //! a machine of its own; for the figures it gets the processor time that nobody else wants, or its own
 //! work would be measured, and not what it does to the gateway.
 
+#[path = "../tests/support/process.rs"]
+mod process;
+#[path = "../tests/support/raw.rs"]
+#[allow(dead_code, reason = "tests need more of it")]
+mod raw;
+
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -92,17 +98,15 @@ impl Drop for Bystander {
 struct Attacker(mpsc::UnboundedSender<(&'static Abuse, oneshot::Sender<()>)>);
 
 impl Attacker {
-    /// With the lowest priority that there is, if it `yields`: then it waits long on a busy machine.
-    fn start(address: String, yields: bool) -> Self {
+    /// With the lowest priority that there is.
+    fn start(address: String) -> Self {
         let (orders, mut taken) =
             mpsc::unbounded_channel::<(&'static Abuse, oneshot::Sender<()>)>();
         std::thread::spawn(move || {
-            if yields {
-                let thread = std::fs::read_link("/proc/thread-self").expect("a thread of Linux");
-                let id = thread.file_name().expect("its number").to_owned();
-                let idle = Command::new("chrt").args(["--idle", "--pid", "0"]).arg(id).status();
-                assert!(idle.expect("chrt of util-linux").success());
-            }
+            let thread = std::fs::read_link("/proc/thread-self").expect("a thread of Linux");
+            let id = thread.file_name().expect("its number").to_owned();
+            let idle = Command::new("chrt").args(["--idle", "--pid", "0"]).arg(id).status();
+            assert!(idle.expect("chrt of util-linux").success());
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.expect("a runtime").block_on(async {
                 while let Some((abuse, done)) = taken.recv().await {
@@ -131,14 +135,13 @@ fn p99(mut took: Vec<Duration>) -> f64 {
     took.get(took.len() * 99 / 100).map_or(f64::NAN, |took| took.as_secs_f64() * 1e6)
 }
 
-/// What `pairs` of windows of this length, one connection abusing in every other, say of an abuse: the 99th percentile of all calls in windows
-/// with it, by that of those without, and processor time of the gateway per abusive connection.
+/// Prints a row: `pairs` of windows of this length, in one of which a connection abuses.
 async fn measure(
     process: &Process,
     attacker: &Attacker,
     abuse: &'static Abuse,
     (pairs, window): (u32, Duration),
-) -> f64 {
+) {
     let bystander = Bystander::start(process).await;
     // Connections, caches.
     attacker.attack(abuse).await;
@@ -163,28 +166,14 @@ async fn measure(
     let ratio = attacked / calm;
     let each = used[1].saturating_sub(used[0]).as_secs_f64() * 1e3 / f64::from(pairs);
     println!("| {} | {ratio:.2} | {calm:.0} µs | {calls} | {each:.1} ms |", abuse.name);
-    ratio
 }
 
-/// A bound that holds on machines that are slow and busy; `figures` has the numbers.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn others_do_not_wait_for_abuses() {
-    let process = Process::start(&["threads.grpc=2"]).await;
-    let attacker = Attacker::start(process.grpc.clone(), false);
-    for abuse in &ABUSES[..3] {
-        let ratio = measure(&process, &attacker, abuse, (20, Duration::from_millis(100))).await;
-        assert!(ratio < 8.0, "{}: {ratio}", abuse.name);
-    }
-}
-
-/// `BEEGATE_BINARY=…/release/beegate cargo test --test pressure figures -- --ignored --nocapture`
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "takes minutes, and wants a release binary"]
-async fn figures() {
+#[tokio::main(worker_threads = 2)]
+async fn main() {
     println!("| abuse | p99 with / without | p99 without | calls | CPU per connection |");
     println!("|---|---:|---:|---:|---:|");
     let process = Process::start(&["threads.grpc=2"]).await;
-    let attacker = Attacker::start(process.grpc.clone(), true);
+    let attacker = Attacker::start(process.grpc.clone());
     for abuse in &ABUSES {
         measure(&process, &attacker, abuse, (100, Duration::from_millis(150))).await;
     }

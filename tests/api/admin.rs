@@ -8,10 +8,10 @@ use beegate::actors::gateway::SessionInfo;
 use beegate::api::admin::{Lifecycle, serve_admin};
 use beegate::config::Config;
 use beegate::model::{ActivateJobs, Frontend};
+use harness::PATIENCE;
 use serde_json::Value;
 
 use crate::http::{Request, Response};
-use crate::patience::PATIENCE;
 use crate::rest::{config, gateway};
 use crate::rest_broker::view;
 

@@ -7,10 +7,10 @@ use beegate::actors::Gateway;
 use beegate::api::admin::{Lifecycle, serve_admin};
 use beegate::api::http;
 use beegate::config::{Config, TopologyAddresses};
+use harness::Retry;
 use serde_json::{Value, json};
 
 use crate::http::{Request, Response};
-use crate::patience::PATIENCE;
 use crate::rest::{config, gateway};
 use crate::rest_broker::view;
 
@@ -33,10 +33,9 @@ fn served<F: Future<Output = ()>>(
         actix_rt::spawn(rest.server);
         actix_rt::spawn(admin.server);
         gateway.fleet().serve(1001, Some(1002));
-        let began = Instant::now();
+        let mut retry = Retry::default();
         while gateway.fleet().view().members.is_empty() {
-            assert!(began.elapsed() < PATIENCE, "it does not see itself");
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            retry.pause("it does not see itself").await;
         }
         test(rest_at, admin_at, gateway.clone()).await;
         for handle in handles {

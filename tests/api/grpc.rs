@@ -17,6 +17,7 @@ use beegate::config::Config;
 use beegate::model::ErrorCode;
 use beegate::wire::Address;
 use bytes::{Buf, BufMut, Bytes};
+use harness::{PATIENCE, eventually};
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 use serde_json::Value;
@@ -29,8 +30,6 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
 use broker::{RecordedBroker, endpoint, exchanges, vectors};
-
-use crate::patience::{PATIENCE, eventually};
 
 /// A gateway in front of a broker, and a client's channel to it.
 struct Stage {

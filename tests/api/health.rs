@@ -8,12 +8,12 @@ use beegate::actors::Gateway;
 use beegate::api::admin::{Lifecycle, serve_monitoring};
 use beegate::api::server::ServerHandle;
 use beegate::config::Config;
+use harness::eventually;
 use serde_json::Value;
 
 use crate::bad_input::stand::Stand;
 use crate::http::Request;
 use crate::management::fits;
-use crate::patience::eventually;
 use crate::rest::{config, without_brokers};
 use crate::vectors::{request, steps};
 

@@ -2,10 +2,9 @@
 
 use std::net::SocketAddr;
 
+use harness::PATIENCE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-
-use crate::patience::PATIENCE;
 
 /// A request.
 #[derive(Clone, Debug, Default)]

@@ -28,7 +28,6 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
 use crate::http::{Request, Response};
-use crate::patience::{PATIENCE, eventually};
 use crate::whole::{Surfaces, beside, config};
 use provider::Provider;
 use tokens::{RSA_1, RSA_2, Signer};

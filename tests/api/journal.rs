@@ -8,15 +8,13 @@ use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
 use beegate::api::grpc::proto as pb;
 use beegate::api::server::ServerHandle;
 use beegate::config::{Config, LogFormat};
-use beegate::journal::{About, Client, Headers, Operation, Status, about, note};
-use beegate::model::{Course, Frontend, Key};
+use harness::{PATIENCE, eventually};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::bad_input::stand::{Stand, creation, poll, process, task_process};
 use crate::http::Request;
-use crate::patience::{PATIENCE, eventually};
 use crate::vectors::steps;
 
 /// The admin port, on an actix system of its own.
@@ -247,46 +245,6 @@ fn levels_of_the_log_change_as_recorded_and_only_where_they_may() {
             handle.stop(false).await;
         }
     });
-}
-
-/// What a call costs in the journal, beside what it costs in all, in the same kind of build.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a measurement"]
-async fn what_the_journal_costs() {
-    const CALLS: u32 = 2_000;
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&quick("quick")).await.expect("deployed");
-    let mut client = stand.client().await;
-    let mut create = async || {
-        let began = std::time::Instant::now();
-        for _ in 0..CALLS {
-            client.create_process_instance(creation("quick", "{}")).await.expect("created");
-        }
-        began.elapsed() / CALLS
-    };
-    create().await;
-    let whole = create().await;
-    let (journal, known) = (stand.gateway.journal(), Client::new(1, None, None));
-    let operation = Operation { name: "CreateProcessInstance", ..Operation::default() };
-    let headers = Headers { user_agent: Some(b"measure"), ..Headers::default() };
-    let began = std::time::Instant::now();
-    for _ in 0..CALLS * 10 {
-        let mut call = journal.begin(&known, Frontend::Grpc, operation, headers);
-        let serving = std::pin::pin!(async {
-            about(About::Process, "quick");
-            note(|note| note.key = Some(Key(1)));
-            tokio::task::yield_now().await;
-            note(|note| note.course = Course::default());
-        });
-        call.during(serving).await;
-        call.answered(100);
-        call.end(Status::Grpc(0));
-    }
-    let own = began.elapsed() / (CALLS * 10);
-    let share = own.as_secs_f64() / whole.as_secs_f64() * 100.0;
-    println!("journal {own:?} of {whole:?} per call: {share:.2} %");
-    drop(client);
-    stand.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -15,7 +15,6 @@ mod management;
 mod monitoring;
 #[cfg(feature = "otlp")]
 mod otlp;
-mod patience;
 mod physical_tenants;
 mod processes_page;
 mod reads;

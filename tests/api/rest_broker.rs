@@ -10,11 +10,11 @@ use beegate::model::{
     BrokerId, BrokerView, ClusterView, Millis, PartitionHealth, PartitionId, PartitionRole,
     PartitionView, ReplicaView,
 };
+use harness::PATIENCE;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::http::{Request, Response};
-use crate::patience::PATIENCE;
 use crate::rest::{config, gateway};
 
 /// A cluster of one broker that leads all partitions.

@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use beegate::config::{Config, DocumentStore};
+use harness::PATIENCE;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::http::{Request, Response};
-use crate::patience::PATIENCE;
 use crate::rest::{config, without_brokers};
 
 const HEAD: &str = "--b\r\nContent-Disposition: form-data; ";

@@ -10,12 +10,12 @@ use beegate::actors::Gateway;
 use beegate::api::grpc::proto::{self as pb, gateway_client::GatewayClient};
 use beegate::broker;
 use beegate::config::Config;
+use harness::{PATIENCE, eventually};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 
 use crate::http::Request;
-use crate::patience::{PATIENCE, eventually};
 use crate::whole::{Surfaces, beside, config};
 
 const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>

@@ -22,6 +22,7 @@ use beegate::api::http::Listening;
 use beegate::broker::{self, BrokerHandle};
 use beegate::config::{ClientCertificates, Config, ServerTls};
 use bytes::Bytes;
+use harness::Retry;
 use http_body_util::{BodyExt as _, Empty};
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -34,7 +35,6 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::patience::{PATIENCE, eventually};
 use crate::whole::{Surfaces, beside, config};
 use certificates::{Authority, Issued};
 
@@ -363,11 +363,10 @@ fn clients_show_who_they_are() {
         let rest = as_client(Some(&named));
         let _open = rest.get(stage.rest, "/v2/topology").await.expect("an answer");
         let mut seen = Vec::new();
-        let begin = Instant::now();
+        let mut retry = Retry::default();
         // The sessions of the clients above end when their connections do.
         while seen != ["grpc spiffe://prod/worker \"uri\"", "rest someone \"common-name\""] {
-            assert!(begin.elapsed() < PATIENCE, "sessions: {seen:?}");
-            tokio::time::sleep(Duration::from_millis(10)).await;
+            retry.pause(&format!("sessions: {seen:?}")).await;
             seen = principals(&stage, &admin).await;
         }
     });

@@ -11,10 +11,9 @@ use beegate::broker::BrokerHandle;
 use beegate::config::Config;
 use beegate::metrics;
 use beegate::model::PartitionId;
+use harness::eventually;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
-
-use crate::patience::eventually;
 
 /// The defaults for it.
 pub fn config() -> Config {

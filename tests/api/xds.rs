@@ -11,13 +11,13 @@ use beegate::api::grpc::xds::proto::envoy::service::discovery::v3 as discovery;
 use beegate::api::grpc::xds::proto::google::rpc;
 use beegate::config::{AuthenticationMode, Config, User};
 use beegate::metrics;
+use harness::PATIENCE;
 use prost::Message as _;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 
 use crate::bad_input::stand::Stand;
-use crate::patience::PATIENCE;
 use discovery::aggregated_discovery_service_client::AggregatedDiscoveryServiceClient as Client;
 use discovery::{DeltaDiscoveryRequest, DiscoveryRequest, DiscoveryResponse};
 

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::process::{Gateway, beegate, run};
+use crate::process::{Process, address, beegate, run};
 
 fn file(text: &str) -> tempfile::NamedTempFile {
     let mut file = tempfile::NamedTempFile::new().expect("a file");
@@ -68,13 +68,13 @@ fn convert_reads_files_and_standard_input() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_shows_a_cluster_and_says_whether_it_is_healthy() {
-    let gateway = Gateway::start("");
-    gateway.ready().await;
-    let (code, out, err) = run(beegate().args(["status", "--address", &gateway.grpc]));
+    let gateway = Process::embedded("").await;
+    let (code, out, err) = run(beegate().args(["status", "--address", address(&gateway.grpc)]));
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("1 of 1 brokers, 3 partitions, replication factor 1"), "{out}");
     assert!(out.contains("3          0       -          healthy"), "{out}");
-    let (code, out, _) = run(beegate().args(["status", "--json", "--address", &gateway.grpc]));
+    let (code, out, _) =
+        run(beegate().args(["status", "--json", "--address", address(&gateway.grpc)]));
     let status: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!((code, &status["partitions"][0]["leader"]), (0, &json!(0)));
     let nobody = ["status", "--address", "127.0.0.1:1", "--timeout", "2s"];
@@ -82,16 +82,20 @@ async fn status_shows_a_cluster_and_says_whether_it_is_healthy() {
     assert_eq!(code, 2);
     assert!(err.contains("cannot connect to 127.0.0.1:1"), "{err}");
     assert_eq!(run(beegate().args(["status", "--address", "nonsense"])).0, 2);
-    let tls = ["status", "--tls", "--address", &gateway.grpc, "--timeout", "5s"];
+    let tls = ["status", "--tls", "--address", address(&gateway.grpc), "--timeout", "5s"];
     assert_eq!(run(beegate().args(tls)).0, 2, "it does not speak TLS");
 }
 
-#[test]
-fn a_process_goes_through_from_a_shell() {
-    let gateway = Gateway::start("");
+#[tokio::test]
+async fn a_process_goes_through_from_a_shell() {
+    let gateway = Process::embedded("").await;
     let call = |arguments: &[&str]| {
-        let (code, out, err) =
-            run(beegate().args(arguments).args(["--address", &gateway.grpc, "--timeout", "30s"]));
+        let (code, out, err) = run(beegate().args(arguments).args([
+            "--address",
+            address(&gateway.grpc),
+            "--timeout",
+            "30s",
+        ]));
         assert_eq!((code, err.as_str()), (0, ""), "{arguments:?}: {out}");
         out
     };
@@ -107,7 +111,7 @@ fn a_process_goes_through_from_a_shell() {
     assert!(call(&["publish", "parcel-received", "--key", "o-1"]).contains("is published"));
     assert_eq!(call(&["jobs", "none"]), "there is no job of type none\n");
     let (code, _, err) =
-        run(beegate().args(["resolve", "2251799813685249", "--address", &gateway.grpc]));
+        run(beegate().args(["resolve", "2251799813685249", "--address", address(&gateway.grpc)]));
     assert_eq!(code, 2, "{err}");
     assert!(err.contains("NotFound"), "{err}");
 }

@@ -5,14 +5,15 @@ use std::process::{Child, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::time::Instant;
 
+use harness::PATIENCE;
 use serde_json::Value;
 
-use crate::process::{Gateway, PATIENCE, beegate, run};
+use crate::process::{Process, address, beegate, run};
 
 const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/tour/order.bpmn");
 
 /// A broker with two orders.
-fn seeded() -> Gateway {
+async fn seeded() -> Process {
     let folder = tempfile::tempdir().expect("a folder");
     let list = serde_json::json!({
         "deploy": [MODEL],
@@ -20,15 +21,18 @@ fn seeded() -> Gateway {
     });
     let file = folder.path().join("state.json");
     std::fs::write(&file, list.to_string()).expect("written");
-    Gateway::start(&format!("seed = \"{}\"\n", file.display()))
+    Process::embedded(&format!("seed = \"{}\"\n", file.display())).await
 }
 
 struct Events(Child, Receiver<String>);
 
 impl Events {
-    fn of(gateway: &Gateway, more: &[&str]) -> Self {
+    fn of(gateway: &Process, more: &[&str]) -> Self {
         let mut command = beegate();
-        command.args(["events", "--address", &gateway.admin]).args(more).stdout(Stdio::piped());
+        command
+            .args(["events", "--address", address(&gateway.admin)])
+            .args(more)
+            .stdout(Stdio::piped());
         let mut child = command.spawn().expect("starts");
         let out = BufReader::new(child.stdout.take().expect("a pipe"));
         let (told, lines) = mpsc::channel();
@@ -39,11 +43,11 @@ impl Events {
     }
 
     /// Has something happen until there is a line, for nobody knows when it begins to listen.
-    fn first(&self, gateway: &Gateway) -> String {
+    fn first(&self, gateway: &Process) -> String {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
             let start = ["start", "order", "--variables", r#"{"orderId":"o-2","amount":1}"#];
-            assert_eq!(run(beegate().args(start).args(["--address", &gateway.grpc])).0, 0);
+            assert_eq!(run(beegate().args(start).args(["--address", address(&gateway.grpc)])).0, 0);
             if let Ok(line) = self.1.try_recv() {
                 return line;
             }
@@ -59,10 +63,10 @@ impl Drop for Events {
     }
 }
 
-#[test]
-fn what_happens_is_told_in_words_and_as_records() {
-    let gateway = seeded();
-    let jobs = ["jobs", "charge-card", "--address", &gateway.grpc];
+#[tokio::test]
+async fn what_happens_is_told_in_words_and_as_records() {
+    let gateway = seeded().await;
+    let jobs = ["jobs", "charge-card", "--address", address(&gateway.grpc)];
     assert_eq!(run(beegate().args(jobs)).1.lines().count(), 2, "two were started before");
 
     let words = Events::of(&gateway, &["--process", "order", "--about", "job"]).first(&gateway);
@@ -73,7 +77,8 @@ fn what_happens_is_told_in_words_and_as_records() {
     let record: Value = serde_json::from_str(&records.first(&gateway)).expect("JSON");
     assert_eq!((&record["intent"], &record["valueType"]), (&"CREATED".into(), &"VARIABLE".into()));
 
-    let (code, _, error) = run(beegate().args(["events", "--address", &gateway.monitoring]));
+    let (code, _, error) =
+        run(beegate().args(["events", "--address", address(&gateway.monitoring)]));
     assert_eq!(code, 2);
     assert!(error.contains("has no events"), "{error}");
 }

@@ -5,5 +5,6 @@ mod embedded;
 mod exposition;
 mod jvm_metrics;
 mod metrics;
+#[path = "../support/process.rs"]
 mod process;
 mod reload;

@@ -8,7 +8,7 @@ use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use serde_json::Value;
 
 use crate::exposition::{Family, read};
-use crate::process::Gateway;
+use crate::process::Process;
 
 pub fn repository(path: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
@@ -17,9 +17,8 @@ pub fn repository(path: &str) -> String {
 
 /// What a gateway of this configuration exports that has served some calls.
 pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
-    let gateway = Gateway::start(config);
-    gateway.ready().await;
-    let at = format!("http://{}", gateway.grpc);
+    let gateway = Process::embedded(config).await;
+    let at = gateway.grpc.clone();
     let mut client = GatewayClient::connect(at).await.expect("connects");
     let poll = pb::ActivateJobsRequest {
         r#type: "some\"type".to_owned(),

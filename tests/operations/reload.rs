@@ -2,13 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use harness::Retry;
 use serde_json::json;
 
-use crate::process::Gateway;
+use crate::process::Process;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() {
-    let gateway = Gateway::start("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 100\n");
+    let gateway =
+        Process::embedded("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 100\n").await;
     let limit = "beegate_limit{limit=\"limits.in_flight\"}";
     let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
     assert!(metrics.contains(&format!("{limit} 100\n")), "{metrics}");
@@ -17,14 +19,13 @@ async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() 
     assert_eq!(before["keys"]["limits.in_flight"]["value"], 100);
 
     gateway.rewrite("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 200\nsessions = 5\n");
-    gateway.logged("event=configuration_reloaded cause=file keys=\"limits.in_flight\"");
-    let warning = gateway.logged("event=configuration_needs_restart");
+    gateway.logged("event=configuration_reloaded cause=file keys=\"limits.in_flight\"").await;
+    let warning = gateway.logged("event=configuration_needs_restart").await;
     assert!(warning.contains("limits.sessions (the listeners are made with it)"), "{warning}");
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     let wanted = format!("{limit} 200\n");
     while !gateway.get(&gateway.monitoring, "/metrics").await.contains(&wanted) {
-        assert!(begin.elapsed() < Duration::from_secs(10), "{wanted}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        retry.pause(&format!("{wanted}")).await;
     }
     let changed = gateway.config().await;
     assert_eq!(changed["last_reload"]["result"], "changed");
@@ -32,29 +33,30 @@ async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() 
     assert_ne!(changed["keys"]["limits.sessions"]["value"], 5);
 
     gateway.rewrite("[limits]\nin_fligth = 300\n");
-    let refused = gateway.logged("event=configuration_refused cause=file kept=old");
+    let refused = gateway.logged("event=configuration_refused cause=file kept=old").await;
     assert!(refused.contains("did you mean `limits.in_flight`?"), "{refused}");
     let kept = gateway.config().await;
     assert_eq!(kept["keys"]["limits.in_flight"]["value"], 200);
     assert_eq!(kept["last_reload"]["result"], "refused");
 
-    gateway.hang_up();
-    gateway.logged("event=configuration_refused cause=SIGHUP");
+    gateway.signal("HUP");
+    gateway.logged("event=configuration_refused cause=SIGHUP").await;
     gateway.rewrite("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 200\n");
-    gateway.logged("event=configuration_unchanged cause=file");
+    gateway.logged("event=configuration_unchanged cause=file").await;
     assert_eq!(gateway.config().await["last_reload"]["result"], "unchanged");
 }
 
 /// As log rotation does it; without calls nothing but the signal can make the new file.
-#[test]
-fn a_signal_opens_logs_anew_after_they_were_moved() {
+#[tokio::test]
+async fn a_signal_opens_logs_anew_after_they_were_moved() {
     let folder = tempfile::tempdir().expect("a folder");
     let (log, old) = (folder.path().join("access.log"), folder.path().join("access.log.1"));
     let gateway =
-        Gateway::start(&format!("[access_log]\nenabled = true\nfile = {:?}\n", log.display()));
+        Process::embedded(&format!("[access_log]\nenabled = true\nfile = {:?}\n", log.display()))
+            .await;
     assert!(log.exists());
     std::fs::rename(&log, &old).expect("moved");
-    gateway.hang_up();
-    gateway.logged("event=log_reopened log=access");
+    gateway.signal("HUP");
+    gateway.logged("event=log_reopened log=access").await;
     assert!(log.exists() && old.exists());
 }

@@ -3,10 +3,7 @@
 //!
 //! A program of its own, because it takes the processors away from whatever runs beside it.
 
-#[path = "../support/ports.rs"]
-mod ports;
-#[path = "../pressure/process.rs"]
-#[allow(dead_code, reason = "the tests that it is made for need more of it")]
+#[path = "../support/process.rs"]
 mod process;
 
 use std::process::Command;
@@ -14,10 +11,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
+use harness::{PATIENCE, Retry};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use process::{PATIENCE, Process, complete, creation, take};
+use process::{Process, complete, creation, take};
 
 const JOBS: usize = 6;
 const CONNECTIONS: usize = 4;
@@ -113,13 +111,12 @@ async fn what_waits_too_long_inside_is_refused_but_not_what_ends_work() {
             });
         }
     }
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     for job in jobs {
         complete(&mut worker, job).await.expect("what ends work is sent, however late");
     }
     while refused.load(Relaxed) == 0 {
-        assert!(begin.elapsed() < PATIENCE, "nothing is refused");
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        retry.pause("nothing is refused").await;
     }
     over.store(true, Relaxed);
     drop(neighbours);

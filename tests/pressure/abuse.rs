@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
+use harness::{PATIENCE, Retry};
 use tokio::task::JoinHandle;
 
-use crate::process::{MIB, PATIENCE, Process, never_sent};
+use crate::process::{MIB, Process, never_sent};
 use crate::raw::{
     CONTINUATION, DATA, END_HEADERS, END_STREAM, Ended, HEADERS, PING, PREFACE, PRIORITY,
     RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, headers,
@@ -391,10 +392,9 @@ async fn old_and_idle_connections_are_told_to_go() {
     let process = Process::start(&old).await;
     let aged = series("grpc", "max_connection_age");
     let bystander = Bystander::start(&process).await;
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     while process.metric(&aged).await < 4 {
-        assert!(begin.elapsed() < PATIENCE, "nothing gets old");
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        retry.pause("nothing gets old").await;
     }
     println!("aging connections: p99 {:?}", bystander.p99().await);
     let process = Process::start(&["grpc.max_connection_idle=300ms"]).await;

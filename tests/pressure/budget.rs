@@ -4,10 +4,11 @@
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
+use harness::{PATIENCE, Retry};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::process::{MIB, PATIENCE, Process, complete, creation, document, take};
+use crate::process::{MIB, Process, complete, creation, document, take};
 
 const BUDGET: usize = 64 * MIB;
 
@@ -169,10 +170,9 @@ async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
         let length = read.expect("in time").expect("an answer");
         String::from_utf8_lossy(&answer[..length]).into_owned()
     };
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     while process.of_request_bytes("beegate_limit_used").await < 7_200_000 {
-        assert!(begin.elapsed() < PATIENCE, "what was announced is not held");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        retry.pause("what was announced is not held").await;
     }
     let answer = refused(head("Content-Length: 1000000").into_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");

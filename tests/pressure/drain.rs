@@ -3,12 +3,13 @@
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
+use harness::Retry;
 use serde_json::Value;
 use tonic::transport::Channel;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
-use crate::process::{PATIENCE, Process, complete, creation, take};
+use crate::process::{Process, complete, creation, take};
 
 async fn state(process: &Process) -> Option<Value> {
     let answer = reqwest::get(format!("{}/drain", process.admin)).await.ok()?;
@@ -17,10 +18,9 @@ async fn state(process: &Process) -> Option<Value> {
 
 /// Waits until the gateway is in this state.
 async fn reaches(process: &Process, wanted: &str) {
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     while state(process).await.is_none_or(|state| state["state"] != wanted) {
-        assert!(begin.elapsed() < PATIENCE, "not {wanted}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        retry.pause(&format!("not {wanted}")).await;
     }
 }
 
@@ -185,10 +185,9 @@ async fn the_end_has_a_time() {
     };
     let stuck =
         tokio::spawn(async move { client.create_process_instance_with_result(request).await });
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     while state(&process).await.expect("a state")["commands_in_flight"] != 1 {
-        assert!(begin.elapsed() < PATIENCE, "not under way");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        retry.pause("not under way").await;
     }
     let begin = Instant::now();
     process.signal("TERM");

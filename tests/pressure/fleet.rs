@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use harness::PATIENCE;
 use serde_json::Value;
 use tonic::transport::Channel;
 
-use crate::process::{Broker, PATIENCE, Process, never_sent};
+use crate::process::{Broker, Process, never_sent};
 use crate::restart::{Backend, Balancer};
 
 /// Clients, each with a connection of its own.

@@ -9,13 +9,14 @@ use std::time::{Duration, Instant};
 use beegate::api::grpc::proto as pb;
 use bytes::Bytes;
 use flate2::{Compress, Compression, FlushCompress};
+use harness::PATIENCE;
 use http_body::{Body as HttpBody, Frame};
 use tonic::Code;
 use tonic::body::Body;
 use tonic::codegen::Service as _;
 use tonic::transport::Channel;
 
-use crate::process::{MIB, PATIENCE, Process, creation, document};
+use crate::process::{MIB, Process, creation, document};
 
 /// Much more than any of it takes on an idle machine.
 const SOON: Duration = Duration::from_secs(20);

@@ -3,14 +3,13 @@
 
 mod abuse;
 mod budget;
-mod bystander;
 mod drain;
 mod fleet;
 mod hostile;
-#[path = "../support/ports.rs"]
-mod ports;
+#[path = "../support/process.rs"]
 mod process;
 mod proxies;
+#[path = "../support/raw.rs"]
 mod raw;
 mod rest;
 mod restart;

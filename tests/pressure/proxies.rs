@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use harness::{PATIENCE, Retry};
 use serde_json::Value;
 
 use crate::abuse::series;
-use crate::process::{PATIENCE, Process};
+use crate::process::Process;
 use crate::raw::{
     END_HEADERS, END_STREAM, HEADERS, PREFACE, Raw, SETTINGS, frame, frames, headers,
 };
@@ -36,7 +37,7 @@ async fn ask(process: &Process, bytes: &[u8]) -> String {
 
 /// Entries of the access log with this value of a member, as soon as there are any.
 async fn logged(file: &std::path::Path, member: &str, value: &str) -> Vec<Value> {
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     loop {
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let entries = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -44,8 +45,7 @@ async fn logged(file: &std::path::Path, member: &str, value: &str) -> Vec<Value>
         if !found.is_empty() {
             return found;
         }
-        assert!(begin.elapsed() < PATIENCE, "no {member} {value} in {text}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        retry.pause(&format!("no {member} {value} in {text}")).await;
     }
 }
 

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
+use harness::{PATIENCE, Retry};
 use serde_json::json;
 use tokio::task::JoinSet;
 
 use crate::abuse::{attack_on, series};
-use crate::process::{PATIENCE, Process};
+use crate::process::Process;
 use crate::raw::{
     CONTINUATION, END_HEADERS, END_STREAM, Ended, GOAWAY, HEADERS, PING, PREFACE, PRIORITY,
     RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, get,
@@ -125,10 +126,9 @@ async fn old_connections_are_told_to_go_and_no_request_fails() {
         let (stop, done) = (Arc::new(AtomicBool::new(false)), Arc::<AtomicUsize>::default());
         let running =
             tokio::spawn(requests(client, url.clone(), Arc::clone(&stop), Arc::clone(&done)));
-        let begin = Instant::now();
+        let mut retry = Retry::default();
         while process.metric(&series("rest", "max_connection_age")).await < aged + 4 {
-            assert!(begin.elapsed() < PATIENCE, "nothing gets old");
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            retry.pause("nothing gets old").await;
         }
         stop.store(true, Relaxed);
         let failed = running.await.expect("not cancelled");
@@ -188,10 +188,9 @@ async fn a_gateway_leaves_without_a_failed_request() {
         client.post(format!("{}/v2/jobs/activation", leaving.rest)).json(&body).send()
     };
     let polls = [http2(), reqwest::Client::new()].map(|client| tokio::spawn(poll(client)));
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     while done.load(Relaxed) < 100 {
-        assert!(begin.elapsed() < PATIENCE, "no load");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        retry.pause("no load").await;
     }
     let begin = Instant::now();
     leaving.signal("TERM");

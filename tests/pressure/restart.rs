@@ -11,12 +11,13 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use harness::{PATIENCE, Retry};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::process::{PATIENCE, Process, complete, creation, never_sent, take};
+use crate::process::{Process, complete, creation, never_sent, take};
 
 /// How often the balancer looks who is ready.
 const LOOK: Duration = Duration::from_millis(100);
@@ -300,13 +301,12 @@ async fn a_rolling_restart_costs_nothing() {
     }
     tally.enough.store(true, Relaxed);
     // The workers go on, for what a stream brought to a client that leaves is locked.
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     let done = || tally.completed.lock().expect("whole").len();
     let left = || tally.created.load(Relaxed).saturating_sub(done());
     while tally.creators.load(Relaxed) > 0 || left() > 0 {
         let failed = tally.failed.lock().expect("whole").clone();
-        assert!(begin.elapsed() < PATIENCE, "{} jobs are lost; failed: {failed:?}", left());
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        retry.pause(&format!("{} jobs are lost; failed: {failed:?}", left())).await;
     }
     tally.stop.store(true, Relaxed);
     everybody.join_all().await;

@@ -1,6 +1,9 @@
-//! A gateway process, the broker it talks to, and what the system says of its memory.
+//! beegate as a process, the broker it talks to, and what the system says of its memory.
 
-use std::process::{Child, Command, Stdio};
+#![allow(dead_code, reason = "each suite takes what it needs")]
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,21 +11,54 @@ use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::broker::{self, BrokerHandle};
 use beegate::config::Config;
+use harness::{PATIENCE, Retry, soon};
+use tempfile::TempDir;
+use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
-
-use crate::ports;
-
-/// Longer than anything takes that is expected to happen, on a machine that is busy.
-pub const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Mebibytes.
 pub const MIB: usize = 1 << 20;
 
+/// On loopback, at ports of the system's choice. What is added belongs to `[broker]`.
+const PORTS: &str = r#"
+grpc = { host = "127.0.0.1", port = 0 }
+rest = { host = "127.0.0.1", port = 0 }
+monitoring = { host = "127.0.0.1", port = 0 }
+admin = { port = 0 }
+cluster = { host = "127.0.0.1", port = 0 }
+[broker]
+command_port = 0
+internal_port = 0
+"#;
+
+/// The binary, without the variables of whoever runs the tests.
+pub fn beegate() -> Command {
+    let named = std::env::var_os("BEEGATE_BINARY");
+    let mut command = Command::new(named.unwrap_or_else(|| env!("CARGO_BIN_EXE_beegate").into()));
+    command.env_clear();
+    command
+}
+
+/// Runs the binary to its end.
+pub fn run(command: &mut Command) -> (i32, String, String) {
+    let Output { status, stdout, stderr } = command.output().expect("runs");
+    let text = |bytes| String::from_utf8(bytes).expect("text");
+    (status.code().expect("an exit code"), text(stdout), text(stderr))
+}
+
+/// Host and port of a URL.
+pub fn address(url: &str) -> &str {
+    url.trim_start_matches("http://")
+}
+
+/// A running gateway, killed when it is dropped.
 pub struct Process {
     child: Child,
-    /// Its own broker, or one that others use, too.
-    broker: Arc<Broker>,
+    /// None if it has its embedded one.
+    broker: Option<Arc<Broker>>,
+    folder: TempDir,
+    log: Mutex<mpsc::UnboundedReceiver<String>>,
     pub grpc: String,
     pub rest: String,
     pub admin: String,
@@ -60,44 +96,42 @@ impl Process {
 
     /// The same with a broker that there is already.
     pub async fn beside(broker: Arc<Broker>, settings: &[&str]) -> Self {
-        let ports = ports::free(4).expect("free ports");
-        let [grpc, rest, monitoring, admin] = ports[..] else { panic!("{ports:?}") };
         let contact = format!("cluster.initial_contact_points={}", broker.contact());
-        let own = [
-            "broker.enabled=false".to_owned(),
-            contact,
-            "cluster.host=127.0.0.1".to_owned(),
-            "cluster.port=0".to_owned(),
-            "grpc.host=127.0.0.1".to_owned(),
-            format!("grpc.port={grpc}"),
-            "rest.host=127.0.0.1".to_owned(),
-            format!("rest.port={rest}"),
-            "monitoring.host=127.0.0.1".to_owned(),
-            format!("monitoring.port={monitoring}"),
-            format!("admin.port={admin}"),
-        ];
-        // Figures are of a release binary.
-        let binary = std::env::var_os("BEEGATE_BINARY");
-        let binary = binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_beegate").into());
-        let mut command = Command::new(binary);
-        command.env_remove("BEEGATE_BINARY");
-        // Not in the repository, whose config.toml may be newer than the binary.
-        command.current_dir(std::env::temp_dir());
-        for setting in own.iter().map(String::as_str).chain(settings.iter().copied()) {
-            command.args(["--set", setting]);
-        }
-        let log = std::env::var_os("BEEGATE_PRESSURE_LOG").is_some();
-        command.stderr(if log { Stdio::inherit() } else { Stdio::null() });
-        let child = command.spawn().expect("starts");
-        let grpc = format!("http://127.0.0.1:{grpc}");
-        let rest = format!("http://127.0.0.1:{rest}");
-        let monitoring = format!("http://127.0.0.1:{monitoring}");
-        let admin = format!("http://127.0.0.1:{admin}");
-        let process = Self { child, broker, grpc, rest, admin, monitoring };
-        let begin = Instant::now();
+        let settings = [&["broker.enabled=false", &contact], settings].concat();
+        Self::spawn(Some(broker), "", &settings).await
+    }
+
+    /// The same with its embedded broker, and these lines in its file.
+    pub async fn embedded(lines: &str) -> Self {
+        Self::spawn(None, lines, &[]).await
+    }
+
+    async fn spawn(broker: Option<Arc<Broker>>, lines: &str, settings: &[&str]) -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        write_config(&folder, lines);
+        let mut command = beegate();
+        command.arg("--config").arg(folder.path().join("gate.toml"));
+        command.args(settings.iter().flat_map(|setting| ["--set", setting]));
+        let mut child = command.stderr(Stdio::piped()).spawn().expect("starts");
+        let errors = BufReader::new(child.stderr.take().expect("a pipe"));
+        let (told, log) = mpsc::unbounded_channel();
+        // Printed, so that a test that fails shows it.
+        std::thread::spawn(move || {
+            let mut lines =
+                errors.lines().map_while(Result::ok).inspect(|line| eprintln!("{line}"));
+            lines.try_for_each(|line| told.send(line))
+        });
+        let (log, (grpc, rest, admin, monitoring)) = (Mutex::new(log), Default::default());
+        let mut process = Self { child, broker, folder, log, grpc, rest, admin, monitoring };
+        let started = process.logged("event=started").await;
+        [process.grpc, process.rest, process.admin, process.monitoring] =
+            ["grpc=", "rest=", "admin=", "monitoring="].map(|name| {
+                let found = started.split_whitespace().find_map(|part| part.strip_prefix(name));
+                format!("http://{}", found.expect("an address"))
+            });
+        let mut retry = Retry::default();
         while !process.is_ready().await {
-            assert!(begin.elapsed() < PATIENCE, "the gateway does not get ready");
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            retry.pause("the gateway does not get ready").await;
         }
         process
     }
@@ -112,6 +146,31 @@ impl Process {
             roles.filter(|partition| partition.role == 0).count()
         });
         leaders == 3
+    }
+
+    /// Waits for a line of the log with this text.
+    pub async fn logged(&self, text: &str) -> String {
+        let mut log = self.log.lock().await;
+        loop {
+            let line = soon(log.recv()).await.unwrap_or_else(|| panic!("it ended before {text}"));
+            if line.contains(text) {
+                return line;
+            }
+        }
+    }
+
+    /// Puts other lines into its file.
+    pub fn rewrite(&self, lines: &str) {
+        write_config(&self.folder, lines);
+    }
+
+    pub async fn get(&self, url: &str, path: &str) -> String {
+        let answer = reqwest::get(format!("{url}{path}")).await.expect("an answer");
+        answer.text().await.expect("a text")
+    }
+
+    pub async fn config(&self) -> serde_json::Value {
+        serde_json::from_str(&self.get(&self.admin, "/config").await).expect("JSON")
     }
 
     pub fn pid(&self) -> u32 {
@@ -151,18 +210,17 @@ impl Process {
 
     /// The value of a series.
     pub async fn metric(&self, series: &str) -> u64 {
-        let answer = reqwest::get(format!("{}/metrics", self.monitoring)).await.expect("metrics");
-        let text = answer.text().await.expect("a text");
+        let text = self.get(&self.monitoring, "/metrics").await;
         let value = text.lines().find_map(|one| one.strip_prefix(series));
         value.expect("the metric").trim().parse().expect("a number")
     }
 
     /// The broker it uses.
     pub fn broker(&self) -> Arc<Broker> {
-        Arc::clone(&self.broker)
+        self.broker.clone().expect("it was started beside one")
     }
 
-    /// Sends a signal: TERM, INT.
+    /// Sends a signal: TERM, INT, HUP.
     pub fn signal(&self, name: &str) {
         let pid = self.pid().to_string();
         let sent = Command::new("kill").args([&format!("-{name}"), &pid]).status();
@@ -171,13 +229,12 @@ impl Process {
 
     /// Waits until it ended; its exit code, if it has one.
     pub async fn ended(&mut self) -> Option<i32> {
-        let begin = Instant::now();
+        let mut retry = Retry::default();
         loop {
             if let Some(status) = self.child.try_wait().expect("a child") {
                 return status.code();
             }
-            assert!(begin.elapsed() < PATIENCE, "it does not end");
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            retry.pause("it does not end").await;
         }
     }
 
@@ -224,6 +281,13 @@ impl Process {
             assert!(begin.elapsed() < PATIENCE, "not deployed everywhere");
         }
     }
+}
+
+/// Puts the whole file in its place at once, as Kubernetes does.
+fn write_config(folder: &TempDir, lines: &str) {
+    let new = folder.path().join("gate.new");
+    std::fs::write(&new, format!("{PORTS}{lines}")).expect("writes");
+    std::fs::rename(&new, new.with_extension("toml")).expect("renames");
 }
 
 impl Drop for Process {

@@ -3,13 +3,13 @@
 pub mod cluster;
 pub mod gateway;
 pub mod java;
-#[path = "../../tests/support/ports.rs"]
-pub mod ports;
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+pub use harness::ports;
 
 /// The root of the repository.
 pub fn root() -> PathBuf {
@@ -64,4 +64,18 @@ pub fn skipped<T>(needed: Result<T>) -> Result<bool> {
             Ok(true)
         }
     }
+}
+
+/// Waits until something is so, and says how long that took.
+pub fn until(
+    what: &str,
+    limit: Duration,
+    mut is_so: impl FnMut() -> Result<bool>,
+) -> Result<Duration> {
+    let began = Instant::now();
+    while !is_so()? {
+        ensure!(began.elapsed() < limit, "not within {limit:?}: {what}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    Ok(began.elapsed())
 }

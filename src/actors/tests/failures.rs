@@ -265,11 +265,6 @@ async fn stopping_waits_for_the_grace_and_then_answers() {
     assert!(cut, "the broker may have executed it: {:?}", answers[1]);
 }
 
-/// What comes soon, or a failed test instead of one that hangs.
-async fn soon<T>(coming: impl Future<Output = Option<T>>) -> T {
-    tokio::time::timeout(PATIENCE, coming).await.unwrap().unwrap()
-}
-
 #[tokio::test]
 async fn jobs_of_an_activation_that_nobody_waits_for_are_given_back() {
     let broker = FakeBroker::start(&[1]).await;
@@ -289,11 +284,11 @@ async fn jobs_of_an_activation_that_nobody_waits_for_are_given_back() {
         tokio::spawn(async move { session.execute(poll(timeout)).await })
     };
     let call = started(500);
-    let late = soon(arrived.recv()).await;
+    let late = harness::soon(arrived.recv()).await.unwrap();
     let error = call.await.unwrap().unwrap_err();
     assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
     let call = started(60_000);
-    let unwanted = soon(arrived.recv()).await;
+    let unwanted = harness::soon(arrived.recv()).await.unwrap();
     call.abort();
     let _aborted = call.await;
     for (activation, counter) in [(late, 1), (unwanted, 2)] {
@@ -303,7 +298,7 @@ async fn jobs_of_an_activation_that_nobody_waits_for_are_given_back() {
             ..Default::default()
         };
         activation.answer(batch.to_bytes());
-        let returned = soon(arrived.recv()).await;
+        let returned = harness::soon(arrived.recv()).await.unwrap();
         assert_eq!(returned.request.key, batch.job_keys[0]);
         assert_eq!(ValueType::from_wire(returned.request.value_type), ValueType::Job);
         assert_eq!(JobRecord::from_bytes(&returned.request.value).unwrap().retries, 3);

@@ -23,8 +23,7 @@ use beegate_error::GatewayError;
 use beegate_model::{ClusterView, Command, CommandKind, Frontend, Key, PartitionId, Reply, Route};
 use beegate_wire::Address;
 
-/// Longer than anything takes that is expected to happen.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub use harness::{PATIENCE, eventually};
 
 fn config() -> Config {
     let mut config = Config::defaults();
@@ -71,16 +70,4 @@ fn creation() -> Command {
 
 async fn execute(session: &SessionHandle, command: Command) -> Result<Reply, GatewayError> {
     tokio::time::timeout(PATIENCE, session.execute(command)).await.expect("answered in time")
-}
-
-/// Waits until `condition` holds.
-pub async fn eventually(what: &str, condition: impl Fn() -> bool) {
-    let poll = async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-    };
-    if tokio::time::timeout(PATIENCE, poll).await.is_err() {
-        panic!("not within {PATIENCE:?}: {what}");
-    }
 }

@@ -74,7 +74,10 @@ async fn the_request_limit_spares_what_finishes_work() {
         ask(&messenger, &broker, "command-api-1", payload).await.unwrap()
     };
     let rest = async {
-        eventually(|| broker.observe()["partitions"][0]["stats"]["held_requests"] == 2).await;
+        eventually("requests are held", || {
+            broker.observe()["partitions"][0]["stats"]["held_requests"] == 2
+        })
+        .await;
         let (code, text) =
             refused(&broker, "command-api-1", reply::encode(&command("anything"))).await;
         assert_eq!(code, ErrorCode::ResourceExhausted);
@@ -118,7 +121,10 @@ async fn a_panicking_engine_ends_its_partition_only() {
         ask(&messenger, &broker, "command-api-1", payload).await.unwrap()
     };
     let rest = async {
-        eventually(|| broker.observe()["partitions"][0]["stats"]["held_requests"] == 1).await;
+        eventually("requests are held", || {
+            broker.observe()["partitions"][0]["stats"]["held_requests"] == 1
+        })
+        .await;
         refused(&broker, "command-api-1", reply::encode(&command("panic"))).await
     };
     let (held, panicked) = tokio::join!(held, rest);

@@ -60,7 +60,7 @@ async fn a_killed_broker_goes_on_where_it_was() {
     };
     let partition = engine::partition_of_correlation_key("o-1", 3).0;
     send_to(&second, partition, CommandKind::PublishMessage, -1, message.to_bytes()).await;
-    eventually(|| instances(&second) == 1).await;
+    eventually("the instance is there", || instances(&second) == 1).await;
     second.stop();
 }
 

@@ -226,7 +226,7 @@ async fn jobs_are_pushed_until_somebody_takes_them() {
         AddStreamResponse::decode(&answer).unwrap();
     }
     let commands = messenger();
-    eventually(|| broker.observe()["job_stream_registrations"] == 2).await;
+    eventually("streams are known", || broker.observe()["job_stream_registrations"] == 2).await;
     assert_eq!(run(&commands, &broker, "streams").await, "pay");
     // One refuses, so the other gets the job, whichever is tried first.
     one.answer.store(REFUSE, Ordering::Relaxed);
@@ -246,8 +246,8 @@ async fn jobs_are_pushed_until_somebody_takes_them() {
     one.ask(&broker, "stream-remove", remove).await;
     assert_eq!(run(&commands, &broker, "streams").await, "pay");
     two.leave();
-    eventually(|| broker.observe()["members"] == 1).await;
-    eventually(|| broker.observe()["job_stream_registrations"] == 0).await;
+    eventually("members are known", || broker.observe()["members"] == 1).await;
+    eventually("streams are known", || broker.observe()["job_stream_registrations"] == 0).await;
     assert_eq!(run(&commands, &broker, "streams").await, "");
 }
 

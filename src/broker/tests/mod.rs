@@ -26,6 +26,8 @@ use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Header};
 use script::Script;
 
+pub use harness::eventually;
+
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub fn broker_config() -> (config::Broker, config::Cluster) {
@@ -86,14 +88,4 @@ pub async fn run(messenger: &Messenger, broker: &BrokerHandle, value: &str) -> B
     let response = ExecuteCommandResponse::decode(&answer).unwrap();
     assert_eq!(response.record_type, RecordType::Event);
     response.value
-}
-
-/// Waits until the condition holds, looking again and again.
-pub async fn eventually(mut condition: impl FnMut() -> bool) {
-    let held = async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, held).await.expect("does not come true");
 }

@@ -132,6 +132,6 @@ async fn a_process_runs_through_the_wire() {
     let variables = String::from_utf8_lossy(result.variables.as_msgpack()).into_owned();
     assert!(variables.contains("charged"), "{variables}");
     let busy = || broker.observe()["partitions"][1]["stats"]["engine"]["process_instances"] != 0;
-    eventually(|| !busy()).await;
+    eventually("all is done", || !busy()).await;
     broker.stop();
 }

@@ -62,11 +62,14 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
     let contact = zero.internal_address().to_string();
     let (one, two) = (start(1, (0, 0), &contact), start(2, (0, 0), &contact));
     assert!(leads(&zero, 1) && leads(&one, 2) && leads(&two, 3) && !leads(&zero, 2));
-    eventually(|| [&zero, &one, &two].iter().all(|b| b.observe()["members"] == 2)).await;
+    eventually("members are known", || {
+        [&zero, &one, &two].iter().all(|b| b.observe()["members"] == 2)
+    })
+    .await;
 
     // What is deployed at one is known to all.
     deploy(&zero).await;
-    eventually(|| count(&one, 2, "process_definitions") == 1).await;
+    eventually("it is deployed", || count(&one, 2, "process_definitions") == 1).await;
 
     // An instance of partition 2 waits for a message that is published at partition 3.
     let order = (0..)
@@ -85,9 +88,9 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
         .request(one.internal_address(), HAND_OVER, Bytes::from_static(b"2 0"), TIMEOUT)
         .await;
     asked.unwrap();
-    eventually(|| leads(&zero, 2) && !leads(&one, 2)).await;
+    eventually("the leader changes", || leads(&zero, 2) && !leads(&one, 2)).await;
     send_to(&zero, 2, CommandKind::CompleteJob, jobs[0], JobRecord::default().to_bytes()).await;
-    eventually(|| count(&two, 3, "message_subscriptions") == 1).await;
+    eventually("it subscribes", || count(&two, 3, "message_subscriptions") == 1).await;
     let message = MessageRecord {
         name: "payment".to_owned(),
         correlation_key: order,
@@ -95,7 +98,7 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
         ..MessageRecord::default()
     };
     send_to(&two, 3, CommandKind::PublishMessage, -1, message.to_bytes()).await;
-    eventually(|| count(&zero, 2, "process_instances") == 1).await;
+    eventually("the instance is there", || count(&zero, 2, "process_instances") == 1).await;
 
     // A broker that ended comes back with what it led: its own partition and the one it took over.
     let ports = (zero.command_address().port, zero.internal_address().port);
@@ -105,7 +108,7 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
     assert!(take_jobs(&zero, 2).await.is_empty(), "the other job is still taken");
     send_to(&zero, 2, CommandKind::CompleteJob, jobs[1], JobRecord::default().to_bytes()).await;
     create(&zero, 1, "one more").await;
-    eventually(|| zero.observe()["members"] == 2).await;
+    eventually("members are known", || zero.observe()["members"] == 2).await;
 
     // An operator's rebalancing brings it home.
     let step_down = beegate_wire::sbe::admin::AdminRequest {
@@ -116,7 +119,7 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
         payload: Bytes::new(),
     };
     ask(&messenger(), &zero, "admin-api-2", reply::encode(&step_down)).await.unwrap();
-    eventually(|| leads(&one, 2) && !leads(&zero, 2)).await;
+    eventually("the leader changes", || leads(&one, 2) && !leads(&zero, 2)).await;
     assert!(take_jobs(&one, 2).await.is_empty());
-    eventually(|| count(&one, 2, "process_instances") == 1).await;
+    eventually("the instance is there", || count(&one, 2, "process_instances") == 1).await;
 }

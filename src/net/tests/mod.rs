@@ -3,11 +3,11 @@
 mod client;
 mod server;
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+pub use harness::soon;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
@@ -24,11 +24,6 @@ pub fn endpoint(port: u16) -> Endpoint {
     let options =
         EndpointOptions { connect_timeout: Duration::from_secs(2), frame_bytes_max: LIMIT };
     Endpoint::new("zeebe-cluster", Address::new("127.0.0.1", port), options)
-}
-
-/// Fails the test instead of hanging it.
-pub async fn soon<F: Future>(what: F) -> F::Output {
-    tokio::time::timeout(Duration::from_secs(10), what).await.expect("takes too long")
 }
 
 /// A server with one handler of each kind, and its address. It stops with the test's runtime.

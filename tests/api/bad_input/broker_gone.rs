@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use beegate::api::grpc::proto as pb;
 use beegate::broker;
 use beegate::model::{Key, PartitionId};
+use harness::eventually;
 use tonic::{Code, Status};
 
 use super::stand::{Stand, complete, creation, task_process};
 use crate::http::Request;
-use crate::patience::eventually;
 
 /// How long a command may take.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -207,10 +207,10 @@ async fn polls_and_streams_outlive_the_broker() {
     for id in ["polled", "pushed"] {
         client.create_process_instance(creation(id, "{}")).await.expect("creates");
     }
-    let polled = tokio::time::timeout(crate::patience::PATIENCE, polled).await.expect("woken");
+    let polled = tokio::time::timeout(harness::PATIENCE, polled).await.expect("woken");
     let polled = polled.expect("runs").expect("jobs").expect("a message").jobs.remove(0);
     complete(&mut client, polled.key).await.expect("completes");
-    let pushed = tokio::time::timeout(crate::patience::PATIENCE, stream.message()).await;
+    let pushed = tokio::time::timeout(harness::PATIENCE, stream.message()).await;
     let pushed = pushed.expect("pushed").expect("a job").expect("a message");
     complete(&mut client, pushed.key).await.expect("completes");
     stand.engines_empty().await;

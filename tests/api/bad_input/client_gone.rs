@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use beegate::api::grpc::proto as pb;
+use harness::eventually;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use super::stand::{Stand, complete, creation, poll, take, task_process};
 use crate::http::Request;
-use crate::patience::eventually;
 
 const CALLS: u64 = 200;
 

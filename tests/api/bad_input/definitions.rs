@@ -2,11 +2,11 @@
 
 use beegate::api::grpc::proto as pb;
 use beegate::model::{Key, PartitionId};
+use harness::eventually;
 use tonic::Code;
 
 use super::stand::{Stand, complete, creation, process, refused, take, task_process};
 use crate::http::Request;
-use crate::patience::eventually;
 
 /// An entity that doubles itself to a gigabyte, and one that reads a file.
 const BOMB: &str = r#"<?xml version="1.0"?><!DOCTYPE d [<!ENTITY a "aaaaaaaaaa">

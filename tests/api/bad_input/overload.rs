@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
+use harness::eventually;
 use tonic::Code;
 
 use super::stand::{Stand, complete, creation, refused, take, task_process};
-use crate::patience::eventually;
 
 fn with_result() -> pb::CreateProcessInstanceWithResultRequest {
     pb::CreateProcessInstanceWithResultRequest {
@@ -50,7 +50,7 @@ async fn what_is_over_the_limit_is_refused_at_once() {
         complete(&mut worker, job.key).await.expect("completes");
     }
     for call in held {
-        let ended = tokio::time::timeout(crate::patience::PATIENCE, call).await.expect("in time");
+        let ended = tokio::time::timeout(harness::PATIENCE, call).await.expect("in time");
         ended.expect("not cancelled").expect("the instance ended");
     }
     stand.engines_empty().await;
@@ -86,7 +86,7 @@ async fn bytes_and_sessions_have_limits_too() {
     for job in take(&mut other, "t", 10).await {
         complete(&mut other, job.key).await.expect("completes");
     }
-    let ended = tokio::time::timeout(crate::patience::PATIENCE, held).await.expect("in time");
+    let ended = tokio::time::timeout(harness::PATIENCE, held).await.expect("in time");
     ended.expect("not cancelled").expect("the instance ended");
     stand.engines_empty().await;
     drop((client, other));

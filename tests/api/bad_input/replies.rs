@@ -137,7 +137,7 @@ async fn an_unreadable_reply_is_one_internal_error_and_the_connection_goes_on() 
 }
 
 async fn ask(messenger: &Messenger, to: &Address, payload: Bytes) -> Result<Bytes, RequestError> {
-    messenger.request(to, "command-api-1", payload, crate::patience::PATIENCE).await
+    messenger.request(to, "command-api-1", payload, harness::PATIENCE).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -185,7 +185,7 @@ async fn the_broker_refuses_what_it_cannot_read() {
         let error = ErrorResponse::decode(&answer).expect("an error");
         assert_eq!(error.code, code, "{}", error.message);
     }
-    let unknown = messenger.request(&to, "command-api-9", Bytes::new(), crate::patience::PATIENCE);
+    let unknown = messenger.request(&to, "command-api-9", Bytes::new(), harness::PATIENCE);
     let unknown = unknown.await.expect_err("no such partition");
     assert!(matches!(unknown, RequestError::NoHandler { .. }), "{unknown}");
 
@@ -196,7 +196,7 @@ async fn the_broker_refuses_what_it_cannot_read() {
         let mut rest = Vec::new();
         let closed = stream.read_to_end(&mut rest);
         // Closed or reset: either way it is over.
-        drop(tokio::time::timeout(crate::patience::PATIENCE, closed).await.expect("in time"));
+        drop(tokio::time::timeout(harness::PATIENCE, closed).await.expect("in time"));
     }
     let mut client = stand.client().await;
     let message = pb::PublishMessageRequest { name: "m".into(), ..Default::default() };

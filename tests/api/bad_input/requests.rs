@@ -5,6 +5,7 @@ use std::task::{Context, Poll};
 
 use ::http::{Request, Response, header};
 use bytes::Bytes;
+use harness::eventually;
 use http_body::{Body as HttpBody, Frame};
 use tonic::Code;
 use tonic::body::Body;
@@ -12,7 +13,6 @@ use tonic::codegen::Service as _;
 use tonic::transport::Channel;
 
 use super::stand::{Stand, creation, refused, task_process};
-use crate::patience::eventually;
 
 const SERVICE: &str = "/gateway_protocol.Gateway/";
 
@@ -34,7 +34,7 @@ impl HttpBody for Whole {
 /// Sends a body as it is; gives back status code and text of the answer.
 async fn send(channel: &mut Channel, request: Request<Body>) -> Response<Body> {
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.expect("ready");
-    let answer = tokio::time::timeout(crate::patience::PATIENCE, channel.call(request)).await;
+    let answer = tokio::time::timeout(harness::PATIENCE, channel.call(request)).await;
     answer.expect("answered in time").expect("an answer")
 }
 
@@ -334,7 +334,7 @@ proptest::proptest! {
                     assert!(depth_of(&again) <= dialect.max_depth());
                     assert_eq!(json_to_msgpack(&again, dialect).expect("readable"), bytes);
                 }
-                assert!(begin.elapsed() < crate::patience::PATIENCE);
+                assert!(begin.elapsed() < harness::PATIENCE);
             }
         };
         let thread = std::thread::Builder::new().stack_size(256 * 1024);

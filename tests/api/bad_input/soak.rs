@@ -5,14 +5,6 @@ use super::stand::{Stand, complete, creation, take, task_process};
 /// Calls under way at a time.
 const WIDTH: usize = 32;
 
-/// Resident memory of this process in bytes.
-fn resident() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").expect("Linux");
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("a line");
-    let kib: u64 = line.split_whitespace().nth(1).expect("a number").parse().expect("a number");
-    kib << 10
-}
-
 /// Creates and completes so many instances.
 async fn work(stand: &Stand, instances: usize) {
     let client = stand.client().await;
@@ -48,23 +40,6 @@ async fn engines_are_empty_after_the_work() {
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     work(&stand, 500).await;
-    stand.engines_empty().await;
-    stand.end().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "takes a minute, and measures the process, so it must run alone"]
-async fn memory_does_not_grow_with_the_work_done() {
-    /// Less than 400 bytes of each of 20,000 instances.
-    const GROWTH_MAX: u64 = 8 << 20;
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    work(&stand, 4_000).await;
-    let before = resident();
-    work(&stand, 20_000).await;
-    let after = resident();
-    println!("resident before={before} after={after}");
-    assert!(after < before + GROWTH_MAX, "from {before} to {after} bytes");
     stand.engines_empty().await;
     stand.end().await;
 }

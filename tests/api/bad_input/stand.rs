@@ -9,12 +9,12 @@ use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::broker::{self, BrokerHandle};
 use beegate::config::Config;
 use bytes::Bytes;
+use harness::{Retry, eventually};
 use serde_json::Value;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use crate::http::{Request, Response};
-use crate::patience::{PATIENCE, eventually};
 use crate::whole::{self, Surfaces};
 
 /// Engine counts that stay: definitions are for ever.
@@ -108,10 +108,9 @@ impl Stand {
             }
             left
         };
-        let begin = Instant::now();
+        let mut retry = Retry::default();
         while !left().is_empty() {
-            assert!(begin.elapsed() < PATIENCE, "the engines still hold {:?}", left());
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            retry.pause(&format!("the engines still hold {:?}", left())).await;
         }
     }
 
@@ -144,14 +143,13 @@ impl Stand {
 
     /// Waits until nothing is under way any more; clients must be gone by now.
     pub async fn quiet(&self) {
-        let begin = Instant::now();
+        let mut retry = Retry::default();
         loop {
             let (work, sessions) = (self.work(), self.sessions());
             if work.is_empty() && sessions == 0 {
                 return;
             }
-            assert!(begin.elapsed() < PATIENCE, "left: {sessions} sessions, {work:?}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
+            retry.pause(&format!("left: {sessions} sessions, {work:?}")).await;
         }
     }
 

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use harness::PATIENCE;
 use prost::Message as _;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -17,7 +18,6 @@ use tonic::transport::Channel;
 
 use crate::bad_input::stand::{Stand, complete, creation, poll, task_process};
 use crate::http::Request;
-use crate::patience::PATIENCE;
 
 /// How soon a job that was not delivered can be activated again.
 const RETURNED_WITHIN: Duration = Duration::from_secs(1);

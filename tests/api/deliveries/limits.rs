@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use beegate::api::grpc::proto as pb;
+use harness::eventually;
 use serde_json::{Value, json};
 
 use crate::bad_input::stand::{Stand, poll, process, take, task_process};
 use crate::http::Request;
-use crate::patience::eventually;
 
 const MEBIBYTE: usize = 1 << 20;
 
@@ -84,7 +84,7 @@ async fn eventually_take(
 ) {
     let begin = std::time::Instant::now();
     while jobs.len() < count {
-        assert!(begin.elapsed() < crate::patience::PATIENCE, "{} of {count} jobs came", jobs.len());
+        assert!(begin.elapsed() < harness::PATIENCE, "{} of {count} jobs came", jobs.len());
         jobs.extend(take(client, "t", 5).await);
     }
 }

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use harness::{PATIENCE, eventually};
 use serde_json::json;
 use tonic::transport::Channel;
 
 use crate::bad_input::stand::{Stand, complete, creation, poll, task_process};
-use crate::patience::{PATIENCE, eventually};
 
 /// The smallest window that HTTP/2 clients commonly have.
 const WINDOW: usize = 65_535;

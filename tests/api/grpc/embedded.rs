@@ -1,6 +1,7 @@
 //! The whole of it: client, gRPC, actors, gossip, transport, embedded broker.
 
 use beegate::broker::{self, BrokerHandle};
+use harness::{PATIENCE, Retry, eventually};
 
 use super::*;
 use crate::whole::{Surfaces, beside};
@@ -43,7 +44,7 @@ async fn whole() -> Whole {
 impl Whole {
     /// Starts an instance; deployments reach the other partitions a moment later.
     async fn create(&mut self) -> i64 {
-        let begin = Instant::now();
+        let mut retry = Retry::default();
         loop {
             let request = pb::CreateProcessInstanceRequest {
                 bpmn_process_id: "waits".into(),
@@ -54,8 +55,7 @@ impl Whole {
             match self.client.create_process_instance(request).await {
                 Ok(created) => return created.into_inner().process_instance_key,
                 Err(status) if status.code() == Code::NotFound => {
-                    assert!(begin.elapsed() < PATIENCE, "{status}");
-                    tokio::time::sleep(Duration::from_millis(20)).await;
+                    retry.pause(&format!("{status}")).await;
                 }
                 Err(status) => panic!("{status}"),
             }

@@ -3,15 +3,15 @@
 use beegate::api::grpc::fleet_proto as fleet;
 use beegate::api::grpc::fleet_proto::fleet_client::FleetClient;
 use beegate::config::TopologyAddresses;
+use harness::{PATIENCE, Retry};
 
 use super::*;
 
 async fn client(stage: &Stage) -> FleetClient<Channel> {
     stage.gateway.fleet().serve(1001, None);
-    let began = Instant::now();
+    let mut retry = Retry::default();
     while stage.gateway.fleet().view().members.is_empty() {
-        assert!(began.elapsed() < PATIENCE, "it does not see itself");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        retry.pause("it does not see itself").await;
     }
     FleetClient::new(stage.channel.clone())
 }

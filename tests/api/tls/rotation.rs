@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use super::*;
+use harness::{Retry, eventually};
 
 /// How often the files are replaced.
 const ROTATIONS: usize = 5;
@@ -52,10 +53,9 @@ fn nobody_notices_that_certificates_change() {
                 let next = stage.authority.issue(&format!("gateway {rotation}"));
                 put(&stage.files, &next);
                 for at in [stage.grpc, stage.rest, stage.admin, stage.monitoring] {
-                    let begin = Instant::now();
+                    let mut retry = Retry::default();
                     while shown(&stage, at).await != der(&next.chain) {
-                        assert!(begin.elapsed() < PATIENCE, "{at} shows an old certificate");
-                        tokio::time::sleep(Duration::from_millis(5)).await;
+                        retry.pause(&format!("{at} shows an old certificate")).await;
                     }
                 }
                 let before = calls.load(Relaxed);

@@ -58,7 +58,8 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     let places = (0..SIZE).map(|_| Ports::free()).collect::<Result<Vec<_>>>()?;
     let mut gateways =
         (0..SIZE).map(|place| start(place, places[place])).collect::<Result<Vec<_>>>()?;
-    let found = until("three gateways that know each other", || knows(&gateways, SIZE))?;
+    let found =
+        xtask::until("three gateways that know each other", NEWS, || knows(&gateways, SIZE))?;
     println!("three gateways know each other after {:.1} s", found.as_secs_f64());
     agree(&gateways)?;
     let (balancer, [port, _]) = Proxy::haproxy(&places)?;
@@ -68,11 +69,13 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     load.tell("kill")?;
     gateways[0].kill()?;
     let rest = &gateways[1..];
-    let left = until("two gateways that do without the killed one", || knows(rest, SIZE - 1))?;
+    let left = xtask::until("two gateways that do without the killed one", NEWS, || {
+        knows(rest, SIZE - 1)
+    })?;
     println!("nobody is sent to the killed gateway after {:.1} s", left.as_secs_f64());
     agree(rest)?;
     gateways[0] = start(0, places[0])?;
-    until("the fleet", || knows(&gateways, SIZE))?;
+    xtask::until("the fleet", NEWS, || knows(&gateways, SIZE))?;
     std::thread::sleep(PAUSE);
 
     for (place, ports) in places.iter().enumerate() {
@@ -81,7 +84,7 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
         let took = old.stop()?;
         println!("a gateway ended within {:.1} s of SIGTERM", took.as_secs_f64());
         gateways.insert(place, start(place, *ports)?);
-        until("the fleet", || knows(&gateways, SIZE))?;
+        xtask::until("the fleet", NEWS, || knows(&gateways, SIZE))?;
         std::thread::sleep(PAUSE);
     }
     load.end()?;
@@ -96,16 +99,6 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
             Err(_) => bail!("a thread that stops a gateway panicked"),
         })
     })
-}
-
-/// Waits until this holds; how long that took.
-fn until(what: &str, holds: impl Fn() -> Result<bool>) -> Result<Duration> {
-    let began = Instant::now();
-    while !holds()? {
-        ensure!(began.elapsed() < NEWS, "not within {NEWS:?}: {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    Ok(began.elapsed())
 }
 
 /// What a gateway tells of the fleet.

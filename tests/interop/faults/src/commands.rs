@@ -60,7 +60,7 @@ async fn gone(stage: &Stage, signal: &str, verdicts: &mut Verdicts) -> Result<()
     tokio::time::sleep(AWAY).await;
     stage.cluster.start_broker(victim)?;
     stage.cluster.wait_until_ready(victim)?;
-    judge(&recover(load, &fault).await?, &fault, verdicts);
+    check_samples(&recover(load, &fault).await?, &fault, verdicts);
     all_is_well(stage, verdicts).await;
     Ok(())
 }
@@ -89,7 +89,7 @@ async fn handed_over(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     }
     verdicts.check("rebalancing brings them home", home(&leaders), &format!("{leaders:?}"));
     let samples = recover(load, &fault).await?;
-    let figures = judge(&samples, &fault, verdicts);
+    let figures = check_samples(&samples, &fault, verdicts);
     let failures = figures.affected.failures() + figures.creates.failures();
     verdicts.check("no command failed", failures == 0, &failures);
     all_is_well(stage, verdicts).await;
@@ -107,7 +107,7 @@ async fn stop_and_go(stage: &Stage, pause: Duration, verdicts: &mut Verdicts) ->
     let struck = std::mem::replace(&mut fault.at, load.now());
     let samples = recover(load, &fault).await?;
     fault.at = struck;
-    judge(&samples, &fault, verdicts);
+    check_samples(&samples, &fault, verdicts);
     all_is_well(stage, verdicts).await;
     Ok(())
 }
@@ -150,7 +150,7 @@ async fn recover(load: Load, fault: &Fault) -> Result<Vec<Sample>> {
 }
 
 /// Prints the figures and asserts what holds in every case.
-fn judge(samples: &[Sample], fault: &Fault, verdicts: &mut Verdicts) -> Figures {
+fn check_samples(samples: &[Sample], fault: &Fault, verdicts: &mut Verdicts) -> Figures {
     let figures = Figures::of(samples, fault);
     figures::print(&figures);
     let Figures { affected, others, creates } = &figures;

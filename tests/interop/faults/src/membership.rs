@@ -37,7 +37,7 @@ fn join(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
         let joined = Gateway::start(&binary, Behind::Cluster(&points), &[], log.clone())?;
         let began = Instant::now();
         let wanted = usize::from(stage.cluster.shape.brokers);
-        let seen = wait_for(JOIN, || Ok(brokers(&joined)? == wanted));
+        let seen = xtask::until("the members are known", JOIN, || Ok(brokers(&joined)? == wanted));
         verdicts.check(
             &format!("joins through {point} alone and sees every broker"),
             joined.ready_after < JOIN && seen.is_ok(),
@@ -57,22 +57,26 @@ fn leave(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let id = "faults-leaver";
     let setting = format!("cluster.member_id={id}");
     let leaver = start_beegate(&stage.cluster, id, &[&setting])?;
-    wait_for(CONFLICT, || Ok(members(&stage.beegate)?.iter().any(|member| member == id)))
-        .context("the new member was never seen")?;
+    xtask::until("the members are known", CONFLICT, || {
+        Ok(members(&stage.beegate)?.iter().any(|member| member == id))
+    })
+    .context("the new member was never seen")?;
     let log = stage.cluster.broker_log(0);
     let told = || Ok::<_, anyhow::Error>(std::fs::read_to_string(&log)?);
     let logged = told()?.len();
     let took = leaver.stop()?;
     let began = Instant::now();
-    let dropped =
-        wait_for(LEAVE, || Ok(members(&stage.beegate)?.iter().all(|member| member != id)));
+    let dropped = xtask::until("the members are known", LEAVE, || {
+        Ok(members(&stage.beegate)?.iter().all(|member| member != id))
+    });
     verdicts.check(
         "a gateway that stops is dropped at once",
         dropped.is_ok(),
         &format!("stopped in {} ms, dropped {} ms later", ms(took), ms(began.elapsed())),
     );
     let removed = format!("event=member_removed id={id}");
-    let broker_dropped = wait_for(LEAVE, || Ok(told()?[logged..].contains(&removed)));
+    let broker_dropped =
+        xtask::until("the members are known", LEAVE, || Ok(told()?[logged..].contains(&removed)));
     verdicts.check(
         "brokers drop it, too",
         broker_dropped.is_ok(),
@@ -88,7 +92,8 @@ fn twins(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let second = start_beegate(&stage.cluster, "faults-twin-2", &setting)?;
     let began = Instant::now();
     let told = |gateway: &Gateway| gateway.log_text().contains("event=member_id_conflict");
-    let seen = wait_for(CONFLICT, || Ok(told(&first) || told(&second)));
+    let seen =
+        xtask::until("the members are known", CONFLICT, || Ok(told(&first) || told(&second)));
     verdicts.check(
         "two gateways of one name are reported",
         seen.is_ok(),
@@ -101,15 +106,6 @@ fn twins(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     );
     second.stop()?;
     first.stop()?;
-    Ok(())
-}
-
-fn wait_for(limit: Duration, met: impl Fn() -> Result<bool>) -> Result<()> {
-    let began = Instant::now();
-    while !met()? {
-        anyhow::ensure!(began.elapsed() < limit, "not within {limit:?}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
     Ok(())
 }
 
