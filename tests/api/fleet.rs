@@ -1,7 +1,7 @@
 //! What clients and operators are told of the fleet, by a gateway that is alone in it.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use beegate::actors::Gateway;
 use beegate::api::admin::{Lifecycle, serve_admin};

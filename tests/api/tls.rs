@@ -11,7 +11,7 @@ use std::error::Error;
 use std::fs;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ::http::{Request, Version};
 use beegate::actors::gateway::{Gateway, Shutdown};

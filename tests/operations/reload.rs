@@ -1,7 +1,5 @@
 //! The configuration changes while the gateway runs.
 
-use std::time::{Duration, Instant};
-
 use harness::Retry;
 use serde_json::json;
 
@@ -25,7 +23,7 @@ async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() 
     let mut retry = Retry::default();
     let wanted = format!("{limit} 200\n");
     while !gateway.get(&gateway.monitoring, "/metrics").await.contains(&wanted) {
-        retry.pause(&format!("{wanted}")).await;
+        retry.pause(&wanted).await;
     }
     let changed = gateway.config().await;
     assert_eq!(changed["last_reload"]["result"], "changed");

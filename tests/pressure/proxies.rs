@@ -1,6 +1,6 @@
 //! Clients behind proxies: who they are in sessions and in the access log, and who is believed.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use harness::{PATIENCE, Retry};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! A whole gateway with gRPC and REST, beside an embedded broker.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use beegate::actors::gateway::{Gateway, Shutdown};
 use beegate::api::grpc::proto as pb;

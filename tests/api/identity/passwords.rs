@@ -4,6 +4,8 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use beegate::config::{AuthenticationMode, PasswordHash, TenantRule, User};
 
+use harness::PATIENCE;
+
 use super::*;
 
 /// Of `s3cret` and of `other`, with few rounds.

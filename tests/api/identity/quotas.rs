@@ -4,6 +4,8 @@ use beegate::metrics::Exposition;
 use prost::Message as _;
 use tonic_types::pb::{ErrorInfo, RetryInfo};
 
+use harness::eventually;
+
 use super::*;
 use crate::rest::without_brokers;
 

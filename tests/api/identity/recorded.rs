@@ -9,6 +9,8 @@ use beegate::api::grpc::proto as pb;
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, SerializeOptions};
 
+use harness::PATIENCE;
+
 use super::*;
 
 const FILE: &str = "21-identity-multitenancy.json";

@@ -1,5 +1,7 @@
 //! Job streams that outlive the token with which they were opened.
 
+use harness::PATIENCE;
+
 use super::*;
 
 impl Whole {

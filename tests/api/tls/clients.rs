@@ -3,6 +3,8 @@
 use beegate::config::{AuthenticationMode, TenantRule};
 use beegate::metrics::Exposition;
 
+use harness::eventually;
+
 use super::*;
 
 #[test]
