@@ -9,11 +9,16 @@ use beegate_model::Millis;
 /// Something is said at least this often, so that others know that what they have is not stale.
 const SILENCE_MAX: Millis = Millis(30_000);
 
+/// Each member of the cluster adds this to the time between two loads, because all hear each of them.
+const PER_MEMBER: Millis = Millis(100);
+
 /// Decides what is announced and when.
 #[derive(Debug)]
 pub struct Pace {
     /// Shortest time between two announcements of which only the load differs.
     pub interval: Millis,
+    /// Brokers and other gateways.
+    pub members: usize,
     said: Option<(Millis, Announcement)>,
 }
 
@@ -24,14 +29,15 @@ impl Pace {
     /// Nothing was said yet.
     #[must_use]
     pub fn new(interval: Millis) -> Self {
-        Self { interval, said: None }
+        Self { interval, members: 0, said: None }
     }
 
     /// What is to be announced now, if anything, given how we are. Its sequence is set here.
     pub fn announce(&mut self, now: Millis, we: &Announcement) -> Option<Announcement> {
+        let interval = self.interval.max(Millis(PER_MEMBER.0 * self.members as i64));
         let sequence = match &self.said {
             None => 1,
-            Some((at, said)) if is_due(now - *at, self.interval, said, we) => {
+            Some((at, said)) if is_due(now - *at, interval, said, we) => {
                 said.sequence.wrapping_add(1)
             }
             Some(_) => return None,
@@ -94,6 +100,18 @@ mod tests {
         assert!(!is_notable(load(0, 0), load(0, 64)));
         assert!(!is_notable(load(0, 200), load(0, 290)));
         assert!(is_notable(load(0, 200), load(0, 301)));
+    }
+
+    #[test]
+    fn loads_are_told_less_often_among_many_members() {
+        for (members, expected) in [(10, 60), (50, 60), (100, 30), (300, 10), (1_000, 10)] {
+            let mut pace = Pace { members, ..Pace::new(Millis(5_000)) };
+            let told = (0..300).filter_map(|second| {
+                let load = Load { connections: 1 << (second % 7), ..Load::default() };
+                pace.announce(Millis(second * 1_000), &Announcement { load, ..Default::default() })
+            });
+            assert_eq!(told.count(), expected, "in five minutes, among {members}");
+        }
     }
 
     #[test]

@@ -99,6 +99,7 @@ impl FleetActor {
         let FleetParts { shared, membership, board, .. } = &self.parts;
         let now = shared.clock().now();
         let members = membership.as_ref().map(Membership::members).unwrap_or_default();
+        self.pace.members = members.others.len();
         let own_id = match membership {
             Some(_) => members.own.as_ref().map(|own| own.id.clone()),
             None => Some(MemberId::new("gateway")),

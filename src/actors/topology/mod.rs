@@ -33,7 +33,7 @@ use super::shared::{BrokerEvent, Shared};
 use super::{TOPOLOGY, supervise};
 use beegate_gossip::{self as gossip, BrokerDirectory, Change, Event};
 use beegate_model::{DEFAULT_GROUP, MemberState, Millis, Release};
-use beegate_net::membership::Membership;
+use beegate_net::membership::{Members, Membership};
 use beegate_net::{Message, Responder};
 use beegate_wire::configuration::groups::Routing;
 use beegate_wire::events::JOBS_AVAILABLE;
@@ -82,6 +82,8 @@ pub struct Topology {
     /// What brokers are asked to tell of.
     topics: BTreeSet<String>,
     published: u64,
+    /// As they were at the last event.
+    members: Arc<Members>,
     alarm: Alarm,
     lookout: Lookout,
 }
@@ -111,9 +113,9 @@ pub(super) fn start(shared: &Shared, membership: Membership, paths: Paths) -> Ma
 
 impl Topology {
     fn new(parts: TopologyParts) -> Self {
-        let (directory, groups, alarm, lookout) = Default::default();
+        let (directory, groups, members, alarm, lookout) = Default::default();
         let topics = BTreeSet::from([JOBS_AVAILABLE.to_owned()]);
-        Self { parts, directory, groups, topics, published: 0, alarm, lookout }
+        Self { parts, directory, groups, topics, published: 0, members, alarm, lookout }
     }
 
     fn now(&self) -> Millis {
@@ -147,8 +149,12 @@ impl Topology {
     fn gossip(&mut self, event: &Event, context: &mut Context<Self>) {
         log_event(event);
         let changes = self.learn(event);
-        // The members of the view changed in any case.
-        self.publish(context);
+        // A datagram may tell of hundreds of members; the view after its first event has them all.
+        let members = self.parts.membership.members();
+        if self.directory.version() != self.published || !Arc::ptr_eq(&members, &self.members) {
+            self.members = members;
+            self.publish(context);
+        }
         for change in changes {
             let Some(event) = BrokerEvent::of(change) else { continue };
             log::info!("event=broker_seen change=\"{change:?}\"");
