@@ -10,23 +10,6 @@ use beegate_runtime::clock::Clock;
 pub(super) struct Alarm(Option<(Millis, SpawnHandle)>);
 
 impl Alarm {
-    /// Wakes at `due`, or not at all without one.
-    pub(super) fn set<A: Actor<Context = Context<A>>>(
-        &mut self,
-        due: Option<Millis>,
-        clock: Clock,
-        context: &mut Context<A>,
-        wake: fn(&mut A, &mut Context<A>),
-    ) {
-        if due == self.0.map(|(at, _)| at) {
-            return;
-        }
-        if let Some((_, timer)) = self.0.take() {
-            context.cancel_future(timer);
-        }
-        self.0 = due.map(|due| (due, context.run_later(clock.until(due), wake)));
-    }
-
     /// Wakes at `due` or before: what it is set to stays if that is earlier.
     pub(super) fn set_by<A: Actor<Context = Context<A>>>(
         &mut self,
@@ -36,7 +19,10 @@ impl Alarm {
         wake: fn(&mut A, &mut Context<A>),
     ) {
         if self.0.is_none_or(|(at, _)| at > due) {
-            self.set(Some(due), clock, context, wake);
+            let timer = context.run_later(clock.until(due), wake);
+            if let Some((_, later)) = self.0.replace((due, timer)) {
+                context.cancel_future(later);
+            }
         }
     }
 

@@ -328,7 +328,7 @@ impl SessionHandle {
     }
 
     /// The actors that serve its calls.
-    fn path(&self) -> &DataPath {
+    fn path(&self) -> &Arc<DataPath> {
         self.elsewhere.as_ref().unwrap_or(&self.inner.gateway.path)
     }
 
@@ -431,7 +431,9 @@ impl SessionHandle {
         let tenants = poll.tenant_ids.iter().map(String::as_str);
         let held = self.quota(Wanted::Work(Use::Call), tenants);
         let counts = [open_polls, &self.inner.gateway.path.shared.usage().polls];
-        self.deliveries(DELIVERIES_MAX, counts, held, |jobs, to| jobs.activate(poll, to))
+        self.deliveries(DELIVERIES_MAX, counts, held, Jobs::poll_given_up, |jobs, to| {
+            jobs.activate(poll, to)
+        })
     }
 
     /// Registers a stream of pushed jobs. It ends when it is dropped.
@@ -443,7 +445,9 @@ impl SessionHandle {
         let held = self.quota(Wanted::Work(Use::Stream), tenants);
         let counts = [open_streams, &self.inner.gateway.path.shared.usage().streams];
         let window = self.inner.gateway.path.shared.config().limits.pushed_jobs;
-        self.deliveries(window, counts, held, |jobs, to| jobs.stream(stream, to))
+        self.deliveries(window, counts, held, Jobs::stream_given_up, |jobs, to| {
+            jobs.stream(stream, to)
+        })
     }
 
     /// Lets a call in that no broker gets. It counts among its caller's until what this gives is dropped.
@@ -484,6 +488,7 @@ impl SessionHandle {
         room: usize,
         counts: [&Arc<AtomicU64>; 2],
         held: Result<Held, GatewayError>,
+        given_up: fn(&Jobs),
         open: impl FnOnce(&Jobs, DeliverySender),
     ) -> JobDeliveries {
         let (sender, receiver) = mpsc::channel(room.max(1));
@@ -503,7 +508,8 @@ impl SessionHandle {
                 Held::default()
             }
         };
-        JobDeliveries { receiver, _open: counts.map(Open::count), _held: held }
+        let path = Arc::clone(self.path());
+        JobDeliveries { receiver, path, given_up, _open: counts.map(Open::count), _held: held }
     }
 
     /// Lets a command in, with what it holds of quotas and limits until it is answered.
@@ -546,6 +552,9 @@ pub struct OpenCall {
 #[derive(Debug)]
 pub struct JobDeliveries {
     receiver: mpsc::Receiver<Box<Result<JobDelivery, GatewayError>>>,
+    path: Arc<DataPath>,
+    /// Tells the actor that serves it.
+    given_up: fn(&Jobs),
     /// One of a session's open polls or streams, and of all.
     _open: [Open; 2],
     _held: Held,
@@ -568,5 +577,14 @@ impl JobDeliveries {
     /// The next delivery, if it is there already.
     pub fn try_next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
         self.receiver.try_recv().ok().map(|delivery| *delivery)
+    }
+}
+
+impl Drop for JobDeliveries {
+    fn drop(&mut self) {
+        if !self.receiver.is_closed() {
+            self.receiver.close();
+            (self.given_up)(&self.path.jobs);
+        }
     }
 }

@@ -7,6 +7,11 @@
 use super::delivery::{DeliverySender, JobDelivery};
 use beegate_error::GatewayError;
 
+/// Tells a job actor that a client left before the end of its call. The actor then looks at all its callers,
+/// at most once a second; while they wait it needs no timer for them.
+#[derive(Clone, Copy, Debug)]
+pub struct CallerLeft;
+
 /// See the module.
 #[derive(Debug)]
 pub struct JobCaller {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::activation::{self, Activate, GiveBack, JobActivation, JobsAvailable};
 use super::delivery::DeliverySender;
-use super::job_caller::JobCaller;
+use super::job_caller::{CallerLeft, JobCaller};
 use super::job_stream::{self, JobStreamActor, Open, Pushed, Recreate};
 use super::mailbox::Mailbox;
 use super::shared::{Retire, Shared};
@@ -103,9 +103,15 @@ impl Jobs {
         self.activation.send(retire);
         self.streams.send(retire);
     }
-}
 
-impl Jobs {
+    pub(super) fn poll_given_up(&self) {
+        self.activation.send(CallerLeft);
+    }
+
+    pub(super) fn stream_given_up(&self) {
+        self.streams.send(CallerLeft);
+    }
+
     /// Begins a poll for jobs. It is over when the sender is dropped, given up when it is closed.
     pub(super) fn activate(&self, poll: ActivateJobs, deliveries: DeliverySender) {
         let caller = JobCaller::new(deliveries, activation::KIND);

@@ -45,13 +45,14 @@ impl<M> Drop for Mail<M> {
 
 /// Address of a supervised actor; stays valid across restarts.
 pub struct Mailbox<A: Actor> {
-    addr: Addr<A>,
+    /// Shared, because each clone of an address allocates.
+    addr: Arc<Addr<A>>,
     cell: Arc<ActorCell>,
 }
 
 impl<A: Actor> Clone for Mailbox<A> {
     fn clone(&self) -> Self {
-        Self { addr: self.addr.clone(), cell: Arc::clone(&self.cell) }
+        Self { addr: Arc::clone(&self.addr), cell: Arc::clone(&self.cell) }
     }
 }
 
@@ -63,7 +64,7 @@ impl<A: Actor> fmt::Debug for Mailbox<A> {
 
 impl<A: Actor<Context = Context<A>>> Mailbox<A> {
     pub(super) fn new(addr: Addr<A>, cell: Arc<ActorCell>) -> Self {
-        Self { addr, cell }
+        Self { addr: Arc::new(addr), cell }
     }
 
     /// Sends a message. It is dropped when the actor ended for good; what must not get lost answers

@@ -81,7 +81,7 @@ impl From<&ActivatedJob> for Owed {
 /// Gives jobs back. Works from any thread and without the actor. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct GiveBack {
-    submitter: Submitter,
+    submitter: Arc<Submitter>,
     counts: Arc<Counts>,
 }
 
@@ -111,7 +111,7 @@ impl GiveBack {
     /// Sends through this submitter.
     #[must_use]
     pub fn new(submitter: Submitter) -> Self {
-        Self { submitter, counts: Arc::default() }
+        Self { submitter: Arc::new(submitter), counts: Arc::default() }
     }
 
     /// What it counts.

@@ -26,7 +26,7 @@ pub use give_back::{GiveBack, NOT_SENT, Owed, Why};
 use super::alarm::Alarm;
 use super::cell::Observe;
 use super::gateway::{ActivatedJob, Delivered, JobDelivery};
-use super::job_caller::JobCaller;
+use super::job_caller::{CallerLeft, JobCaller};
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{Retire, Shared, ViewChanged};
 use super::submitter::Submitter;
@@ -47,7 +47,7 @@ use beegate_wire::Address;
 /// Kind of this actor.
 pub const KIND: &str = "job-activation";
 
-/// How often polls whose client went away are cleared out.
+/// How often at most polls whose client went away are cleared out.
 const SWEEP: Millis = Millis(1_000);
 /// Ids of one life of the actor; answers to an earlier life match nothing.
 const IDS_PER_LIFE: u32 = 48;
@@ -120,7 +120,6 @@ enum Progress {
 }
 
 /// What outlives restarts of the actor.
-#[derive(Clone)]
 struct ActivationParts {
     mailbox: Mailbox<JobActivation>,
     shared: Shared,
@@ -168,11 +167,13 @@ struct Open {
 
 /// See the module.
 pub struct JobActivation {
-    parts: ActivationParts,
+    parts: Arc<ActivationParts>,
     polls: LongPolls,
     open: BTreeMap<PollId, Open>,
     /// Partitions with a leader, and who that is.
     leaders: BTreeMap<PartitionId, BrokerId>,
+    /// Whether there is a reason for a sweep.
+    callers_left: bool,
     next_sweep: Millis,
     alarm: Alarm,
 }
@@ -204,7 +205,7 @@ pub fn start(shared: &Shared, submitter: Submitter, give_back: GiveBack) -> Mail
     let mailbox = supervise::start(&arbiter, cell, supervision, move |mailbox| {
         let shared = own;
         let parts = ActivationParts { mailbox, shared, submitter, give_back, gauges, waiting };
-        JobActivation::new(parts)
+        JobActivation::new(Arc::new(parts))
     });
     let follower = mailbox.clone();
     shared.on_view(move |_| follower.send(ViewChanged));
@@ -222,7 +223,7 @@ fn settings(config: &Config) -> Settings {
 }
 
 impl JobActivation {
-    fn new(parts: ActivationParts) -> Self {
+    fn new(parts: Arc<ActivationParts>) -> Self {
         let life = parts.gauges.lives.fetch_add(1, Relaxed);
         let settings = settings(&parts.shared.config());
         let polls = LongPolls::with_ids_from(settings, life << IDS_PER_LIFE);
@@ -230,6 +231,7 @@ impl JobActivation {
             polls,
             open: BTreeMap::new(),
             leaders: BTreeMap::new(),
+            callers_left: false,
             next_sweep: Millis(0),
             alarm: Alarm::default(),
             parts,
@@ -437,7 +439,7 @@ impl JobActivation {
 
     /// Forgets polls whose client went away while they waited.
     fn sweep(&mut self, now: Millis, out: &mut Vec<Output>) {
-        if now < self.next_sweep {
+        if now < self.next_sweep || !std::mem::take(&mut self.callers_left) {
             return;
         }
         self.next_sweep = now + SWEEP;
@@ -450,9 +452,10 @@ impl JobActivation {
     }
 
     fn set_timer(&mut self, context: &mut Context<Self>) {
-        let sweep = Some(self.next_sweep).filter(|_| !self.open.is_empty());
-        let due = self.polls.next_deadline().into_iter().chain(sweep).min();
-        self.alarm.set(due, self.parts.shared.clock(), context, Self::due);
+        let sweep = Some(self.next_sweep).filter(|_| self.callers_left);
+        if let Some(due) = self.polls.next_deadline().into_iter().chain(sweep).min() {
+            self.alarm.set_by(due, self.parts.shared.clock(), context, Self::due);
+        }
     }
 
     fn due(&mut self, context: &mut Context<Self>) {
@@ -466,7 +469,7 @@ impl JobActivation {
 }
 
 /// Sends jobs to the client of a poll.
-fn deliver(parts: &ActivationParts, poll: PollId, open: &mut Open, jobs: Vec<ActivatedJob>) {
+fn deliver(parts: &Arc<ActivationParts>, poll: PollId, open: &mut Open, jobs: Vec<ActivatedJob>) {
     let owed: Vec<Owed> = jobs.iter().map(Owed::from).collect();
     let (parts, mailbox) = (parts.clone(), parts.mailbox.clone());
     let on_unconfirmed = parts.give_back.on_unconfirmed(owed.clone());
@@ -573,6 +576,16 @@ impl Handler<Mail<Reconfigured>> for JobActivation {
     fn handle(&mut self, mail: Mail<Reconfigured>, _: &mut Self::Context) {
         let Reconfigured = mail.open();
         self.polls.set_settings(settings(&self.parts.shared.config()));
+    }
+}
+
+impl Handler<Mail<CallerLeft>> for JobActivation {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<CallerLeft>, context: &mut Self::Context) {
+        let CallerLeft = mail.open();
+        self.callers_left = true;
+        self.set_timer(context);
     }
 }
 

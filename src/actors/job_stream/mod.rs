@@ -29,7 +29,7 @@ pub use names::is_of_group;
 use super::activation::{GiveBack, NOT_SENT, Owed, Why};
 use super::alarm::Alarm;
 use super::delivery::{ActivatedJob, Delivered, JobDelivery};
-use super::job_caller::JobCaller;
+use super::job_caller::{CallerLeft, JobCaller};
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{BrokerEvent, Retire, Shared};
 use super::{JOB_ACTIVATION, supervise};
@@ -49,7 +49,7 @@ pub const KIND: &str = "job-streams";
 /// Name under which brokers push jobs, whatever the partition group.
 pub const PUSH: &str = "stream-push";
 
-/// How often clients that went away are cleared out.
+/// How often at most clients that went away are cleared out.
 const SWEEP: Millis = Millis(1_000);
 /// When the gateway stops, streams end in about this many batches over about this long, so that
 /// their clients do not all open them elsewhere at the same moment.
@@ -140,6 +140,8 @@ pub struct JobStreamActor {
     refused: u64,
     /// Of the refused: those for streams that nobody has here.
     unknown: u64,
+    /// Whether there is a reason for a sweep.
+    callers_left: bool,
     next_sweep: Millis,
     /// Brokers that may not know us yet, and until when we wait for it.
     strangers: BTreeMap<BrokerId, Millis>,
@@ -192,6 +194,7 @@ impl JobStreamActor {
             accepted: 0,
             refused: 0,
             unknown: 0,
+            callers_left: false,
             next_sweep: Millis(0),
             strangers: BTreeMap::new(),
             next_look: Millis(0),
@@ -277,6 +280,7 @@ impl JobStreamActor {
                 Effect::Remove { stream, broker } => self.remove(stream, broker),
                 Effect::Accept { push } => {
                     self.accepted += 1;
+                    self.stale = true;
                     if let Some(responder) = self.responders.remove(&push) {
                         responder.reply(encoded(&PushStreamResponse));
                     }
@@ -326,6 +330,7 @@ impl JobStreamActor {
             }
         };
         self.pushed += 1;
+        self.stale = true;
         match self.streams.push(request.id, request.payload.len(), self.now()) {
             // Those that are on their way or wait are bounded by the windows and in bytes.
             Routed::To(client, id) => {
@@ -407,27 +412,29 @@ impl JobStreamActor {
     }
 
     fn set_timer(&mut self, context: &mut Context<Self>) {
-        let sweep = Some(self.next_sweep).filter(|_| !self.clients.is_empty());
+        let sweep = Some(self.next_sweep).filter(|_| self.callers_left);
+        let lonely = self.lonely.values().min().copied();
         let end = self.ending.filter(|_| !self.clients.is_empty()).map(|ending| ending.next);
         let look = Some(self.next_look).filter(|_| !self.strangers.is_empty());
-        let others = [sweep, end, look, self.next_show()].into_iter().flatten();
-        let due = others.chain(self.streams.next_deadline()).min();
-        self.alarm.set(due, self.parts.shared.clock(), context, Self::due);
+        let others = [sweep, lonely, end, look, self.next_show()].into_iter().flatten();
+        if let Some(due) = others.chain(self.streams.next_deadline()).min() {
+            self.alarm.set_by(due, self.parts.shared.clock(), context, Self::due);
+        }
     }
 
     fn due(&mut self, context: &mut Context<Self>) {
         self.alarm.rang();
         let now = self.now();
         let mut out = self.join_introduced(now);
-        if now >= self.next_sweep {
+        if now >= self.next_sweep && std::mem::take(&mut self.callers_left) {
             self.next_sweep = now + SWEEP;
             let gone = self.clients.iter().filter(|(_, caller)| caller.is_gone());
             let gone: Vec<ClientId> = gone.map(|(client, _)| *client).collect();
             for client in gone {
                 self.close(client, &mut out);
             }
-            self.warn_of_lonely(now);
         }
+        self.warn_of_lonely(now);
         self.streams.on_time(now, &mut out);
         self.end_some(now, &mut out);
         self.finish(out, context);
@@ -531,6 +538,16 @@ impl Handler<Mail<BrokerEvent>> for JobStreamActor {
             }
         };
         self.finish(effects, context);
+    }
+}
+
+impl Handler<Mail<CallerLeft>> for JobStreamActor {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<CallerLeft>, context: &mut Self::Context) {
+        let CallerLeft = mail.open();
+        self.callers_left = true;
+        self.set_timer(context);
     }
 }
 

@@ -24,6 +24,7 @@ impl JobStreamActor {
             return;
         }
         (self.shown, self.stale) = (now, false);
+        self.warn_of_lonely(now);
         let streams = self.streams.registrations().take(SHOWN).map(|(id, shape, clients, told)| {
             json!({
                 "id": id.to_string(), "type": shape.job_type, "worker": shape.worker,
