@@ -20,6 +20,8 @@ use beegate_wire::frame::{Frame, FrameDecoder, FrameEncoder, FrameError, Status}
 const READ_CHUNK: usize = 16 << 10;
 /// Room that is enough for one more read.
 const READ_ROOM_MIN: usize = 4 << 10;
+/// Most room that is made for a frame of which nothing has come.
+const READ_ROOM_MAX: usize = 60 << 10;
 /// A write buffer that grew above this is given back once it is empty.
 const WRITE_BUFFER_KEPT: usize = 64 << 10;
 
@@ -58,13 +60,15 @@ pub struct FramedReader<R> {
     io: R,
     buffer: BytesMut,
     decoder: FrameDecoder,
+    /// Size of the last frames. With room for as much, the next one takes one read and is never moved.
+    expected: usize,
 }
 
 impl<R: AsyncRead + Unpin> FramedReader<R> {
     /// A reader after the handshake; `buffer` holds what was received beyond it.
     #[must_use]
     pub fn new(io: R, buffer: BytesMut, decoder: FrameDecoder) -> Self {
-        Self { io, buffer, decoder }
+        Self { io, buffer, decoder, expected: 0 }
     }
 
     /// Waits for bytes and appends the frames they complete, at least one, to `frames`.
@@ -73,15 +77,18 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
     /// The connection is unusable after any error. Frames that came before it are in `frames`.
     pub async fn read(&mut self, frames: &mut Vec<Frame>) -> Result<usize, ConnectionError> {
         loop {
-            let before = frames.len();
+            let (before, bytes) = (frames.len(), self.buffer.len());
             while let Some(frame) = self.decoder.decode(&mut self.buffer)? {
                 frames.push(frame);
             }
             if frames.len() > before {
-                return Ok(frames.len() - before);
+                let count = frames.len() - before;
+                self.expected = ((bytes - self.buffer.len()) / count).min(READ_ROOM_MAX);
+                return Ok(count);
             }
-            if self.buffer.capacity() - self.buffer.len() < READ_ROOM_MIN {
-                self.buffer.reserve(READ_CHUNK);
+            let room = self.expected.saturating_sub(self.buffer.len()) + READ_ROOM_MIN;
+            if self.buffer.capacity() - self.buffer.len() < room {
+                self.buffer.reserve(room.max(READ_CHUNK));
             }
             if self.io.read_buf(&mut self.buffer).await? == 0 {
                 return Err(ConnectionError::Closed);

@@ -267,7 +267,7 @@ impl Intake<'_> {
             return;
         };
         let responder = Responder::new(id, self.replies.clone(), permit);
-        log::trace!("event=request connection={} id={id} subject={subject}", self.number);
+        log::debug!("event=request connection={} id={id} subject={subject}", self.number);
         match self.handlers.get(subject.as_str()) {
             Some(handler) => {
                 handler.handle(Message { subject, payload, sender: sender.clone() }, responder);
@@ -306,7 +306,7 @@ impl Intake<'_> {
                 }
             }
             for reply in &burst {
-                log::trace!(
+                log::debug!(
                     "event=reply connection={} id={} status={:?} held={}",
                     self.number,
                     reply.id,

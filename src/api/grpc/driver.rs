@@ -187,12 +187,13 @@ async fn speak_http2(
 /// Pings a client that is silent. Resolves when it does not answer.
 async fn stops_answering(pings: oneshot::Receiver<Option<PingPong>>, socket: &ClientSocket) {
     if let Ok(Some(mut pings)) = pings.await {
+        let mut answered = Instant::now();
         loop {
             let heard = socket.heard();
-            tokio::time::sleep_until(heard + PING_INTERVAL).await;
+            tokio::time::sleep_until(heard.max(answered) + PING_INTERVAL).await;
             if socket.heard() == heard {
                 match tokio::time::timeout(PING_TIMEOUT, pings.ping(Ping::opaque())).await {
-                    Ok(Ok(_pong)) => {}
+                    Ok(Ok(_pong)) => answered = Instant::now(),
                     Ok(Err(_closed)) => break,
                     Err(_elapsed) => return,
                 }
@@ -209,4 +210,35 @@ const FAR: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 /// Whether the library ended the connection because its client overdid something.
 fn is_abuse(error: &h2::Error) -> bool {
     error.is_library() && error.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_silent_client_stays_as_long_as_it_answers_pings() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let silent =
+            ClientSocket::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
+        tokio::time::pause();
+        let (near, far) = tokio::io::duplex(4096);
+        let (_requests, mut client) = h2::client::handshake(far).await.unwrap();
+        let mut server = h2::server::handshake(near).await.unwrap();
+        let (greeted, pings) = oneshot::channel();
+        greeted.send(server.ping_pong()).unwrap();
+        tokio::spawn(async move { server.accept().await.is_none() });
+        let mut dead = pin!(stops_answering(pings, &silent));
+        tokio::select! {
+            _ = &mut client => panic!("the connection ended"),
+            () = &mut dead => panic!("it answers"),
+            () = tokio::time::sleep(Duration::from_secs(100)) => {}
+        }
+        let since = Instant::now();
+        tokio::time::timeout(Duration::from_secs(100), dead).await.unwrap();
+        // The next ping is due at 120 s.
+        assert_eq!(since.elapsed().as_secs_f64().round(), 40.0);
+    }
 }

@@ -1,15 +1,20 @@
 //! The Topology rpc, answered from the gateway's own view (command-api §6.2).
 
+use std::collections::BTreeMap;
+
 use super::proto as pb;
 use crate::GATEWAY_VERSION;
-use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole, ReplicaView};
+use beegate_model::{
+    BrokerView, ClusterView, PartitionHealth, PartitionId, PartitionRole, ReplicaView,
+};
 use pb::partition::{PartitionBrokerHealth, PartitionBrokerRole};
 
 /// The cluster as clients see it. Never fails; before any broker is known it is all but empty.
 #[must_use]
 pub fn topology(view: &ClusterView) -> pb::TopologyResponse {
+    let ranks = view.partitions.iter().map(|partition| partition.id).zip(0..).collect();
     pb::TopologyResponse {
-        brokers: view.brokers.iter().map(|broker| describe(view, broker)).collect(),
+        brokers: view.brokers.iter().map(|broker| describe(&ranks, broker)).collect(),
         cluster_size: view.cluster_size,
         partitions_count: view.partitions_count,
         replication_factor: view.replication_factor,
@@ -18,17 +23,17 @@ pub fn topology(view: &ClusterView) -> pb::TopologyResponse {
     }
 }
 
-fn describe(view: &ClusterView, broker: &BrokerView) -> pb::BrokerInfo {
+fn describe(ranks: &BTreeMap<PartitionId, usize>, broker: &BrokerView) -> pb::BrokerInfo {
     let (host, port) = split(&broker.command_address);
     // In the order the cluster's partitions were discovered, not in the order this broker told.
-    let replicas = view.partitions.iter().filter_map(|partition| {
-        broker.replicas.iter().find(|replica| replica.partition == partition.id)
-    });
+    let rank = |replica: &ReplicaView| ranks.get(&replica.partition);
+    let mut replicas: Vec<_> = broker.replicas.iter().filter(|one| rank(one).is_some()).collect();
+    replicas.sort_unstable_by_key(|replica| rank(replica));
     pb::BrokerInfo {
         node_id: broker.id.node(),
         host,
         port,
-        partitions: replicas.filter_map(partition).collect(),
+        partitions: replicas.into_iter().filter_map(partition).collect(),
         version: broker.version.clone(),
     }
 }
@@ -65,7 +70,7 @@ fn split(address: &str) -> (String, i32) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beegate_model::{BrokerId, Millis, PartitionId, PartitionView};
+    use beegate_model::{BrokerId, Millis, PartitionView};
 
     #[test]
     fn before_any_broker_is_known() {

@@ -37,8 +37,11 @@ const LAST_WORD_STEP: Duration = Duration::from_millis(5);
 const UNCONFIRMED_MAX: usize = 256;
 /// With so many bytes collected they are sent, though more may follow.
 const CORK_MAX: usize = 48 * 1024;
-/// A write of this size is mostly one of several, so there is room made for all at once.
-const LARGE_WRITE: usize = 16 * 1024;
+
+thread_local! {
+    /// Connections of a thread write by turns, so they share one buffer, and it stays in the cache.
+    static SPARE: RefCell<BytesMut> = RefCell::default();
+}
 
 /// One client's socket, seen from above. Shared by the connection and its calls.
 #[derive(Debug)]
@@ -128,8 +131,9 @@ impl ClientSocket {
         }
         let length = slices.iter().map(|slice| slice.len()).sum();
         let mut unsent = self.unsent.borrow_mut();
-        let room = if length >= LARGE_WRITE { CORK_MAX - unsent.len() } else { 0 };
-        unsent.reserve(room.max(length));
+        if unsent.capacity() == 0 {
+            *unsent = SPARE.take();
+        }
         slices.iter().for_each(|slice| unsent.extend_from_slice(slice));
         Poll::Ready(Ok(length))
     }
@@ -140,7 +144,10 @@ impl ClientSocket {
         while !unsent.is_empty() {
             match self.tcp.try_write(&unsent) {
                 // An idle connection keeps no buffer.
-                Ok(taken) if taken == unsent.len() => *unsent = BytesMut::new(),
+                Ok(taken) if taken == unsent.len() => {
+                    unsent.clear();
+                    SPARE.set(std::mem::take(&mut unsent));
+                }
                 Ok(taken) => unsent.advance(taken),
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
                     if self.tcp.poll_write_ready(cx)?.is_pending() {

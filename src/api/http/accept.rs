@@ -16,13 +16,12 @@ use actix_http::Protocol;
 use actix_http::error::DispatchError;
 use actix_service::Service;
 use bytes::{Bytes, BytesMut};
-use futures::StreamExt as _;
 use futures::future::LocalBoxFuture;
-use futures::stream::FuturesUnordered;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{Connection, LastWord};
 use super::socket::{self, ClientIo, Timeouts};
@@ -43,6 +42,7 @@ use beegate_error::GatewayError;
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_metrics::tls::Surface;
 use beegate_model::{Frontend, Principal};
+use beegate_runtime::task;
 use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT};
 
 /// What a client of HTTP/2 says first (RFC 9113, 3.4).
@@ -292,7 +292,7 @@ where
 
 async fn serve<S>(http: &S, door: &Door, stream: TcpStream, thread: usize)
 where
-    S: Service<Incoming, Response = (), Error = DispatchError>,
+    S: Service<Incoming, Response = (), Error = DispatchError> + 'static,
 {
     // An error means that the client has gone.
     let Ok(peer) = stream.peer_addr() else { return };
@@ -313,18 +313,18 @@ where
     let Some(opened) = opened else { return };
     let Admitted { io, client, protocol, mut lifetime, activity, parting } =
         door.admit(opened, thread, place);
-    // Runs only when it is woken itself: for answers with jobs each run is a sign of the client, see
-    // `jobs_body`.
-    let mut connection = FuturesUnordered::new();
-    connection.push(http.call((io, protocol, Some(client))));
+    // A task of its own: no request pays for the loop below, and it runs only when it is woken itself. For
+    // answers with jobs each run is a sign of the client, see `jobs_body`.
+    let connection = task::spawn_here(http.call((io, protocol, Some(client))));
+    let mut connection = AbortOnDropHandle::new(connection);
     let accepted = Instant::from_std(activity.accepted());
     let mut look = pin!(tokio::time::sleep(Duration::ZERO));
     let mut drains = pin!(door.lifecycle.drains());
     let mut draining = false;
     loop {
         tokio::select! {
-            outcome = connection.next() => {
-                if let Some(Err(error)) = outcome {
+            outcome = &mut connection => {
+                if let Ok(Err(error)) = outcome {
                     if let Some(reason) = fault(&error) {
                         door.ended.ended(reason, client);
                     }

@@ -24,6 +24,8 @@ struct Row {
     index: usize,
     endpoint: &'static Endpoint,
     segments: Vec<Segment>,
+    /// What follows its last variable. It rules out most rows before a path is split.
+    ending: &'static str,
 }
 
 #[derive(Debug)]
@@ -65,7 +67,9 @@ impl Router {
             if let Some(rows) = by_length.get_mut(segments.len()) {
                 let same = |e: &Endpoint| e.method == endpoint.method && e.path == endpoint.path;
                 rows.retain(|row: &Row| !same(row.endpoint));
-                rows.push(Row { index, endpoint, segments });
+                let ending = endpoint.path.rsplit('}').next().unwrap_or_default();
+                let ending = ending.trim_start_matches('/');
+                rows.push(Row { index, endpoint, segments, ending });
             }
         }
         // `/v2/authorizations/search` is not the authorization of that name.
@@ -179,6 +183,9 @@ fn segment(text: &'static str) -> Segment {
 
 impl Row {
     fn matches<'p>(&self, path: &'p str) -> Option<Found<'p>> {
+        if !path.ends_with(self.ending) {
+            return None;
+        }
         let (mut variables, mut free) = ([None; 2], 0..);
         for (expected, given) in self.segments.iter().zip(split(path)) {
             match expected {

@@ -122,7 +122,10 @@ impl Printer<'_> {
                 if value < 0.0 {
                     self.out.push(b'-');
                 }
-                self.out.piece(|room| write_decimal(room, value.abs()));
+                self.out.piece(
+                    #[inline(always)]
+                    |room| write_decimal(room, value.abs()),
+                );
                 9
             }
             0xcc..=0xcf => {
