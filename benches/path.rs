@@ -6,6 +6,7 @@
 //! `embedded`: CreateProcessInstance, which ends at once, on the embedded broker: bare, through
 //! the actors' door, and through gRPC with a client in the same process, whose cost is included.
 
+#[path = "cores/fixtures.rs"]
 mod fixtures;
 
 use std::hint::black_box;

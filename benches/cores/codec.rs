@@ -1,20 +1,21 @@
 //! Cost of the codecs on the hot path.
 //!
-//! `serde_json` and `rmp-serde` convert the same text in the same run as a reference, so that a
-//! result is a ratio and not only a number of this machine.
+//! `simd-json` reads and writes the same texts in the same run, so that a result is a ratio and not only a
+//! number of this machine. It does half the work: to its tape, or from its tree.
 
 mod fixtures;
 
 use std::hint::black_box;
 
 use beegate_model::{CommandKind, Key, ValueType};
-use beegate_wire::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
+use beegate_wire::msgpack::json::{JsonDialect, document_from_json, write_json};
 use beegate_wire::record::{JobBatchRecord, Record};
 use beegate_wire::sbe::{CommandReply, Message};
 use bytes::BytesMut;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use fixtures::{activated_jobs, creation, document, reply, request, variables};
-use serde_json::Value;
+use fixtures::{activated_jobs, creation, reply, request, variables};
+use serde_json::json;
+use simd_json::prelude::Writable as _;
 
 fn commands(criterion: &mut Criterion) {
     let create = creation("order");
@@ -40,37 +41,54 @@ fn commands(criterion: &mut Criterion) {
     group.finish();
 }
 
+/// Documents of each kind; all but the order have about 16 KB.
+fn documents() -> [(&'static str, String); 5] {
+    let scattered = |n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 11;
+    let list = |count, each: &dyn Fn(u64) -> serde_json::Value| {
+        json!({"all": (1..=count).map(scattered).map(each).collect::<Vec<_>>()}).to_string()
+    };
+    let sentence = "The parcel was left with a neighbour, because nobody was at home on that day. ";
+    [
+        ("order", variables()),
+        ("text", list(160, &|n| sentence.repeat(3)[..(n % 200) as usize].into())),
+        ("integers", list(2_300, &|n| (n % 1_000_000).into())),
+        ("prices", list(2_300, &|n| ((n % 100_000) as f64 / 100.0).into())),
+        ("doubles", list(850, &|n| (n as f64 / 1e13).into())),
+    ]
+}
+
+/// Both ways count bytes of JSON.
 fn transcoding(criterion: &mut Criterion) {
-    let text = variables();
-    let msgpack = document().as_msgpack().clone();
-
-    let mut group = criterion.benchmark_group("JSON to MsgPack, 1 KB");
-    group.throughput(Throughput::Bytes(text.len() as u64));
-    for dialect in [JsonDialect::Lenient, JsonDialect::Strict] {
-        group.bench_function(format!("beegate {dialect:?}"), |bencher| {
-            bencher.iter(|| document_from_json(black_box(&text), dialect));
+    for (name, text) in documents() {
+        let mut group = criterion.benchmark_group(name);
+        group.throughput(Throughput::BytesDecimal(text.len() as u64));
+        let convert = || document_from_json(black_box(&text), JsonDialect::Lenient).expect("JSON");
+        group.bench_function("from JSON", |bencher| bencher.iter(convert));
+        let (mut scratch, mut buffers) = (text.clone().into_bytes(), simd_json::Buffers::default());
+        group.bench_function("simd-json reads", |bencher| {
+            bencher.iter(|| {
+                scratch.copy_from_slice(text.as_bytes());
+                black_box(
+                    simd_json::to_tape_with_buffers(&mut scratch, &mut buffers).expect("JSON"),
+                );
+            });
         });
+        let document = convert();
+        group.bench_function("to JSON", |bencher| {
+            bencher.iter(|| {
+                scratch.clear();
+                write_json(black_box(document.as_msgpack()), &mut scratch).expect("MsgPack");
+            });
+        });
+        let tree = simd_json::to_owned_value(&mut text.into_bytes()).expect("JSON");
+        group.bench_function("simd-json writes", |bencher| {
+            bencher.iter(|| {
+                scratch.clear();
+                black_box(&tree).write(&mut scratch).expect("a vector takes all");
+            });
+        });
+        group.finish();
     }
-    group.bench_function("serde_json + rmp-serde", |bencher| {
-        bencher.iter(|| {
-            let tree: Value = serde_json::from_str(black_box(&text)).expect("JSON");
-            rmp_serde::to_vec(&tree).expect("MsgPack")
-        });
-    });
-    group.finish();
-
-    let mut group = criterion.benchmark_group("MsgPack to JSON, 1 KB");
-    group.throughput(Throughput::Bytes(msgpack.len() as u64));
-    group.bench_function("beegate", |bencher| {
-        bencher.iter(|| msgpack_to_json(black_box(&msgpack)));
-    });
-    group.bench_function("serde_json + rmp-serde", |bencher| {
-        bencher.iter(|| {
-            let tree: Value = rmp_serde::from_slice(black_box(&msgpack)).expect("MsgPack");
-            serde_json::to_string(&tree).expect("JSON")
-        });
-    });
-    group.finish();
 }
 
 criterion_group!(benches, commands, transcoding);

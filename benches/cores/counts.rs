@@ -59,12 +59,7 @@ fn main() -> ExitCode {
             run(times);
             ExitCode::SUCCESS
         }
-        words if words.contains(&"--bench") => count_all(),
-        // As a test: every case works.
-        _ => {
-            CASES.iter().for_each(|(_, run)| run(2));
-            ExitCode::SUCCESS
-        }
+        _ => count_all(),
     }
 }
 

@@ -1,4 +1,6 @@
-//! Instructions of the pieces of the hot path, beside those that are known.
+//! Counts of the pieces of the hot path and of whole calls, beside those that are known.
+
+mod calls;
 
 use std::fmt::Write as _;
 use std::process::Command;
@@ -32,7 +34,7 @@ pub fn run(options: &[&str]) -> Result<()> {
         return Ok(());
     }
     let mut bench = cargo();
-    bench.args(["bench", "--quiet", "--package", "beegate-engine", "--bench", "counts"]);
+    bench.args(["run", "--quiet", "--profile", "bench", "--package", "benches"]);
     // Parts that are compiled anew by themselves are put together otherwise.
     bench.env("CARGO_INCREMENTAL", "0").stderr(std::process::Stdio::inherit());
     let output = bench.current_dir(root()).output().context("cannot run cargo")?;
@@ -42,13 +44,22 @@ pub fn run(options: &[&str]) -> Result<()> {
     let known = std::fs::read_to_string(&path).unwrap_or_default();
     let known: Vec<_> = known.lines().filter_map(piece).collect();
     let (mut kept, mut grown) = (String::new(), Vec::new());
-    for (name, count) in output.lines().filter_map(piece) {
+    let mut whole = calls::count()?;
+    if !guard {
+        whole.extend(calls::copies()?);
+    }
+    // The other counts of whole calls are small, so one more is many percent.
+    let whole =
+        whole.iter().map(|(name, count)| ((name.as_str(), *count), name.ends_with("instructions")));
+    for ((name, count), guarded) in
+        output.lines().filter_map(piece).map(|piece| (piece, true)).chain(whole)
+    {
         writeln!(kept, "{name:<50} {count:>10}")?;
         let before = known.iter().find(|(known, _)| *known == name);
-        let change = before.map(|(_, before)| (count / before - 1.0) * 100.0);
+        let change = before.map(|(_, before)| (count - before) / before.max(1.0) * 100.0);
         let shown = change.map_or("new".to_owned(), |change| format!("{change:+.1} %"));
         println!("{name:<50} {count:>10} {shown:>8}");
-        if change.is_none_or(|change| change > MOST) {
+        if guarded && change.is_none_or(|change| change > MOST) {
             grown.push(name);
         }
     }

@@ -1,9 +1,10 @@
 //! The figures we publish: start-up, memory, throughput, CPU per call. Measured on the release
 //! binary from outside, by what the kernel says of the process.
 
-mod frontends;
+mod calls;
 mod idle;
 mod kept;
+mod scaling;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,7 +26,7 @@ const MEASURE: Duration = Duration::from_secs(10);
 /// `USER_HZ`: 100 on every Linux this runs on.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// Measures and prints: all, or only what waiting workers cost (`--idle`).
+/// Measures and prints: all, or one part.
 pub fn run(part: Option<&str>) -> Result<()> {
     let binary = gateway::build_as_shipped()?;
     if part == Some("--idle") {
@@ -36,8 +37,11 @@ pub fn run(part: Option<&str>) -> Result<()> {
         "the load must not cost more than what it measures: \
          cargo run --release --package xtask -- figures"
     );
-    if part == Some("--kept") {
-        return kept::run(&binary);
+    match part {
+        Some("--kept") => return kept::run(&binary),
+        Some("--calls") => return calls::run(&binary),
+        Some("--scaling") => return scaling::run(&binary),
+        _ => {}
     }
     let log = cache()?.join("figures.log");
     let size = std::fs::metadata(&binary)?.len();
@@ -68,7 +72,7 @@ pub fn run(part: Option<&str>) -> Result<()> {
     println!("RSS after the load: {:.1} MB", rss_mb(gateway.pid())?);
     gateway.stop()?;
     idle::run(&binary)?;
-    frontends::run(&binary)
+    calls::run(&binary)
 }
 
 /// Deploys the process that is started.

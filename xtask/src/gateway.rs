@@ -178,7 +178,7 @@ impl Gateway {
     }
 
     fn wait_until_ready(&mut self, began: Instant, port: u16, path: &str) -> Result<()> {
-        while began.elapsed() < Duration::from_secs(20) {
+        while began.elapsed() < harness::PATIENCE {
             if get(port, path).is_ok_and(|status| (200..300).contains(&status)) {
                 self.ready_after = began.elapsed();
                 return Ok(());
@@ -188,7 +188,7 @@ impl Gateway {
             }
             std::thread::sleep(Duration::from_millis(1));
         }
-        bail!("not ready after 20 s:\n{}", self.log_text())
+        bail!("not ready after {:?}:\n{}", harness::PATIENCE, self.log_text())
     }
 
     /// Its ports; with the embedded broker inside, the internal one is the broker's.

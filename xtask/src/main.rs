@@ -5,8 +5,10 @@ mod checks;
 mod counts;
 mod figures;
 mod interop;
+mod load;
 mod page;
 mod peers;
+mod pgo;
 mod shipping;
 
 use std::process::ExitCode;
@@ -56,7 +58,10 @@ cargo xtask <command>
   figures --kept            what it costs that the embedded broker keeps everything, and its start with
                             100,000 waiting instances
   figures [--idle]          (as `cargo run --release --package xtask -- figures`) start-up time, memory, throughput and CPU of the release binary; or only what waiting workers cost
-  counts [--guard | --keep] instructions of the pieces of the hot path beside those in benches/counts.txt;
+  figures --calls           the gateway's processor time for each kind of call
+  figures --scaling         how it grows with calls in flight, connections, partitions and payload
+  pgo                       builds the fastest binary, with profile-guided optimisation; needs llvm-profdata
+  counts [--guard | --keep] instructions of codecs and of whole calls beside those in benches/counts.txt;
                             fails if one has grown by more than 5 %, or keeps them there; needs valgrind";
 
 fn main() -> ExitCode {
@@ -78,7 +83,10 @@ fn main() -> ExitCode {
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
         ["figures"] => figures::run(None),
-        ["figures", part @ ("--idle" | "--kept")] => figures::run(Some(part)),
+        ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling")] => {
+            figures::run(Some(part))
+        }
+        ["pgo"] => pgo::build(),
         ["counts", options @ ..] => counts::run(options),
         _ => {
             eprintln!("{USAGE}");

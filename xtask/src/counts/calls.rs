@@ -1,0 +1,124 @@
+//! What whole calls need in the release binary, from socket to socket, as valgrind counts it.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::load::{Call, Rig};
+use crate::{cache, gateway};
+
+/// Calls that are counted together, one after the other. Of several such windows the lowest counts, because
+/// timers and gossip fall into some.
+const CALLS: usize = 30;
+const WINDOWS: usize = 6;
+/// So that the slowness of valgrind changes nothing.
+const SETTINGS: &[&str] =
+    &["threads.data=1", "limits.max_queue_time=0s", "cluster.membership.probe_timeout=30s"];
+/// What is counted, in the order of [`read_profile`].
+const COUNTED: [&str; 5] =
+    ["instructions", "atomic operations", "system calls", "allocations", "wake-ups by threads"];
+
+/// A name and a number for each count of each kind of call.
+pub fn count() -> Result<Vec<(String, f64)>> {
+    let folder = cache()?.join("counts");
+    let options = "--tool=callgrind --collect-bus=yes --collect-systime=yes --compress-strings=no --callgrind-out-file";
+    let rig = Rig::start(&under_valgrind(&folder, options)?, 3, 1024, SETTINGS)?;
+    let (mut counts, mut dumps) = (Vec::new(), 0);
+    for call in Call::ALL {
+        let (mut client, mut lowest) = (rig.clients(call, 1, 1)?, [f64::MAX; COUNTED.len()]);
+        for _ in 0..WINDOWS {
+            tell(&rig, "zero")?;
+            rig.run(&mut client, CALLS)?;
+            tell(&rig, "dump")?;
+            dumps += 1;
+            let profile = std::fs::read_to_string(folder.join(format!("out.{dumps}")))?;
+            for (lowest, all) in lowest.iter_mut().zip(read_profile(&profile)?) {
+                *lowest = lowest.min((all / CALLS as f64).round());
+            }
+        }
+        counts
+            .extend(COUNTED.map(|what| format!("{}: {what}", call.name())).into_iter().zip(lowest));
+    }
+    Ok(counts)
+}
+
+/// How often `memcpy` moves each byte of variables: what larger ones add to all that is copied.
+pub fn copies() -> Result<Vec<(String, f64)>> {
+    const SIZES: [usize; 2] = [1_000, 5_000];
+    const TIMES: usize = 500;
+    let folder = cache()?.join("counts");
+    let binary =
+        under_valgrind(&folder, "--tool=dhat --mode=copy --num-callers=2 --dhat-out-file")?;
+    let copied = |call, size| -> Result<f64> {
+        let rig = Rig::start(&binary, 3, size, SETTINGS)?;
+        rig.run(&mut rig.clients(call, 1, 1)?, TIMES)?;
+        rig.stop()?;
+        let report: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(folder.join("out"))?)?;
+        let places = report["pps"].as_array().context("no places")?;
+        Ok(places.iter().filter_map(|place| place["tb"].as_f64()).sum())
+    };
+    let with_variables = Call::ALL.into_iter().filter(|call| call.documents() > 0);
+    with_variables
+        .map(|call| {
+            let more = copied(call, SIZES[1])? - copied(call, SIZES[0])?;
+            let copies = more / ((SIZES[1] - SIZES[0]) * TIMES * call.documents()) as f64;
+            Ok((format!("{}: copies of variables", call.name()), (copies * 10.0).round() / 10.0))
+        })
+        .collect()
+}
+
+/// A script that runs the binary. The last of the `options` gets the file `out` in `folder`.
+fn under_valgrind(folder: &Path, options: &str) -> Result<PathBuf> {
+    std::fs::create_dir_all(folder)?;
+    let (script, out, binary) =
+        (folder.join("beegate"), folder.join("out"), gateway::build()?.canonicalize()?);
+    std::fs::write(
+        &script,
+        format!("#!/bin/sh\nexec valgrind {options}={out:?} {binary:?} \"$@\"\n"),
+    )?;
+    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755))?;
+    Ok(script)
+}
+
+fn tell(rig: &Rig, command: &str) -> Result<()> {
+    let pid = format!("--pid={}", rig.gateway.pid());
+    let told = Command::new("vgdb").args([&pid, command]).output()?;
+    ensure!(told.status.success(), "vgdb: {}", String::from_utf8_lossy(&told.stderr));
+    Ok(())
+}
+
+/// The sums in a profile of callgrind.
+fn read_profile(profile: &str) -> Result<[f64; COUNTED.len()]> {
+    let words = |head: &str| {
+        let line = profile.lines().find_map(|line| line.strip_prefix(head));
+        line.unwrap_or_default().split_whitespace()
+    };
+    let total = |event: &str| -> Result<f64> {
+        let found = words("events:").zip(words("totals:")).find(|(name, _)| *name == event);
+        Ok(found.with_context(|| format!("no total of {event}"))?.1.parse()?)
+    };
+    let calls_of = |functions: &[&str]| -> f64 {
+        let calls = profile.split("\ncfn=").filter_map(|call| call.split_once("\ncalls="));
+        let calls = calls.filter(|(function, _)| functions.contains(function));
+        calls
+            .filter_map(|(_, count)| count.split(' ').next()?.parse::<f64>().ok())
+            .fold(0.0, |a, b| a + b)
+    };
+    let allocations = calls_of(&["mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned"]);
+    // Sockets use `send`; a thread is woken by a `write` to its eventfd.
+    Ok([total("Ir")?, total("Ge")?, total("sysCount")?, allocations, calls_of(&["write"])])
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_profile_gives_its_totals_and_the_calls_from_all_places() {
+        let profile = "events: Ir Ge sysCount sysTime\nfn=a\ncfn=mi_malloc_aligned\ncalls=3 0\n0 9\n\
+                       cfn=writev\ncalls=8 0\nfn=b\ncfn=mi_realloc_aligned\ncalls=4 0\n\
+                       cfn=write\ncalls=2 25\ntotals: 900 50 6 1\n";
+        assert_eq!(super::read_profile(profile).unwrap(), [900.0, 50.0, 6.0, 7.0, 2.0]);
+    }
+}

@@ -1,0 +1,99 @@
+//! A gateway between clients and a broker that answers at once: for counts, figures and training.
+
+mod client;
+mod stub;
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use tokio::runtime::Runtime;
+use tokio::task::JoinSet;
+
+use crate::cache;
+use crate::gateway::{Behind, Gateway};
+pub use client::{Call, Client};
+use stub::Stub;
+
+/// See the module. Clients and broker share one thread.
+pub struct Rig {
+    pub gateway: Gateway,
+    stub: Stub,
+    runtime: Runtime,
+}
+
+impl Rig {
+    /// Starts broker and gateway. Commands and jobs will have so many bytes of `variables`.
+    pub fn start(
+        binary: &Path,
+        partitions: u16,
+        variables: usize,
+        settings: &[&str],
+    ) -> Result<Self> {
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+        let stub = runtime.block_on(Stub::start(partitions, order(variables)))?;
+        let logs = cache()?.join("load");
+        std::fs::create_dir_all(&logs)?;
+        let (contact, log) =
+            ([stub.address.to_string()], logs.join(format!("{}.log", stub.address.port)));
+        let gateway = Gateway::start(binary, Behind::Cluster(&contact), settings, log)?;
+        Ok(Self { gateway, stub, runtime })
+    }
+
+    /// Connects so many clients, spread over so many connections.
+    pub fn clients(&self, call: Call, count: usize, connections: usize) -> Result<Vec<Client>> {
+        self.runtime.block_on(Client::connect(&self.gateway, &self.stub, call, count, connections))
+    }
+
+    /// Has each client make so many calls, one after the other.
+    pub fn run(&self, clients: &mut Vec<Client>, calls: usize) -> Result<()> {
+        self.runtime.block_on(async {
+            let run = |mut client: Client| async move {
+                for _ in 0..calls {
+                    client.call().await?;
+                }
+                anyhow::Ok(client)
+            };
+            let running: JoinSet<_> = clients.drain(..).map(run).collect();
+            *clients = running.join_all().await.into_iter().collect::<Result<_>>()?;
+            Ok(())
+        })
+    }
+
+    /// The same, with the gateway's processor time for each call in µs.
+    pub fn cost(&self, clients: &mut Vec<Client>, calls: usize) -> Result<f64> {
+        let before = self.cpu()?;
+        self.run(clients, calls)?;
+        Ok(self.cpu()?.saturating_sub(before).as_secs_f64() * 1e6 / (calls * clients.len()) as f64)
+    }
+
+    /// As the scheduler counts it, which is finer than ticks.
+    fn cpu(&self) -> Result<Duration> {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.gateway.pid()))?;
+        threads
+            .map(|thread| {
+                let stat = std::fs::read_to_string(thread?.path().join("schedstat"))?;
+                Ok(Duration::from_nanos(stat.split(' ').next().context("no time")?.parse()?))
+            })
+            .sum()
+    }
+
+    pub fn stop(self) -> Result<()> {
+        self.gateway.stop().map(drop)
+    }
+}
+
+/// Variables of about this size, as an order might have them.
+fn order(bytes: usize) -> String {
+    let item = |n: usize| {
+        serde_json::json!({
+            "sku": format!("ART-{n:05}"), "quantity": n % 9 + 1, "price": 12.25 + (n % 80) as f64,
+            "gift": n.is_multiple_of(2), "note": "leave it at the back door",
+        })
+    };
+    match bytes / 94 {
+        0 => "{}".to_owned(),
+        items => serde_json::json!({"items": (0..items).map(item).collect::<Vec<_>>()}).to_string(),
+    }
+}

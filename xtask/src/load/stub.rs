@@ -1,0 +1,182 @@
+//! A broker without an engine. It leads all partitions, answers each command at once, and always has jobs.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use beegate_gossip::SwimConfig;
+use beegate_model::{
+    BrokerId, Key, MemberId, PartitionHealth, PartitionId, PartitionRole, RecordType,
+    RejectionType, ValueType,
+};
+use beegate_net::{
+    self as net, Candidate, Endpoint, EndpointOptions, Handlers, MembershipOptions, Messenger,
+    Responder,
+};
+use beegate_wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
+use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
+use beegate_wire::record::{JobBatchRecord, JobPush, JobRecord, Record as _};
+use beegate_wire::sbe::stream::{
+    AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
+    RemoveStreamResponse,
+};
+use beegate_wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message};
+use beegate_wire::swim::Version;
+use beegate_wire::{Address, DecodeError};
+use bytes::{Bytes, BytesMut};
+use harness::PATIENCE;
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+
+/// Jobs in the answer to a poll.
+pub const BATCH: usize = 32;
+/// Of whatever is made.
+pub const KEY: Key = Key((1 << 51) + 1);
+
+/// See the module. It ends with its runtime.
+#[derive(Clone)]
+pub struct Stub {
+    pub address: Address,
+    /// Of its jobs, as JSON.
+    pub variables: Arc<str>,
+    messenger: Messenger,
+    /// The gateway of the newest job stream, and a push for that stream.
+    stream: watch::Receiver<Option<(Address, Bytes)>>,
+}
+
+impl Stub {
+    pub async fn start(partitions: u16, variables: String) -> Result<Self> {
+        let (listener, udp) = net::bind("127.0.0.1", 0).await?;
+        let address = Address::new("127.0.0.1", listener.local_addr()?.port());
+        let options =
+            EndpointOptions { connect_timeout: Duration::from_secs(5), frame_bytes_max: 32 << 20 };
+        let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
+        let messenger = Messenger::new(endpoint.clone(), Default::default());
+        let (candidate, (added, stream)) = (Candidate::new(), watch::channel(None));
+        let mut handlers = handlers(partitions, job(&variables)?, added);
+        candidate.register(&mut handlers);
+        tokio::spawn(listener.serve(
+            endpoint,
+            handlers.into(),
+            Default::default(),
+            CancellationToken::new(),
+        ));
+        let member = MembershipOptions {
+            id: MemberId::new("0"),
+            version: Version::new(8, 6, 0),
+            properties: [(PROPERTY.to_owned(), info(&address, partitions).to_property()?)].into(),
+            // A gateway under valgrind is slow to answer.
+            config: SwimConfig { probe_timeout: PATIENCE.into(), ..SwimConfig::default() },
+            contact_points: Vec::new(),
+            seed: 1,
+        };
+        let ((events, mut seen), membership) = (mpsc::channel(64), candidate.membership());
+        tokio::spawn(candidate.run(member, messenger.clone(), udp, events));
+        tokio::spawn(async move {
+            while seen.recv().await.is_some() {}
+            drop(membership);
+        });
+        Ok(Self { address, variables: variables.into(), messenger, stream })
+    }
+
+    /// Pushes a job as soon as there is a stream, and waits until it is accepted.
+    pub async fn push(&mut self) -> Result<()> {
+        let stream =
+            tokio::time::timeout(PATIENCE, self.stream.wait_for(Option::is_some)).await??.clone();
+        let (gateway, push) = stream.context("no stream")?;
+        let answer = self.messenger.request(&gateway, "stream-push", push, PATIENCE).await?;
+        anyhow::ensure!(answer == encoded(&PushStreamResponse), "a push is refused: {answer:?}");
+        Ok(())
+    }
+}
+
+fn handlers(
+    partitions: u16,
+    job: JobRecord,
+    added: watch::Sender<Option<(Address, Bytes)>>,
+) -> Handlers {
+    let mut handlers = Handlers::new();
+    let (job_keys, jobs) = (vec![KEY.0; BATCH], vec![job.clone(); BATCH]);
+    let batch = JobBatchRecord { job_keys, jobs, ..Default::default() }.to_bytes();
+    for partition in 1..=partitions {
+        let batch = batch.clone();
+        handlers.on(
+            &format!("command-api-{partition}"),
+            replying(move |message| event(&message.payload, &batch)),
+        );
+    }
+    let payload = JobPush { key: KEY.0, record: job }.to_bytes();
+    let add = move |message: net::Message| {
+        let id = AddStreamRequest::decode(&message.payload)?.id;
+        let push = encoded(&PushStreamRequest { id, payload: payload.clone() });
+        added.send_replace(Some((message.sender, push)));
+        Ok(encoded(&AddStreamResponse))
+    };
+    handlers.on("stream-add", replying(add));
+    handlers.on("stream-remove", replying(|_| Ok(encoded(&RemoveStreamResponse))));
+    handlers.on("stream-remove-all", replying(|_| Ok(Bytes::new())));
+    handlers
+}
+
+fn replying(
+    answer: impl Fn(net::Message) -> Result<Bytes, DecodeError> + Send + Sync + 'static,
+) -> impl net::Handler {
+    move |message, responder: Responder| match answer(message) {
+        Ok(payload) => responder.reply(payload),
+        Err(error) => responder.error(error.to_string()),
+    }
+}
+
+/// A command's own record as its event; for a poll, the `batch`.
+fn event(command: &Bytes, batch: &Bytes) -> Result<Bytes, DecodeError> {
+    let command = ExecuteCommandRequest::decode(command)?;
+    let value_type = ValueType::from_wire(command.value_type);
+    Ok(encoded(&ExecuteCommandResponse {
+        partition: command.partition,
+        key: KEY.0,
+        record_type: RecordType::Event,
+        value_type,
+        intent: command.intent + 1,
+        rejection_type: RejectionType::NullVal,
+        value: if value_type == ValueType::JobBatch { batch.clone() } else { command.value },
+        rejection_reason: String::new(),
+    }))
+}
+
+fn job(variables: &str) -> Result<JobRecord> {
+    Ok(JobRecord {
+        job_type: "charge-card".to_owned(),
+        worker: "worker".to_owned(),
+        retries: 3,
+        deadline: 1_800_000_000_000,
+        variables: document_from_json(variables, JsonDialect::Lenient)?,
+        bpmn_process_id: "order".to_owned(),
+        element_id: "charge".to_owned(),
+        process_definition_version: 1,
+        process_definition_key: KEY.0,
+        process_instance_key: KEY.0,
+        element_instance_key: KEY.0,
+        ..Default::default()
+    })
+}
+
+fn info(address: &Address, partitions: u16) -> BrokerInfo {
+    let all = || (1..=partitions).map(PartitionId);
+    BrokerInfo {
+        node_id: BrokerId(0),
+        partitions_count: partitions.into(),
+        cluster_size: 1,
+        replication_factor: 1,
+        addresses: vec![(COMMAND_API.to_owned(), address.to_string())],
+        roles: all().map(|id| (id, PartitionRole::Leader)).collect(),
+        leader_terms: all().map(|id| (id, 1)).collect(),
+        version: "8.6.0".to_owned(),
+        health: all().map(|id| (id, PartitionHealth::Healthy)).collect(),
+    }
+}
+
+fn encoded(message: &impl Message) -> Bytes {
+    let mut out = BytesMut::new();
+    message.encode(&mut out);
+    out.freeze()
+}

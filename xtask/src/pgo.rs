@@ -1,0 +1,59 @@
+//! Builds the binary with profile-guided optimisation: once to count what runs, and again with those counts.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result};
+
+use crate::gateway::target_folder;
+use crate::load::{Call, Rig};
+use crate::{cargo, run};
+
+/// Builds, trains and builds again.
+pub fn build() -> Result<()> {
+    let mut merge = Command::new(profdata()?);
+    let folder = std::path::absolute(target_folder())?.join("pgo");
+    let (raw, merged) = (folder.join("raw"), folder.join("merged.profdata"));
+    if raw.exists() {
+        std::fs::remove_dir_all(&raw)?;
+    }
+    train(&build_with("generate", &raw, &folder)?)?;
+    run(merge.args(["merge", "--output"]).args([&merged, &raw]))?;
+    println!("{}", build_with("use", &merged, &folder)?.display());
+    Ok(())
+}
+
+fn build_with(step: &str, profile: &Path, folder: &Path) -> Result<PathBuf> {
+    // With a target named, build scripts and macros are left as they are.
+    let host = rustc_says("host-tuple")?;
+    run(cargo()
+        .args(["build", "--profile", "dist", "--bin", "beegate", "--target", &host, "--target-dir"])
+        .arg(folder)
+        .env("CARGO_ENCODED_RUSTFLAGS", format!("-Cprofile-{step}={}", profile.display())))?;
+    Ok(folder.join(host).join("dist/beegate"))
+}
+
+/// Each kind of call, one at a time and under load.
+fn train(binary: &Path) -> Result<()> {
+    let rig = Rig::start(binary, 3, 1024, &["limits.max_queue_time=0s"])?;
+    for call in Call::ALL {
+        let calls = if call == Call::Activate { 500 } else { 5_000 };
+        for (clients, connections) in [(1, 1), (32, 4)] {
+            rig.run(&mut rig.clients(call, clients, connections)?, calls / clients)?;
+        }
+    }
+    rig.stop()
+}
+
+/// The program of rustup's component `llvm-tools`, or one on the path.
+fn profdata() -> Result<PathBuf> {
+    let own = Path::new(&rustc_says("target-libdir")?).with_file_name("bin/llvm-profdata");
+    let runs = |program: &PathBuf| Command::new(program).arg("--version").output().is_ok();
+    let found = [own, "llvm-profdata".into()].into_iter().find(runs);
+    found.context("no llvm-profdata: `rustup component add llvm-tools` installs it")
+}
+
+fn rustc_says(what: &str) -> Result<String> {
+    let output = Command::new("rustc").args(["--print", what]).output().context("no rustc")?;
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}
