@@ -11,7 +11,7 @@
 //! The cluster view comes from [`gossip`]. [`broker`] is a broker of its own for development, reached
 //! over loopback like any other. [`bootstrap`] starts everything, [`config`] says how; [`tools`] is what else the binary does.
 //!
-//! `docs/ARCHITECTURE.md` tells the invariants and who may import whom.
+//! `docs/development/architecture.md` tells the invariants and who may import whom.
 
 pub mod bootstrap;
 

@@ -1,7 +1,6 @@
 //! Guards on the structure of the sources: who may import whom, how long a file may be.
 //!
-//! `docs/ARCHITECTURE.md` explains the rules. The folders that are crates of their own are guarded
-//! by the compiler; this test keeps the rules true inside the gateway's crate.
+//! `docs/development/architecture.md` explains the rules. The compiler guards the borders between crates.
 
 #[path = "architecture/circles.rs"]
 mod circles;
@@ -10,93 +9,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Folder or file under `src/`, and the modules of this crate it may name. The most specific row
-/// wins.
-const MAY_IMPORT: &[(&str, &[&str])] = &[
-    ("error.rs", &["model"]),
-    ("config", &["config"]),
-    ("chance.rs", &[]),
-    ("clock.rs", &["model"]),
-    ("task.rs", &[]),
-    ("metrics.rs", &["model", "error"]),
-    ("metrics", &["model", "error", "metrics"]),
-    (
-        "journal",
-        &[
-            "model",
-            "config",
-            "metrics",
-            "clock",
-            "chance",
-            "wire::msgpack",
-            "wire::DecodeError",
-            "journal",
-        ],
-    ),
-    ("otlp", &["model", "config", "metrics", "chance", "journal", "tls", "otlp"]),
-    ("logging", &["model", "config", "clock", "journal", "logging"]),
-    ("gossip", &["model", "gossip", "wire::swim", "wire::broker_info", "wire::configuration"]),
-    ("routing", &["model", "error", "routing", "wire::record"]),
-    ("fleet", &["model", "fleet"]),
-    ("tls", &["model", "config", "tls"]),
-    (
-        "net",
-        &[
-            "model", "error", "config", "wire", "gossip", "net", "metrics", "clock", "chance",
-            "task", "tls",
-        ],
-    ),
-    (
-        "actors",
-        &[
-            "model", "error", "config", "wire", "gossip", "routing", "fleet", "net", "actors",
-            "metrics", "clock", "chance", "journal", "task", "tls",
-        ],
-    ),
-    ("auth/core", &["model", "auth::core"]),
-    ("auth", &["model", "config", "clock", "task", "tls", "auth"]),
-    (
-        "api",
-        &[
-            "auth::Authenticator",
-            "auth::Identity",
-            "auth::Refusal",
-            "auth::StartError",
-            "model",
-            "error",
-            "config",
-            "metrics",
-            "clock",
-            "journal",
-            "logging",
-            "fleet",
-            "task",
-            "tls",
-            "api",
-            "actors::gateway",
-            "actors::Gateway",
-            "actors::SessionHandle",
-            "wire::record",
-            "wire::msgpack",
-            "wire::DecodeError",
-        ],
-    ),
-    (
-        "tools",
-        &["broker::dry_run", "clock", "config", "auth::hash_password", "api::grpc", "tls", "tools"],
-    ),
-    (
-        "broker",
-        &[
-            "model", "error", "config", "wire", "gossip", "net", "routing", "broker", "clock",
-            "chance", "task", "tls",
-        ],
-    ),
+/// A folder, a crate that it uses, and all that it may name of that crate.
+const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
+    ("api/", "beegate_actors", &["gateway", "Gateway", "SessionHandle"]),
+    ("api/", "beegate_auth", &["Authenticator", "Identity", "Refusal", "StartError"]),
+    ("api/", "beegate_wire", &["record", "msgpack", "DecodeError"]),
+    ("auth/core/", "crate", &["core"]),
+    ("auth/core/", "beegate_runtime", &[]),
+    ("gossip/", "beegate_wire", &["swim", "broker_info", "configuration"]),
+    ("journal/", "beegate_wire", &["msgpack", "DecodeError"]),
+    ("routing/", "beegate_wire", &["record"]),
+    ("tools/", "beegate_broker", &["dry_run"]),
 ];
 
 /// Modules that must stay pure, and what would make them impure.
 const PURE: &[&str] = &[
     "model",
+    "error",
     "wire",
     "gossip",
     "routing",
@@ -186,37 +115,17 @@ fn without_comments(text: &str) -> String {
     text.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n")
 }
 
-/// Paths named after `crate::`, with braces opened up to the second segment.
-fn imports(code: &str) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    for (start, _) in code.match_indices("crate::") {
-        if code[..start].ends_with('$') {
-            continue;
-        }
-        let rest = &code[start + "crate::".len()..];
-        for path in expand(rest) {
-            found.insert(path);
-        }
-    }
-    found
-}
-
-fn segment(text: &str) -> (&str, &str) {
-    let end = text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());
-    text.split_at(end)
-}
-
-fn expand(rest: &str) -> Vec<String> {
-    if let Some(group) = rest.strip_prefix('{') {
-        return members(group).into_iter().flat_map(|member| expand(&member)).collect();
-    }
-    let (first, tail) = segment(rest);
-    let Some(tail) = tail.strip_prefix("::") else { return vec![first.to_owned()] };
-    let seconds = match tail.strip_prefix('{') {
-        Some(group) => members(group),
-        None => vec![tail.to_owned()],
+/// What the code names right below the root of a crate.
+fn imports(code: &str, of: &str) -> BTreeSet<String> {
+    let named = |rest: &str| match rest.strip_prefix('{') {
+        Some(group) => members(group).iter().map(|member| segment(member)).collect(),
+        None => vec![segment(rest)],
     };
-    seconds.iter().map(|second| format!("{first}::{}", segment(second.trim()).0)).collect()
+    code.split(&format!("{of}::")).skip(1).flat_map(named).collect()
+}
+
+fn segment(path: &str) -> String {
+    path.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
 }
 
 /// Members of a brace group, the opening brace already taken.
@@ -240,33 +149,51 @@ fn members(group: &str) -> Vec<String> {
     all
 }
 
-fn rule_of(file: &str) -> Option<(&'static str, &'static [&'static str])> {
-    MAY_IMPORT
-        .iter()
-        .filter(|(place, _)| file == *place || file.starts_with(&format!("{place}/")))
-        .max_by_key(|(place, _)| place.len())
-        .map(|(place, allowed)| (*place, *allowed))
+#[test]
+fn imports_keep_to_the_doors_of_other_crates() {
+    let mut wrong = Vec::new();
+    for (file, text) in sources() {
+        for (_, of, allowed) in MAY_IMPORT.iter().filter(|(folder, ..)| file.starts_with(folder)) {
+            let named = imports(&without_comments(shipped(&text)), of);
+            let others = named.iter().filter(|name| !allowed.contains(&name.as_str()));
+            wrong.extend(others.map(|name| format!("{file} must not name {of}::{name}")));
+        }
+    }
+    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
 #[test]
-fn imports_point_one_way() {
-    let free = ["lib.rs", "main.rs", "bootstrap.rs"];
+fn crates_use_what_the_manual_says() {
+    let manual = include_str!("../docs/development/architecture.md");
+    for folder in sources().iter().filter_map(|(file, _)| file.strip_suffix("/lib.rs")) {
+        let manifest = fs::read_to_string(format!("src/{folder}/Cargo.toml")).expect("a manifest");
+        let shipped = manifest.lines().take_while(|line| *line != "[dev-dependencies]");
+        let used: Vec<_> = shipped.filter_map(|line| line.strip_prefix("beegate-")).map(segment).collect();
+        let used = if used.is_empty() { "–".to_owned() } else { used.join(", ") };
+        let row = manual.lines().find(|line| line.starts_with(&format!("| `{folder}` |")));
+        assert!(row.is_some_and(|row| row.ends_with(&format!("| {used} |"))), "{folder} uses {used}");
+    }
+}
+
+#[test]
+fn links_of_the_manual_lead_to_files_and_headings() {
+    let anchor = |heading: &str| -> String {
+        let text = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        text.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+    };
+    let folders = [".", "deploy", "docs", "docs/development", "docs/development/adr"];
+    let files = folders.iter().flat_map(|folder| fs::read_dir(folder).expect("a folder"));
+    let files = files.map(|entry| entry.expect("an entry").path());
     let mut wrong = Vec::new();
-    for (file, text) in sources() {
-        if free.contains(&file.as_str())
-            || file.starts_with("bootstrap/")
-            || !crate_of(&file).is_empty()
-        {
-            continue;
-        }
-        let Some((_, allowed)) = rule_of(&file) else {
-            wrong.push(format!("{file} belongs to no module of the import table"));
-            continue;
-        };
-        for path in imports(&without_comments(shipped(&text))) {
-            let fits = |rule: &&str| path == **rule || path.starts_with(&format!("{rule}::"));
-            if !allowed.iter().any(fits) {
-                wrong.push(format!("{file} must not name crate::{path}"));
+    for page in files.filter(|file| file.extension().is_some_and(|e| e == "md")) {
+        let text = fs::read_to_string(&page).expect("readable");
+        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| !link.contains("://")) {
+            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
+            let file = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            let has_heading = |text: String| text.lines().any(|line| anchor(line) == heading);
+            if !(file.exists() && heading.is_empty() || fs::read_to_string(file).is_ok_and(has_heading)) {
+                wrong.push(format!("{}: {link}", page.display()));
             }
         }
     }
@@ -325,7 +252,7 @@ fn files_hold_one_idea() {
 }
 
 #[test]
-fn every_file_says_what_it_is_for() {
+fn files_say_what_they_are_for() {
     let mute: Vec<_> = sources()
         .into_iter()
         .filter(|(_, text)| !text.starts_with("//!"))
@@ -335,7 +262,7 @@ fn every_file_says_what_it_is_for() {
 }
 
 #[test]
-fn nothing_is_left_undone() {
+fn files_leave_nothing_undone() {
     let mut wrong = Vec::new();
     for (file, text) in sources() {
         for word in ["todo!(", "unimplemented!(", "dbg!(", "FIXME"] {
@@ -348,15 +275,15 @@ fn nothing_is_left_undone() {
 }
 
 #[test]
-fn the_guard_reads_imports_as_rustc_does() {
+fn imports_are_read_through_braces() {
     let code = "use crate::{wire::{sbe, frame::X}, model};\nlet y = crate::net::dial::z();";
-    let found: Vec<_> = imports(code).into_iter().collect();
-    assert_eq!(found, ["model", "net::dial", "wire::frame", "wire::sbe"]);
+    let found: Vec<_> = imports(code, "crate").into_iter().collect();
+    assert_eq!(found, ["model", "net", "wire"]);
 }
 
-/// Sections of `docs/protocol` by document, and the numbers of the decisions.
+/// Sections of `docs/development/protocol` by document, and the numbers of the decisions.
 fn documents() -> (BTreeSet<String>, BTreeSet<String>) {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/development");
     let mut sections = BTreeSet::new();
     let mut decisions = BTreeSet::new();
     for entry in fs::read_dir(root.join("protocol")).expect("the facts of the protocol") {

@@ -1,4 +1,4 @@
-//! docs/CONFIGURATION.md is made of the same tables as the code. `BEEGATE_UPDATE_DOCS=1 cargo test --lib
+//! docs/configuration.md is made of the same tables as the code. `BEEGATE_UPDATE_DOCS=1 cargo test --lib
 //! manual` writes it anew.
 
 use std::fmt::Write as _;
@@ -77,8 +77,8 @@ fn tables() -> String {
 
 #[test]
 fn the_manual_has_the_tables_of_the_code() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/CONFIGURATION.md");
-    let text = std::fs::read_to_string(&path).expect("docs/CONFIGURATION.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration.md");
+    let text = std::fs::read_to_string(&path).expect("docs/configuration.md");
     let (before, rest) = text.split_once(BEGIN).expect("the begin mark");
     let (within, after) = rest.split_once(END).expect("the end mark");
     let tables = tables();
@@ -92,7 +92,7 @@ fn the_manual_has_the_tables_of_the_code() {
     }
     let news = tables.lines().find(|line| !within.contains(line));
     panic!(
-        "docs/CONFIGURATION.md is not of this code: {news:?} and maybe more; \
+        "docs/configuration.md is not of this code: {news:?} and maybe more; \
          BEEGATE_UPDATE_DOCS=1 cargo test --lib manual"
     );
 }

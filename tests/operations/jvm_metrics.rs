@@ -1,4 +1,4 @@
-//! What a JVM gateway exports is exported here, too, or docs/MONITORING.md says why not.
+//! What a JVM gateway exports is exported here, too, or docs/monitoring.md says why not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,9 +37,9 @@ fn shape(family: &Family) -> Shape {
     (family.kind.clone(), (!family.samples.is_empty()).then_some(names))
 }
 
-/// Names, or their beginnings, that docs/MONITORING.md has in its table of what differs.
+/// Names, or their beginnings, that docs/monitoring.md has in its table of what differs.
 fn excused() -> Vec<String> {
-    let text = repository("docs/MONITORING.md");
+    let text = repository("docs/monitoring.md");
     let (_, rest) = text.split_once("## What differs from the JVM gateway").expect("the section");
     let (section, _) = rest.split_once("\n## ").expect("another section");
     let rows = section.lines().filter_map(|line| line.strip_prefix("| `")?.split_once(" | "));

@@ -1,5 +1,6 @@
 //! What an operator does with the binary: check, convert, ask for the status, reload, scrape.
 
+mod actors;
 mod commands;
 mod embedded;
 mod exposition;

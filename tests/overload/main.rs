@@ -75,7 +75,7 @@ fn is_slow(status: &Status) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_waits_too_long_inside_is_refused_but_not_what_ends_work() {
+async fn queue_time_refuses_what_waited_too_long_but_not_what_ends_work() {
     let settings = ["limits.max_queue_time=10ms", "threads.data=1"];
     let process = Arc::new(Process::start(&settings).await);
     process.deploy("late").await;

@@ -1,4 +1,4 @@
-"""What schemathesis must not take for a failure, and what it must not wait for (docs/TESTING.md).
+"""What schemathesis must not take for a failure, and what it must not wait for (docs/development/testing.md).
 
 The embedded broker says of what it lacks that it lacks it, with 501; a random key names a partition
 that does not exist, which is 503. Any other 5xx fails, and so does an answer that took too long.
