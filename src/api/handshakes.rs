@@ -1,10 +1,13 @@
-//! TLS handshakes that came to nothing, of all surfaces: counted, and logged now and then.
+//! TLS handshakes for HTTP. Those of any surface that come to nothing are counted, and logged now and then.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rustls::ServerConfig;
+use actix_http::Protocol;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 
 use beegate_config as config;
 use beegate_metrics::Registry;
@@ -15,9 +18,10 @@ use beegate_tls::{HANDSHAKE_TIMEOUT, Refused, ServerTls, refused};
 const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];
 
 /// TLS of a port for HTTP, and where its handshakes are counted.
+#[derive(Clone)]
 pub(super) struct Secured {
-    pub(super) config: ServerConfig,
-    pub(super) surface: Arc<Surface>,
+    acceptor: TlsAcceptor,
+    surface: Arc<Surface>,
 }
 
 impl Secured {
@@ -33,7 +37,26 @@ impl Secured {
         };
         let config = tls.server_config(ALPN).map_err(io::Error::other)?;
         let surface = metrics.tls().add(name, move || tls.not_after());
-        Ok(Some(Self { config, surface }))
+        Ok(Some(Self { acceptor: Arc::new(config).into(), surface }))
+    }
+
+    /// Shakes hands, and says which HTTP was agreed on.
+    pub(super) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        stream: S,
+        peer: Option<SocketAddr>,
+    ) -> Option<(TlsStream<S>, Protocol)> {
+        let error =
+            match tokio::time::timeout(HANDSHAKE_TIMEOUT, self.acceptor.accept(stream)).await {
+                Ok(Ok(stream)) => {
+                    let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+                    return Some((stream, if h2 { Protocol::Http2 } else { Protocol::Http1 }));
+                }
+                Ok(Err(error)) => Some(error),
+                Err(_elapsed) => None,
+            };
+        failed(&self.surface, peer, error.as_ref());
+        None
     }
 }
 

@@ -6,14 +6,11 @@
 //! name point to loopback, so that the browser takes this port for a part of that site (its `Host` is a name
 //! that strangers can own). `rest.allowed_origins` names pages that may (CORS).
 
-use std::any::Any;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use actix_web::dev::Extensions;
 use actix_web::http::header::{self, HeaderMap, HeaderValue};
 use actix_web::http::{Method, StatusCode};
-use actix_web::rt::net::TcpStream;
 use actix_web::{HttpRequest, HttpResponse};
 
 use crate::http::problem::Problem;
@@ -36,13 +33,6 @@ impl Arrived {
     pub(crate) fn at(local: Option<SocketAddr>) -> Self {
         let is_loopback = |at: SocketAddr| at.ip().to_canonical().is_loopback();
         Self { over_loopback: local.is_some_and(is_loopback) }
-    }
-
-    /// Remembers it for requests of a connection that actix-web accepted itself.
-    pub(crate) fn note(io: &dyn Any, data: &mut Extensions) {
-        if let Some(stream) = io.downcast_ref::<TcpStream>() {
-            data.insert(Self::at(stream.local_addr().ok()));
-        }
     }
 }
 

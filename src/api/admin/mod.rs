@@ -32,10 +32,11 @@ mod tap;
 mod testing;
 
 use std::io;
+use std::sync::Arc;
 
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::web::{self, Data};
-use actix_web::{App, HttpRequest, HttpResponse};
+use actix_web::{HttpRequest, HttpResponse};
 use futures::stream::BoxStream;
 use serde::Serialize;
 
@@ -79,10 +80,10 @@ pub fn serve_admin(
         fleet,
     });
     let access = Data::new(access::Access::new(&config.admin));
-    let application = move || {
-        let app = App::new().app_data(admin.clone()).app_data(access.clone());
-        app.default_service(web::to(guarded))
-    };
+    let application = Arc::new(move |app: &mut web::ServiceConfig| {
+        app.app_data(admin.clone()).app_data(access.clone());
+        app.default_service(web::to(guarded));
+    });
     let address = (config.admin.host.as_str(), config.admin.port);
     let tls = Secured::load("admin", "admin.tls", &config.admin.tls, &registry)?;
     listen::serve(application, address, tls, &gateway)

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::{self, Data};
-use actix_web::{App, HttpRequest, HttpResponse};
+use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 use serde_json::json;
 
@@ -89,10 +89,10 @@ pub fn serve_in_force(
     });
     let data = Data::from(monitoring.clone());
     let base = config.monitoring.base_path.clone();
-    let application = move || {
-        let app = App::new().app_data(data.clone()).app_data(base.clone());
-        app.default_service(web::to(handle))
-    };
+    let application = Arc::new(move |app: &mut web::ServiceConfig| {
+        app.app_data(data.clone()).app_data(base.clone());
+        app.default_service(web::to(handle));
+    });
     let address = (config.monitoring.host.as_str(), config.monitoring.port);
     let listening = listen::serve(application, address, tls, &monitoring.gateway)?;
     let watched = Arc::downgrade(&monitoring);

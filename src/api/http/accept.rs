@@ -20,14 +20,13 @@ use futures::future::LocalBoxFuture;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
-use tokio_rustls::TlsAcceptor;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{Connection, LastWord};
 use super::socket::{self, ClientIo, Timeouts};
 use super::upgrade::WithoutOffers;
 use crate::addresses::{Addresses, Counted};
-use crate::handshakes::{self, Secured};
+use crate::handshakes::Secured;
 use crate::lifecycle::Lifecycle;
 use crate::limits::activity::Activity;
 use crate::limits::farewell::{Farewell, Wish};
@@ -40,10 +39,9 @@ use beegate_actors::gateway::{Gateway, SessionHandle, SessionInfo};
 use beegate_config::{Abuse, Config};
 use beegate_error::GatewayError;
 use beegate_metrics::connections::{Connections, Reason};
-use beegate_metrics::tls::Surface;
 use beegate_model::{Frontend, Principal};
 use beegate_runtime::task;
-use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT};
+use beegate_tls as tls;
 
 /// What a client of HTTP/2 says first (RFC 9113, 3.4).
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -60,7 +58,7 @@ pub(super) struct Door {
     gateway: Gateway,
     lifecycle: Lifecycle,
     proxies: Proxies,
-    tls: Option<(TlsAcceptor, Arc<Surface>)>,
+    tls: Option<Secured>,
     limit: usize,
     places: Arc<Semaphore>,
     addresses: Arc<Addresses>,
@@ -94,7 +92,7 @@ impl Door {
             gateway,
             lifecycle,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
-            tls: tls.map(|tls| (Arc::new(tls.config).into(), tls.surface)),
+            tls,
             limit,
             places: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
             addresses: Addresses::new(config.limits.connections_per_address),
@@ -114,8 +112,8 @@ impl Door {
         };
         let opening = proxies::open(&self.proxies, &stream, peer, patience).await;
         let Opening { client, early } = opening.map_err(told).ok()?;
-        if let Some((tls, surface)) = &self.tls {
-            return secure(tls, surface, stream, early, client).await;
+        if let Some(tls) = &self.tls {
+            return secure(tls, stream, early, client).await;
         }
         let sniffed = sniff(&stream, early, patience).await;
         let (protocol, early) = sniffed.map_err(told).ok()?;
@@ -200,29 +198,16 @@ struct Admitted {
 
 /// TLS, and what ALPN agreed on.
 async fn secure(
-    tls: &TlsAcceptor,
-    surface: &Surface,
+    tls: &Secured,
     stream: TcpStream,
     early: Bytes,
     client: SocketAddr,
 ) -> Option<Opened> {
-    let accepting = tls.accept(Early::new(early, stream));
-    let error = match tokio::time::timeout(HANDSHAKE_TIMEOUT, accepting).await {
-        Ok(Ok(stream)) => {
-            let session = stream.get_ref().1;
-            let shown = session.peer_certificates().and_then(<[_]>::first);
-            let principal = shown.map(tls::principal);
-            let h2 = session.alpn_protocol() == Some(b"h2");
-            let protocol = if h2 { Protocol::Http2 } else { Protocol::Http1 };
-            // A certificate proves by which name we were reached.
-            let (arrived, io) = (Arrived::at(None), Box::new(stream));
-            return Some(Opened { client, principal, protocol, arrived, io });
-        }
-        Ok(Err(error)) => Some(error),
-        Err(_elapsed) => None,
-    };
-    handshakes::failed(surface, Some(client), error.as_ref());
-    None
+    let (stream, protocol) = tls.accept(Early::new(early, stream), Some(client)).await?;
+    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let principal = shown.map(tls::principal);
+    // A certificate proves by which name we were reached.
+    Some(Opened { client, principal, protocol, arrived: Arrived::at(None), io: Box::new(stream) })
 }
 
 /// Which HTTP a client speaks without TLS, by how it begins; with the bytes that were read for that.
