@@ -168,10 +168,14 @@ fn crates_use_what_the_manual_says() {
     for folder in sources().iter().filter_map(|(file, _)| file.strip_suffix("/lib.rs")) {
         let manifest = fs::read_to_string(format!("src/{folder}/Cargo.toml")).expect("a manifest");
         let shipped = manifest.lines().take_while(|line| *line != "[dev-dependencies]");
-        let used: Vec<_> = shipped.filter_map(|line| line.strip_prefix("beegate-")).map(segment).collect();
+        let used: Vec<_> =
+            shipped.filter_map(|line| line.strip_prefix("beegate-")).map(segment).collect();
         let used = if used.is_empty() { "–".to_owned() } else { used.join(", ") };
         let row = manual.lines().find(|line| line.starts_with(&format!("| `{folder}` |")));
-        assert!(row.is_some_and(|row| row.ends_with(&format!("| {used} |"))), "{folder} uses {used}");
+        assert!(
+            row.is_some_and(|row| row.ends_with(&format!("| {used} |"))),
+            "{folder} uses {used}"
+        );
     }
 }
 
@@ -192,7 +196,9 @@ fn links_of_the_manual_lead_to_files_and_headings() {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
             let file = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
             let has_heading = |text: String| text.lines().any(|line| anchor(line) == heading);
-            if !(file.exists() && heading.is_empty() || fs::read_to_string(file).is_ok_and(has_heading)) {
+            if !(file.exists() && heading.is_empty()
+                || fs::read_to_string(file).is_ok_and(has_heading))
+            {
                 wrong.push(format!("{}: {link}", page.display()));
             }
         }

@@ -12,7 +12,7 @@ use beegate_model::{BrokerId, MemberId, Millis, PartitionHealth, PartitionId, Pa
 use beegate_wire::broker_info::{self, BrokerInfo, COMMAND_API};
 use beegate_wire::swim::{Address, Properties, Version, encode_gossip};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 /// Gateways and brokers.
 const SIZES: [(u16, u16); 3] = [(10, 3), (100, 10), (1_000, 100)];

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Context, Handler, Supervised};
-use rand::RngCore as _;
+use rand::Rng as _;
 use serde_json::{Value, json};
 
 use super::alarm::Alarm;

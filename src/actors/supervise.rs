@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use actix::dev::{ContextFut, channel};
 use actix::{Actor, Addr, Context, Supervised};
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::time::Sleep;
 
 use super::cell::{ActorCell, Registry};

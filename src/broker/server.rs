@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 

@@ -79,7 +79,7 @@ fn others(now: Millis, view: &FleetView, own: f64) -> Option<(f64, f64)> {
 #[cfg(test)]
 mod tests {
     use rand::rngs::StdRng;
-    use rand::{Rng as _, SeedableRng as _};
+    use rand::{RngExt as _, SeedableRng as _};
 
     use super::super::announcement::{Announcement, Load};
     use super::super::pace::Pace;

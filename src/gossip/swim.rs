@@ -378,7 +378,7 @@ impl Swim {
     fn helpers(&mut self, target: &MemberId) -> Vec<Address> {
         let count = self.config.suspect_probes.saturating_sub(1);
         let others = self.members.iter().filter(|known| known.member.id != *target);
-        let chosen = others.choose_multiple(&mut self.rng, count);
+        let chosen = others.sample(&mut self.rng, count);
         chosen.into_iter().map(|known| known.member.address.clone()).collect()
     }
 
@@ -443,7 +443,7 @@ impl Swim {
             return;
         }
         let fanout = self.config.gossip_fanout;
-        let chosen = self.members.iter().choose_multiple(&mut self.rng, fanout);
+        let chosen = self.members.iter().sample(&mut self.rng, fanout);
         let peers: Vec<_> = chosen.into_iter().map(|known| known.member.address.clone()).collect();
         let updates = std::mem::take(&mut self.members.queue).into_values();
         for batch in batches(updates, self.config.limits.datagram_bytes_max) {

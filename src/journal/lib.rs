@@ -32,7 +32,7 @@ pub use text::Short;
 pub use trace::{SpanId, Trace, TraceId};
 
 use lines::Lines;
-use rand::Rng as _;
+use rand::RngExt as _;
 use sample::Sample;
 use tap::Taps;
 

@@ -21,7 +21,7 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use rand::Rng as _;
+use rand::RngExt as _;
 use tokio::sync::mpsc::{self, Receiver, error::TryRecvError};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

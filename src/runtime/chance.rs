@@ -25,12 +25,13 @@ pub use simulated::{Simulated, rng, seed};
 #[cfg(feature = "simulation")]
 mod simulated {
     use std::cell::RefCell;
+    use std::convert::Infallible;
 
     use rand::rngs::StdRng;
-    use rand::{Rng as _, RngCore, SeedableRng as _};
+    use rand::{SeedableRng as _, TryRng};
 
     thread_local! {
-        static GENERATOR: RefCell<StdRng> = RefCell::new(StdRng::from_os_rng());
+        static GENERATOR: RefCell<StdRng> = RefCell::new(rand::make_rng());
     }
 
     /// The generator that all simulated hosts of this thread share.
@@ -48,17 +49,19 @@ mod simulated {
         GENERATOR.set(StdRng::seed_from_u64(seed));
     }
 
-    impl RngCore for Simulated {
-        fn next_u32(&mut self) -> u32 {
-            GENERATOR.with_borrow_mut(|generator| generator.random())
+    impl TryRng for Simulated {
+        type Error = Infallible;
+
+        fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+            GENERATOR.with_borrow_mut(StdRng::try_next_u32)
         }
 
-        fn next_u64(&mut self) -> u64 {
-            GENERATOR.with_borrow_mut(|generator| generator.random())
+        fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+            GENERATOR.with_borrow_mut(StdRng::try_next_u64)
         }
 
-        fn fill_bytes(&mut self, bytes: &mut [u8]) {
-            GENERATOR.with_borrow_mut(|generator| generator.fill_bytes(bytes));
+        fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
+            GENERATOR.with_borrow_mut(|generator| generator.try_fill_bytes(bytes))
         }
     }
 }

@@ -47,6 +47,8 @@ pub async fn leaders(config: &Config, gateway: &Gateway) {
 pub struct Surfaces {
     pub grpc: SocketAddr,
     pub rest: SocketAddr,
+    /// Cancelled when the last connection of gRPC has ended.
+    pub grpc_ended: CancellationToken,
     stop: CancellationToken,
     web: ServerHandle,
 }
@@ -61,10 +63,17 @@ impl Surfaces {
     pub fn guarded(config: &Config, gateway: &Gateway, who: Option<Authenticator>) -> Self {
         let stop = CancellationToken::new();
         let served = grpc::serve_guarded(config, gateway.clone(), who.clone(), stop.clone());
-        let grpc = served.expect("gRPC listens").address();
+        let served = served.expect("gRPC listens");
+        let (grpc, grpc_ended) = (served.address(), served.stopped());
         let listening = http::serve_guarded(config, gateway.clone(), who, Lifecycle::default());
         let listening = listening.expect("REST listens");
-        Self { grpc, rest: listening.addresses[0], stop, web: listening.server.handle() }
+        Self {
+            grpc,
+            rest: listening.addresses[0],
+            grpc_ended,
+            stop,
+            web: listening.server.handle(),
+        }
     }
 
     /// A connection for gRPC.

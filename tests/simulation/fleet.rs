@@ -7,7 +7,7 @@ use beegate::fleet::{self, Announcement, Fleet, FleetMember, Load, PROPERTY, Pac
 use beegate::model::{
     BrokerId, BrokerView, ClusterView, MemberId, Millis, PartitionId, PartitionView,
 };
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use crate::gossip::world::{Weather, World};
 use crate::setting;

@@ -13,7 +13,7 @@ use beegate::error::{ErrorClass, GatewayError};
 use beegate::model::{Command, CommandKind, Frontend, Key, Reply};
 use beegate::wire::record::{ProcessInstanceCreationRecord, Record as _};
 use beegate::{broker, chance, metrics};
-use rand::Rng as _;
+use rand::RngExt as _;
 
 use crate::commands;
 use crate::ledger::Ledger;

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use beegate::chance;
 use beegate::model::PartitionId;
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use turmoil::Sim;
 
 use crate::hosts::{self, BROKER, GATEWAYS, PARTITIONS, Stage, gateway_name};

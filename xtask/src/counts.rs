@@ -7,6 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::gateway::target_folder;
 use crate::{cargo, root, skipped};
 
 /// The counts that are known: a line for each piece.
@@ -33,11 +34,11 @@ pub fn run(options: &[&str]) -> Result<()> {
         println!("skipped: {KNOWN} is for {ARCHITECTURE}");
         return Ok(());
     }
-    let mut bench = cargo();
-    bench.args(["run", "--quiet", "--profile", "bench", "--package", "benches"]);
-    // Parts that are compiled anew by themselves are put together otherwise.
-    bench.env("CARGO_INCREMENTAL", "0").stderr(std::process::Stdio::inherit());
-    let output = bench.current_dir(root()).output().context("cannot run cargo")?;
+    // With the gateway, so that both use the same compiled crates.
+    crate::run(cargo().args(["build", "--profile", "dist", "-p", "beegate", "-p", "benches"]))?;
+    let mut bench = Command::new(target_folder().join("dist/counts"));
+    bench.stderr(std::process::Stdio::inherit());
+    let output = bench.current_dir(root()).output().context("cannot run the bench")?;
     ensure!(output.status.success(), "the bench ended with {}", output.status);
     let output = String::from_utf8(output.stdout).context("the bench prints text")?;
     let path = root().join(KNOWN);

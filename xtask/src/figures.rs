@@ -28,7 +28,7 @@ const TICKS_PER_SECOND: u64 = 100;
 
 /// Measures and prints: all, or one part.
 pub fn run(part: Option<&str>) -> Result<()> {
-    let binary = gateway::build_as_shipped()?;
+    let binary = gateway::build()?;
     if part == Some("--idle") {
         return idle::run(&binary);
     }

@@ -11,22 +11,13 @@ use anyhow::{Context, Result, bail};
 
 use crate::{cargo, ports, root, run};
 
-/// Builds the release binary and returns its path; `BEEGATE_BINARY` names one that is built already.
+/// Builds the binary as it is shipped; `BEEGATE_BINARY` names one that is built already.
 pub fn build() -> Result<PathBuf> {
-    build_as("release")
-}
-
-/// The same as it is shipped, for measurements.
-pub fn build_as_shipped() -> Result<PathBuf> {
-    build_as("dist")
-}
-
-fn build_as(profile: &str) -> Result<PathBuf> {
     if let Some(binary) = std::env::var_os("BEEGATE_BINARY") {
         return Ok(binary.into());
     }
-    run(cargo().args(["build", "--profile", profile, "--bin", "beegate"]))?;
-    Ok(target_folder().join(profile).join("beegate"))
+    run(cargo().args(["build", "--profile", "dist", "--bin", "beegate"]))?;
+    Ok(target_folder().join("dist/beegate"))
 }
 
 /// Where cargo puts what it builds: one folder for all.

@@ -8,23 +8,23 @@
 //! connection to this actor, a [`JobDelivery`] from here to the client; dropping either gives back.
 
 mod batch;
+mod gauges;
 mod give_back;
 mod wait;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 
 use actix::{Actor, Context, Handler, Supervised};
-use serde_json::{Value, json};
 
 use batch::{command, is_exhausted, read, terms};
+use gauges::Gauges;
 use wait::wait;
 
 pub use give_back::{GiveBack, NOT_SENT, Owed, Why};
 
 use super::alarm::Alarm;
-use super::cell::Observe;
 use super::gateway::{ActivatedJob, Delivered, JobDelivery};
 use super::job_caller::{CallerLeft, JobCaller};
 use super::mailbox::{Mail, Mailbox};
@@ -129,35 +129,6 @@ struct ActivationParts {
     waiting: WaitingPolls,
 }
 
-#[derive(Debug)]
-struct Gauges {
-    lives: AtomicU64,
-    polls: AtomicU64,
-    waiting: AtomicU64,
-    asking: AtomicU64,
-    asked: AtomicU64,
-    delivered_jobs: AtomicU64,
-    notifications: AtomicU64,
-    give_back: GiveBack,
-    /// The gateway stops. Here, because it outlives a restart of the actor.
-    retired: AtomicBool,
-}
-
-impl Observe for Gauges {
-    fn observe(&self) -> Value {
-        let read = |counter: &AtomicU64| counter.load(Relaxed);
-        json!({
-            "polls": read(&self.polls),
-            "open": read(&self.waiting),
-            "questions_under_way": read(&self.asking),
-            "questions": read(&self.asked),
-            "jobs_delivered": read(&self.delivered_jobs),
-            "jobs_given_back": self.give_back.count(),
-            "notifications": read(&self.notifications),
-        })
-    }
-}
-
 /// A poll's request and its client.
 struct Open {
     request: ActivateJobs,
@@ -184,17 +155,7 @@ pub fn start(shared: &Shared, submitter: Submitter, give_back: GiveBack) -> Mail
     let late = give_back.clone();
     shared.on_late_jobs(Box::new(move |partition, reply| late.reply(partition, &reply)));
     shared.measure(give_back.metrics());
-    let gauges = Arc::new(Gauges {
-        lives: AtomicU64::new(0),
-        polls: AtomicU64::new(0),
-        waiting: AtomicU64::new(0),
-        asking: AtomicU64::new(0),
-        asked: AtomicU64::new(0),
-        delivered_jobs: AtomicU64::new(0),
-        notifications: AtomicU64::new(0),
-        give_back: give_back.clone(),
-        retired: AtomicBool::new(false),
-    });
+    let gauges = Arc::new(Gauges::new(give_back.clone()));
     let waiting = WaitingPolls::default();
     shared.measure(Arc::new(waiting.clone()));
     let observed: Arc<Gauges> = Arc::clone(&gauges);

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use actix::{Actor, Context, Handler, Supervised};
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use rand::Rng as _;
+use rand::RngExt as _;
 use serde_json::Value;
 use uuid::Uuid;
 

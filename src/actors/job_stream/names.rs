@@ -3,7 +3,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use uuid::Uuid;
 
 use beegate_model::DEFAULT_GROUP;

@@ -214,7 +214,7 @@ impl ClientSocket {
         }
         let unread = self.was_reset();
         log::debug!(
-            "event=jobs_in_doubt peer={peer} deliveries={} reset={unread}",
+            "event=jobs_unconfirmed peer={peer} deliveries={} reset={unread}",
             unconfirmed.len()
         );
         for delivery in unconfirmed {

@@ -42,7 +42,7 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 use tokio::sync::{Notify, oneshot};

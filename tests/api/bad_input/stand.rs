@@ -178,6 +178,14 @@ impl Stand {
         }
     }
 
+    /// Stops in the order of the binary: its threads end after the last connection.
+    pub async fn drain(self) {
+        self.surfaces.close().await;
+        self.shutdown.as_ref().expect("it runs").retire();
+        self.surfaces.grpc_ended.cancelled().await;
+        self.stop_under_clients().await;
+    }
+
     async fn finish(&mut self) {
         self.surfaces.close().await;
         let shutdown = self.shutdown.take().expect("stopped once");

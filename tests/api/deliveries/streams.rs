@@ -170,7 +170,7 @@ async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
     })
     .await;
     drop(client);
-    let stopped = tokio::spawn(stand.stop_under_clients());
+    let stopped = tokio::spawn(stand.drain());
     for end in ends {
         let end = tokio::time::timeout(PATIENCE, end).await.expect("ends").expect("no panic");
         assert_eq!(end.map_err(|status| status.to_string()), Ok(true), "an empty OK");

@@ -3,7 +3,7 @@
 pub mod world;
 
 use beegate::model::Millis;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::{pinned_seeds, setting};
 use world::{Weather, World};

@@ -9,7 +9,7 @@ use beegate::gossip::{
 use beegate::model::{MemberId, MemberState, Millis};
 use beegate::wire::swim::{Address, Member, Properties, Request, Response, Version};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 /// Lines of the trace kept for a failure.
 const TRACE_LINES: usize = 40;

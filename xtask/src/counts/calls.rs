@@ -1,4 +1,4 @@
-//! What whole calls need in the release binary, from socket to socket, as valgrind counts it.
+//! What whole calls need in the shipped binary, from socket to socket, as valgrind counts it.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -102,14 +102,18 @@ fn read_profile(profile: &str) -> Result<[f64; COUNTED.len()]> {
     };
     let calls_of = |functions: &[&str]| -> f64 {
         let calls = profile.split("\ncfn=").filter_map(|call| call.split_once("\ncalls="));
-        let calls = calls.filter(|(function, _)| functions.contains(function));
+        let calls = calls.filter(|(function, _)| {
+            functions.iter().any(|one| function.split('@').next() == Some(one))
+        });
         calls
             .filter_map(|(_, count)| count.split(' ').next()?.parse::<f64>().ok())
             .fold(0.0, |a, b| a + b)
     };
     let allocations = calls_of(&["mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned"]);
+    // Only under valgrind is a look at the clock a system call.
+    let system_calls = total("sysCount")? - calls_of(&["clock_gettime"]);
     // Sockets use `send`; a thread is woken by a `write` to its eventfd.
-    Ok([total("Ir")?, total("Ge")?, total("sysCount")?, allocations, calls_of(&["write"])])
+    Ok([total("Ir")?, total("Ge")?, system_calls, allocations, calls_of(&["write"])])
 }
 
 #[cfg(test)]
@@ -117,8 +121,8 @@ mod tests {
     #[test]
     fn a_profile_gives_its_totals_and_the_calls_from_all_places() {
         let profile = "events: Ir Ge sysCount sysTime\nfn=a\ncfn=mi_malloc_aligned\ncalls=3 0\n0 9\n\
-                       cfn=writev\ncalls=8 0\nfn=b\ncfn=mi_realloc_aligned\ncalls=4 0\n\
+                       cfn=clock_gettime@@GLIBC_2.17\ncalls=1 0\nfn=b\ncfn=mi_realloc_aligned\ncalls=4 0\n\
                        cfn=write\ncalls=2 25\ntotals: 900 50 6 1\n";
-        assert_eq!(super::read_profile(profile).unwrap(), [900.0, 50.0, 6.0, 7.0, 2.0]);
+        assert_eq!(super::read_profile(profile).unwrap(), [900.0, 50.0, 5.0, 7.0, 2.0]);
     }
 }
