@@ -49,9 +49,7 @@ pub fn run(options: &[&str]) -> Result<()> {
     if !guard {
         whole.extend(calls::copies()?);
     }
-    // The other counts of whole calls are small, so one more is many percent.
-    let whole =
-        whole.iter().map(|(name, count)| ((name.as_str(), *count), name.ends_with("instructions")));
+    let whole = whole.iter().map(|(name, count)| ((name.as_str(), *count), calls::is_steady(name)));
     for ((name, count), guarded) in
         output.lines().filter_map(piece).map(|piece| (piece, true)).chain(whole)
     {

@@ -11,8 +11,8 @@ use crate::{cache, gateway};
 
 /// Calls that are counted together, one after the other. Of several such windows the lowest counts, because
 /// timers and gossip fall into some.
-const CALLS: usize = 30;
-const WINDOWS: usize = 6;
+const CALLS: usize = 15;
+const WINDOWS: usize = 12;
 /// So that the slowness of valgrind changes nothing.
 const SETTINGS: &[&str] =
     &["threads.data=1", "limits.max_queue_time=0s", "cluster.membership.probe_timeout=30s"];
@@ -42,6 +42,13 @@ pub fn count() -> Result<Vec<(String, f64)>> {
             .extend(COUNTED.map(|what| format!("{}: {what}", call.name())).into_iter().zip(lowest));
     }
     Ok(counts)
+}
+
+/// Whether a count is the same on every run, within a percent or two. Small numbers are not. Nor are the
+/// instructions of Topology, of which timers are too large a part, and of a push, which two threads share.
+pub fn is_steady(name: &str) -> bool {
+    let varies = [Call::Topology, Call::Push].iter().any(|call| name.starts_with(call.name()));
+    name.ends_with(COUNTED[0]) && !varies
 }
 
 /// How often `memcpy` moves each byte of variables: what larger ones add to all that is copied.

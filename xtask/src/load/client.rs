@@ -1,10 +1,14 @@
 //! Clients that make one kind of call again and again. An answer that is no success is an error.
+//!
+//! gRPC is spoken with h2 alone: head and message leave in one write, so the gateway always does the same work.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use beegate_proto::gateway::{self as pb, gateway_client::GatewayClient};
+use beegate_proto::gateway as pb;
+use bytes::Bytes;
+use h2::client::SendRequest;
+use prost::Message;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tonic::transport::Channel;
 
 use super::stub::{BATCH, KEY, Stub};
 use crate::gateway::Gateway;
@@ -51,12 +55,23 @@ impl Call {
     }
 }
 
+/// Bytes that the gateway may send before they are read.
+const WINDOW: u32 = 16 << 20;
+
 /// Has one call in flight at most.
-pub struct Client {
-    call: Call,
-    grpc: GatewayClient<Channel>,
-    rest: Option<TcpStream>,
-    stub: Stub,
+pub enum Client {
+    Grpc(SendRequest<Bytes>, Request),
+    Rest(TcpStream, Request),
+    /// The broker begins the call; streams on all connections take its jobs.
+    Push(Stub),
+}
+
+#[derive(Clone)]
+pub struct Request {
+    rpc: &'static str,
+    bytes: Bytes,
+    /// Bytes that its answer has at least.
+    least: usize,
 }
 
 impl Client {
@@ -68,99 +83,127 @@ impl Client {
         count: usize,
         connections: usize,
     ) -> Result<Vec<Self>> {
-        let mut channels = Vec::new();
+        let (request, mut senders) = (Request::new(call, stub.variables.to_string()), Vec::new());
         for _ in 0..connections {
-            let mut grpc =
-                GatewayClient::connect(format!("http://127.0.0.1:{}", gateway.grpc)).await?;
+            let mut http = h2::client::Builder::new();
+            http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
+            let (sender, connection) = http.handshake(dial(gateway.grpc).await?).await?;
+            // If one of these tasks fails, so do the calls.
+            tokio::spawn(connection);
             if call == Call::Push {
-                let r#type = "charge-card".to_owned();
-                let request = pb::StreamActivatedJobsRequest {
-                    r#type,
-                    timeout: 60_000,
-                    ..Default::default()
-                };
-                let mut jobs = grpc.stream_activated_jobs(request).await?.into_inner();
-                // If it fails, so do the pushes.
-                tokio::spawn(async move { while let Ok(Some(_)) = jobs.message().await {} });
+                tokio::spawn(rpc(sender.clone(), request.clone()));
             }
-            channels.push(grpc);
+            senders.push(sender);
         }
         let mut clients = Vec::new();
-        for grpc in channels.into_iter().cycle().take(count) {
-            let rest = match call {
-                Call::RestCreate => Some(TcpStream::connect(("127.0.0.1", gateway.rest)).await?),
-                _ => None,
-            };
-            clients.push(Self { call, grpc, rest, stub: stub.clone() });
+        for sender in senders.into_iter().cycle().take(count) {
+            clients.push(match call {
+                Call::RestCreate => Self::Rest(dial(gateway.rest).await?, request.clone()),
+                Call::Push => Self::Push(stub.clone()),
+                _ => Self::Grpc(sender, request.clone()),
+            });
         }
         Ok(clients)
     }
 
     pub(super) async fn call(&mut self) -> Result<()> {
-        let variables = self.stub.variables.to_string();
-        match self.call {
-            Call::Topology => drop(self.grpc.topology(timed(pb::TopologyRequest {})).await?),
+        match self {
+            Self::Grpc(sender, request) => rpc(sender.clone(), request.clone()).await,
+            Self::Rest(stream, request) => post(stream, request).await,
+            Self::Push(stub) => stub.push().await,
+        }
+    }
+}
+
+impl Request {
+    fn new(call: Call, variables: String) -> Self {
+        let (r#type, worker, timeout) = ("charge-card".to_owned(), "worker".to_owned(), 60_000);
+        match call {
+            Call::Topology => Self::grpc("Topology", &pb::TopologyRequest {}),
             Call::Create => {
                 let bpmn_process_id = "order".to_owned();
-                let request = pb::CreateProcessInstanceRequest {
+                let create = pb::CreateProcessInstanceRequest {
                     bpmn_process_id,
                     version: -1,
                     variables,
                     ..Default::default()
                 };
-                self.grpc.create_process_instance(timed(request)).await?;
+                Self::grpc("CreateProcessInstance", &create)
             }
             Call::Complete => {
-                let request =
+                let complete =
                     pb::CompleteJobRequest { job_key: KEY.0, variables, ..Default::default() };
-                self.grpc.complete_job(timed(request)).await?;
+                Self::grpc("CompleteJob", &complete)
             }
-            Call::Activate => self.activate().await?,
-            Call::RestCreate => self.post(&variables).await?,
-            Call::Push => self.stub.push().await?,
+            Call::Activate => {
+                let poll = pb::ActivateJobsRequest {
+                    r#type,
+                    worker,
+                    timeout,
+                    max_jobs_to_activate: BATCH as i32,
+                    ..Default::default()
+                };
+                Self { least: BATCH * variables.len(), ..Self::grpc("ActivateJobs", &poll) }
+            }
+            Call::Push => {
+                let stream = pb::StreamActivatedJobsRequest {
+                    r#type,
+                    worker,
+                    timeout,
+                    ..Default::default()
+                };
+                Self::grpc("StreamActivatedJobs", &stream)
+            }
+            Call::RestCreate => {
+                let body = format!(r#"{{"processDefinitionId":"order","variables":{variables}}}"#);
+                let text = format!(
+                    "POST /v2/process-instances HTTP/1.1\r\nHost: localhost\r\n\
+                     Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+                    body.len()
+                );
+                Self { rpc: "", bytes: text.into(), least: 0 }
+            }
         }
-        Ok(())
     }
 
-    async fn activate(&mut self) -> Result<()> {
-        let request = pb::ActivateJobsRequest {
-            r#type: "charge-card".to_owned(),
-            worker: "worker".to_owned(),
-            timeout: 60_000,
-            max_jobs_to_activate: BATCH as i32,
-            ..Default::default()
-        };
-        let (mut answer, mut jobs) =
-            (self.grpc.activate_jobs(timed(request)).await?.into_inner(), 0);
-        while let Some(message) = answer.message().await? {
-            jobs += message.jobs.len();
-        }
-        ensure!(jobs == BATCH, "{jobs} jobs came");
-        Ok(())
-    }
-
-    async fn post(&mut self, variables: &str) -> Result<()> {
-        let stream = self.rest.as_mut().context("no connection")?;
-        let body = format!(r#"{{"processDefinitionId":"order","variables":{variables}}}"#);
-        let request = format!(
-            "POST /v2/process-instances HTTP/1.1\r\nHost: localhost\r\n\
-             Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        stream.write_all(request.as_bytes()).await?;
-        let mut answer = Vec::with_capacity(1024);
-        while !complete(&answer)? {
-            ensure!(stream.read_buf(&mut answer).await? > 0, "closed in the middle of an answer");
-        }
-        Ok(())
+    fn grpc(rpc: &'static str, message: &impl Message) -> Self {
+        let length = (message.encoded_len() as u32).to_be_bytes();
+        Self { rpc, bytes: [&[0], &length[..], &message.encode_to_vec()].concat().into(), least: 1 }
     }
 }
 
+async fn dial(port: u16) -> Result<TcpStream> {
+    let stream = TcpStream::connect(("127.0.0.1", port)).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
 /// With a deadline, as Zeebe's clients send it.
-fn timed<T>(message: T) -> tonic::Request<T> {
-    let mut request = tonic::Request::new(message);
-    request.set_timeout(harness::PATIENCE);
-    request
+async fn rpc(sender: SendRequest<Bytes>, Request { rpc, bytes, least }: Request) -> Result<()> {
+    let head = http::Request::post(format!("http://localhost/gateway_protocol.Gateway/{rpc}"))
+        .header("content-type", "application/grpc")
+        .header("te", "trailers")
+        .header("grpc-timeout", "10M");
+    let (answer, mut sending) = sender.ready().await?.send_request(head.body(())?, false)?;
+    sending.send_data(bytes, true)?;
+    let ((head, mut body), mut received) = (answer.await?.into_parts(), 0);
+    while let Some(data) = body.data().await.transpose()? {
+        received += data.len();
+        body.flow_control().release_capacity(data.len())?;
+    }
+    let end = body.trailers().await?.unwrap_or(head.headers);
+    let is_ok = end.get("grpc-status").is_some_and(|status| status == "0");
+    ensure!(is_ok && received >= least, "{rpc} ended after {received} bytes: {end:?}");
+    Ok(())
+}
+
+async fn post(stream: &mut TcpStream, request: &Request) -> Result<()> {
+    stream.write_all(&request.bytes).await?;
+    let mut answer = Vec::with_capacity(1024);
+    while !complete(&answer)? {
+        ensure!(stream.read_buf(&mut answer).await? > 0, "closed in the middle of an answer");
+    }
+    Ok(())
 }
 
 /// Whether this is a whole answer; one that is no success is an error.
