@@ -66,11 +66,11 @@ async fn nothing_stays_of_calls_that_were_given_up_and_no_job_is_lost() {
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     // A fixed sequence of moments from at once to a little after the answer.
-    let mut moment = 1u64;
+    let (mut moment, mut latest) = (1u64, 30_000);
     for round in 0..CALLS / 20 {
         let calls = (0..20).map(|index| {
             moment = moment.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let patience = Duration::from_micros((moment >> 33) % 30_000);
+            let patience = Duration::from_micros((moment >> 33) % latest);
             let stand = &stand;
             async move {
                 // Dropping the call is what a client does that cancels.
@@ -78,6 +78,10 @@ async fn nothing_stays_of_calls_that_were_given_up_and_no_job_is_lost() {
             }
         });
         futures::future::join_all(calls).await;
+        // On a busy machine the answer comes later.
+        if stand.count("process_instances") == 0 {
+            latest *= 2;
+        }
     }
     stand.quiet().await;
     // Jobs that were on their way to a client that left come back; what a client took but did not
