@@ -237,6 +237,10 @@ impl Tokens {
             asking: tokio::sync::Mutex::default(),
         });
         let mut memory = locked(&self.memory);
+        // Calls that waited for the keys together share one entry, so that one of them asks for tenants.
+        if let Some(first) = memory.known.get(&digest) {
+            return Ok(first);
+        }
         // The key may have been withdrawn meanwhile.
         if memory.withdrawals == withdrawals {
             memory.known.insert(digest, Arc::clone(&known));

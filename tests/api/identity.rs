@@ -55,6 +55,7 @@ fn whole<F: Future<Output = ()>>(
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
     actix_rt::System::new().block_on(async {
         let provider = Provider::start(&signer(), tls).await;
+        config.authentication.timeout = harness::PATIENCE;
         configure(&mut config, &provider);
         config.validate().expect("a valid configuration");
         let (gateway, shutdown) = beside(&config, &broker).await;
@@ -168,12 +169,20 @@ fn a_token_counts_however_it_is_shown_and_without_the_name_of_its_key() {
 fn tenants_are_asked_for_once_and_bridge_an_outage() {
     whole(
         false,
-        |config, provider| provider.identity(config),
+        |config, provider| {
+            provider.identity(config);
+            provider.state.lock().unwrap().slow = true;
+        },
         |whole, provider| async move {
             let token = signer().token(&claims("good"));
             provider.grant(&token, &["t1"]);
             let calls = (0..20).map(|_| whole.topology(&token));
-            for answer in futures::future::join_all(calls).await {
+            let keys_come = async {
+                // Behind the others on their connection, so they all wait for the keys by then.
+                whole.topology("no token").await.expect_err("refused at once");
+                provider.state.lock().unwrap().slow = false;
+            };
+            for answer in futures::join!(futures::future::join_all(calls), keys_come).0 {
                 answer.expect("passes");
             }
             assert_eq!(whole.get("/v2/topology", &token).await.status, 200);

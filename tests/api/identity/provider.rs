@@ -27,6 +27,8 @@ pub struct State {
     pub tenants: BTreeMap<String, Vec<&'static str>>,
     /// Answers nothing any more.
     pub down: bool,
+    /// Lets new connections wait.
+    pub slow: bool,
     /// Requests, by path.
     pub asked: BTreeMap<String, usize>,
 }
@@ -52,6 +54,8 @@ impl Provider {
                 let (stream, _) = listener.accept().await.expect("accepts");
                 let (serving, tls) = (serving.clone(), tls.clone());
                 tokio::spawn(async move {
+                    harness::eventually("it may answer", || !serving.state.lock().unwrap().slow)
+                        .await;
                     match tls {
                         None => serving.serve(stream).await,
                         // A client that does not trust it goes away.
