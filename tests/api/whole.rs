@@ -21,6 +21,8 @@ pub fn config() -> Config {
     (config.broker.command_port, config.broker.internal_port) = (0, 0);
     (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
     config.threads.grpc = 1;
+    // On a busy machine it would shed load; `tests/overload` is about that.
+    config.limits.max_queue_time = std::time::Duration::ZERO;
     config
 }
 
