@@ -164,7 +164,7 @@ async fn a_string_of_twenty_million_characters_needs_no_more_than_it_is_paid_for
         .body(format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#));
     let status = post.send().await.expect("an answer").status();
     assert!(status.as_u16() >= 400, "{status}");
-    assert!(begin.elapsed() < SOON, "{:?}", begin.elapsed());
+    assert!(process.cpu() < SOON, "{:?} of processor time", process.cpu());
     let cost = process.peak().saturating_sub(before);
     println!("20 MB: {} MiB", cost / MIB);
     // As it came, decoded, translated, on its way to the broker, each with room to grow; and the

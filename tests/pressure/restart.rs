@@ -295,7 +295,8 @@ async fn a_rolling_restart_costs_nothing() {
     balancer.look().await;
     let tally = Arc::new(Tally::default());
     let everybody = load(&address, &tally);
-    for _ in 0..2 {
+    for round in 1..=2 {
+        harness::eventually("there is load", || tally.created.load(Relaxed) > 100 * round).await;
         first = restart(&balancer, first).await;
         second = restart(&balancer, second).await;
     }
@@ -323,6 +324,5 @@ async fn a_rolling_restart_costs_nothing() {
         failed.len(),
         broken.len(),
     );
-    assert!(created > 200, "there was little load: {created}");
     assert_eq!((&*failed, &*broken), (&Vec::<String>::new(), &Vec::new()));
 }

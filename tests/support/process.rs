@@ -97,7 +97,9 @@ impl Process {
     /// The same with a broker that there is already.
     pub async fn beside(broker: Arc<Broker>, settings: &[&str]) -> Self {
         let contact = format!("cluster.initial_contact_points={}", broker.contact());
-        let settings = [&["broker.enabled=false", &contact], settings].concat();
+        // On a busy machine it would shed load, which only one test is about.
+        let settings =
+            [&["broker.enabled=false", "limits.max_queue_time=0s", &contact], settings].concat();
         Self::spawn(Some(broker), "", &settings).await
     }
 
