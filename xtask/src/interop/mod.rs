@@ -59,13 +59,9 @@ fn embedded() -> Result<()> {
     libraries.run(&target)?;
     process_test::check(&binary, &gateway, &events)?;
     newest::check(&libraries, &binary)?;
+    tours.schema(&target)?;
     traces::check(&tours, &binary)?;
-    // The one computes, the other waits for timeouts at gateways of its own.
-    std::thread::scope(|scope| {
-        let replayed = scope.spawn(|| recorded::run(&tours, &binary));
-        tours.schema(&target)?;
-        replayed.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })?;
+    recorded::run(&tours, &binary)?;
     let took = gateway.stop()?;
     println!("stopped within {:.1} s of SIGTERM", took.as_secs_f64());
     Ok(())
