@@ -61,7 +61,8 @@ async fn flood(process: &Process) -> (Vec<tokio::task::JoinHandle<Result<(), Sta
     }
     // All are answered or held when nothing has changed for a while.
     let (mut refused, mut changed) = (0, Instant::now());
-    while changed.elapsed() < Duration::from_secs(3) {
+    let quiet = |refused| if CALLS - refused > 16 { PATIENCE } else { Duration::from_secs(3) };
+    while changed.elapsed() < quiet(refused) {
         tokio::time::sleep(Duration::from_millis(50)).await;
         let now = calls.iter().filter(|call| call.is_finished()).count();
         if now != refused {

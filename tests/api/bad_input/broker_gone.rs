@@ -61,7 +61,13 @@ where
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
-    let mut stand = Stand::start(|config| config.cluster.request_timeout = TIMEOUT).await;
+    // A port of the system's choice might go to the broker of another test while this one is gone.
+    let ports = harness::ports::free(2).expect("free ports");
+    let mut stand = Stand::start(|config| {
+        config.cluster.request_timeout = TIMEOUT;
+        (config.broker.command_port, config.broker.internal_port) = (ports[0], ports[1]);
+    })
+    .await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     let client = stand.client().await;
 
