@@ -5,12 +5,15 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::task::Poll;
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use socket2::{Domain, Socket, Type};
 use tokio::net::TcpStream;
 
 /// Connections that wait to be accepted.
 const BACKLOG: i32 = 2048;
+/// How long the handshakes of TCP that have begun may take before a port closes: enough for a local network.
+const ROUND_TRIP: Duration = Duration::from_millis(3);
+/// How long those who connected before a port closed may take for PROXY header, TLS and first bytes.
+pub(crate) const LAST_HANDSHAKE: Duration = Duration::from_secs(2);
 
 /// Listens on all addresses of this host. Port 0 takes a free one, the same for all.
 ///
@@ -68,18 +71,64 @@ pub(crate) async fn accept(
 
 /// Ends listening. Gives those who have connected and were not accepted yet: the system would reset them.
 pub(crate) async fn close(listeners: Vec<tokio::net::TcpListener>) -> Vec<(TcpStream, SocketAddr)> {
-    // What the system knows is looked at only when the thread has nothing else to do.
-    tokio::time::sleep(Duration::from_millis(1)).await;
+    #[cfg(target_os = "linux")]
+    if let Err(error) = listeners.iter().try_for_each(drop_syns) {
+        log::debug!("event=syn_filter_refused cause=\"{error}\"");
+    }
+    tokio::time::sleep(ROUND_TRIP).await;
     let mut late = Vec::new();
-    while let Some(Ok(connection)) = accept(&listeners).now_or_never() {
-        late.push(connection);
+    for listener in listeners {
+        if let Err(error) = empty_backlog(listener, &mut late) {
+            log::warn!("event=backlog_not_accepted cause=\"{error}\"");
+        }
     }
     late
+}
+
+/// Lets nobody new into the backlog, or they could enter between the last accept and the close. Their
+/// systems try again, and are refused before anything was sent.
+#[cfg(target_os = "linux")]
+fn drop_syns(listener: &tokio::net::TcpListener) -> io::Result<()> {
+    use socket2::{SockFilter, SockRef};
+    // Classic BPF, over the header of TCP.
+    const LOAD_BYTE: u16 = 0x30;
+    const JUMP_IF_SET: u16 = 0x45;
+    const KEEP_BYTES: u16 = 0x06;
+    const FLAGS_OFFSET: u32 = 13;
+    const SYN: u32 = 0x02;
+    SockRef::from(listener).attach_filter(&[
+        SockFilter::new(LOAD_BYTE, 0, 0, FLAGS_OFFSET),
+        SockFilter::new(JUMP_IF_SET, 0, 1, SYN),
+        SockFilter::new(KEEP_BYTES, 0, 0, 0),
+        SockFilter::new(KEEP_BYTES, 0, 0, u32::MAX),
+    ])
+}
+
+/// Asks the system itself: the runtime hears of a connection later, and lets a task take only so many.
+fn empty_backlog(
+    listener: tokio::net::TcpListener,
+    into: &mut Vec<(TcpStream, SocketAddr)>,
+) -> io::Result<()> {
+    let listener = listener.into_std()?;
+    for _ in 0..=BACKLOG {
+        match listener.accept() {
+            Ok((stream, peer)) => {
+                stream.set_nonblocking(true)?;
+                into.push((TcpStream::from_std(stream)?, peer));
+            }
+            Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
+            Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use std::net::TcpStream;
+
+    use futures::FutureExt as _;
 
     use super::*;
 
@@ -93,6 +142,24 @@ mod tests {
             (0..3).map(|_| TcpStream::connect(address).expect("connects")).collect();
         assert_eq!(close(vec![listener]).await.len(), clients.len());
         assert!(TcpStream::connect(address).is_err(), "nobody listens any more");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn who_connects_while_the_port_closes_is_refused_not_reset() {
+        let bound = bind("127.0.0.1", 0).expect("a free port").remove(0);
+        let address = bound.local_addr().expect("bound");
+        let listener = tokio::net::TcpListener::from_std(bound).expect("a listener");
+        match drop_syns(&listener) {
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                return eprintln!("skipped: this system keeps socket filters from us");
+            }
+            attached => attached.expect("a filter"),
+        }
+        let mut connecting = Box::pin(tokio::net::TcpStream::connect(address));
+        assert!(tokio::time::timeout(ROUND_TRIP, &mut connecting).await.is_err(), "it got in");
+        assert!(close(vec![listener]).await.is_empty());
+        assert_eq!(connecting.await.expect_err("closed").kind(), ErrorKind::ConnectionRefused);
     }
 
     #[test]

@@ -72,6 +72,8 @@ pub struct Server {
 #[derive(Clone, Debug)]
 pub struct ServerHandle {
     end: CancellationToken,
+    /// Tells that the port is closed.
+    closed: CancellationToken,
     /// Cuts what is left.
     abort: CancellationToken,
     stopped: CancellationToken,
@@ -92,6 +94,12 @@ impl Future for Server {
 }
 
 impl ServerHandle {
+    /// Begins a graceful stop, and waits only until the port is closed.
+    pub async fn close(&self) {
+        self.end.cancel();
+        self.closed.cancelled().await;
+    }
+
     /// Takes no more connections. Those that there are get their time to end if it is `graceful`.
     pub async fn stop(&self, graceful: bool) {
         if !graceful {
@@ -117,6 +125,7 @@ impl Server {
     {
         let handle = ServerHandle {
             end: CancellationToken::new(),
+            closed: CancellationToken::new(),
             abort: CancellationToken::new(),
             stopped: CancellationToken::new(),
         };
@@ -195,6 +204,7 @@ impl Accept {
                 self.pass(stream, place, &service);
             }
         }
+        self.handle.closed.cancel();
         self.workers.clear();
         self.tasks.close();
         tokio::select! {

@@ -386,6 +386,14 @@ impl Frontends {
         )
     }
 
+    async fn close_ports(&self) {
+        self.grpc_shutdown.cancel();
+        if let Some(rest) = &self.rest {
+            rest.handle.close().await;
+        }
+        self.grpc.closed().await;
+    }
+
     /// Not ready first, then no new connections, then the end of the calls that run, then the actors;
     /// the monitoring port last, so that the stop can be watched.
     ///
@@ -399,10 +407,13 @@ impl Frontends {
         self.grpc.announce_end();
         self.fleet.leave();
         tokio::time::sleep(delay).await;
+        let began = Instant::now();
+        // Before anybody is sent away: workers ask again at once, and must not meet a port that is closing.
+        if tokio::time::timeout(CUT_OFF, self.close_ports()).await.is_err() {
+            log::warn!("event=ports_close_late");
+        }
         log::info!("event=draining cause=\"{cause}\" timeout_ms={}", millis(timeout));
         self.lifecycle.drain(&cause);
-        let began = Instant::now();
-        self.grpc_shutdown.cancel();
         actors.retire();
         let rest = async {
             if let Some(rest) = &self.rest {

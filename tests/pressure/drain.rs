@@ -5,11 +5,13 @@ use std::time::{Duration, Instant};
 use beegate::api::grpc::proto as pb;
 use harness::Retry;
 use serde_json::Value;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 use tonic::transport::Channel;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
-use crate::process::{Process, complete, creation, take};
+use crate::process::{Process, address, complete, creation, take};
 
 async fn state(process: &Process) -> Option<Value> {
     let answer = reqwest::get(format!("{}/drain", process.admin)).await.ok()?;
@@ -196,4 +198,53 @@ async fn the_end_has_a_time() {
     println!("cut off after {took:?}");
     assert!(took >= Duration::from_secs(1) && took < Duration::from_secs(10), "{took:?}");
     assert!(stuck.await.expect("not cancelled").is_err());
+}
+
+/// A gateway that drains, and a connection that was made before and has said nothing yet. A proxy that
+/// makes one for each call does not repeat what it sent.
+async fn connected_before_the_end(port: fn(&Process) -> &str) -> (Process, TcpStream) {
+    let settings = ["drain.delay=0s", "proxies.trusted=127.0.0.1", "grpc.proxy_protocol=accept"];
+    let process = Process::start(&settings).await;
+    let connection = TcpStream::connect(address(port(&process))).await.expect("connects");
+    process.signal("TERM");
+    process.logged("event=draining").await;
+    (process, connection)
+}
+
+#[tokio::test]
+async fn grpc_serves_the_first_call_of_a_connection_that_came_in_time() {
+    let (mut process, connection) = connected_before_the_end(|process| &process.grpc).await;
+    let (mut calls, driver) = h2::client::handshake(connection).await.expect("HTTP/2");
+    let head = http::Request::post(format!("{}/gateway_protocol.Gateway/Topology", process.grpc));
+    let head = head.header("content-type", "application/grpc").body(()).expect("a head");
+    let (answer, mut body) = calls.send_request(head, false).expect("a stream");
+    body.send_data(vec![0; 5].into(), true).expect("an empty message");
+    tokio::spawn(driver);
+    let mut answer = answer.await.expect("an answer").into_body();
+    while answer.data().await.transpose().expect("its message").is_some() {}
+    assert_eq!(answer.trailers().await.expect("its end").expect("trailers")["grpc-status"], "0");
+    assert!(TcpStream::connect(address(&process.grpc)).await.is_err(), "the port is closed");
+    assert_eq!(process.ended().await, Some(0));
+}
+
+#[tokio::test]
+async fn rest_serves_the_first_request_of_a_connection_that_came_in_time() {
+    let (mut process, mut connection) = connected_before_the_end(|process| &process.rest).await;
+    let request = b"GET /v2/topology HTTP/1.1\r\nhost: localhost\r\n\r\n";
+    connection.write_all(request).await.expect("sent");
+    let mut answer = String::new();
+    connection.read_to_string(&mut answer).await.expect("an answer");
+    assert!(
+        answer.starts_with("HTTP/1.1 200 ") && answer.contains("connection: close"),
+        "{answer}"
+    );
+    assert_eq!(process.ended().await, Some(0));
+}
+
+#[tokio::test]
+async fn a_silent_connection_does_not_hold_up_the_end() {
+    let (mut process, _silent) = connected_before_the_end(|process| &process.grpc).await;
+    let begin = Instant::now();
+    assert_eq!(process.ended().await, Some(0));
+    assert!(begin.elapsed() < Duration::from_secs(8), "{:?}", begin.elapsed());
 }

@@ -76,6 +76,7 @@ pub struct GrpcServer {
     address: SocketAddr,
     /// Ends with the frontend.
     end: Mutex<mpsc::Receiver<()>>,
+    closed: CancellationToken,
     stopped: CancellationToken,
     serving: watch::Sender<bool>,
 }
@@ -90,6 +91,11 @@ impl GrpcServer {
     /// From now on health checks say NOT_SERVING. All is served as before.
     pub fn announce_end(&self) {
         self.serving.send_replace(false);
+    }
+
+    /// Resolves when the port is closed after a shutdown.
+    pub async fn closed(&self) {
+        self.closed.cancelled().await;
     }
 
     /// Cancelled when the last connection has ended after a shutdown.
@@ -138,10 +144,11 @@ pub fn serve_guarded(
     let (serving, health) = watch::channel(true);
     let handshake = Handshake::new(config, gateway.metrics())?;
     let tls = if handshake.is_secure() { "on" } else { "off" };
+    let closed = CancellationToken::new();
     let acceptor = Arc::new(Acceptor {
         handshake,
         pool: Pool::new(gateway.fleet().clone()),
-        common: Arc::new(common(config, gateway, authenticator, health, &shutdown)?),
+        common: Arc::new(common(config, gateway, authenticator, health, &closed)?),
         config: config.clone(),
         allowance: Allowance::new(&config.grpc, &config.abuse, config.compatibility),
         ended,
@@ -149,6 +156,7 @@ pub fn serve_guarded(
         addresses: Addresses::new(config.limits.connections_per_address),
         tasks: TaskTracker::new(),
         shutdown,
+        closed: closed.clone(),
         abort: CancellationToken::new(),
     });
     let grace = config.drain.timeout;
@@ -169,7 +177,7 @@ pub fn serve_guarded(
         return Err(ServeError::Stopped);
     }
     log::info!("event=grpc_listens at={local} tls={tls}");
-    Ok(GrpcServer { address: local, end: Mutex::new(end), stopped, serving: announced })
+    Ok(GrpcServer { address: local, end: Mutex::new(end), closed, stopped, serving: announced })
 }
 
 fn common(
@@ -225,8 +233,10 @@ struct Acceptor {
     places: Arc<Semaphore>,
     addresses: Arc<Addresses>,
     tasks: TaskTracker,
-    /// Announces the end to connections.
+    /// Closes the port.
     shutdown: CancellationToken,
+    /// Then announces the end to connections.
+    closed: CancellationToken,
     /// Cuts the connections that are left.
     abort: CancellationToken,
 }
@@ -259,6 +269,7 @@ impl Acceptor {
         for (stream, peer) in listeners::close(listeners).await {
             self.admit(stream, peer);
         }
+        self.closed.cancel();
         self.tasks.close();
         if tokio::time::timeout(grace, self.tasks.wait()).await.is_err() {
             log::warn!("event=grpc_calls_cut_off connections={}", self.tasks.len());
@@ -316,11 +327,14 @@ impl Acceptor {
     }
 
     async fn serve(&self, stream: TcpStream, peer: SocketAddr, thread: usize) {
+        let too_late = async {
+            self.closed.cancelled().await;
+            tokio::time::sleep(listeners::LAST_HANDSHAKE).await;
+        };
         let shaken = tokio::select! {
-            // With neither it is done at once, and the client is told that the gateway leaves.
             biased;
             shaken = self.shake(stream, peer) => shaken,
-            () = self.shutdown.cancelled() => None,
+            () = too_late => None,
         };
         let Some(Shaken { socket, io, peer, principal, counted: _counted }) = shaken else {
             return;
@@ -347,7 +361,7 @@ impl Acceptor {
             lifetime,
             watch: FloodWatch::new(&self.allowance),
             ended: Arc::clone(&self.ended),
-            shutdown: self.shutdown.clone(),
+            shutdown: self.closed.clone(),
             abort: self.abort.clone(),
         };
         driver::serve(drive, calls).await;

@@ -33,6 +33,7 @@ use crate::limits::farewell::{Farewell, Wish};
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::limits::frame_guard::FrameGuard;
 use crate::limits::lifetime::{Facts, Lifetime, Stay, Terms, Verdict};
+use crate::listeners::LAST_HANDSHAKE;
 use crate::pages::Arrived;
 use crate::proxies::{self, Early, Opening, Proxies, Refused};
 use beegate_actors::gateway::{Gateway, SessionHandle, SessionInfo};
@@ -47,8 +48,6 @@ use beegate_tls as tls;
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The code of HTTP/2 for clients that overdo something (RFC 9113, 7).
 const ENHANCE_YOUR_CALM: u32 = 11;
-/// How long a client that connected before the gateway began to leave may take to say which HTTP it speaks.
-const LATE: Duration = Duration::from_millis(500);
 /// Longer than a gateway lives.
 const FAR: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
@@ -288,7 +287,7 @@ where
     let place = Arc::clone(&door.places).try_acquire_owned().ok();
     let too_late = async {
         door.lifecycle.drains().await;
-        tokio::time::sleep(LATE).await;
+        tokio::time::sleep(LAST_HANDSHAKE).await;
     };
     let opened = tokio::select! {
         biased;

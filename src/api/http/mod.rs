@@ -75,6 +75,9 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Connections that wait to be told that there are too many. More are left to the system.
 const WAITING_MAX: usize = 1024;
 
+/// How long a new connection is spared by a drain. To actix-http it is idle until its first head is read.
+const FIRST_REQUEST: Duration = Duration::from_millis(500);
+
 /// How often expired documents are looked for. Nobody gets one in between, either.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -144,8 +147,11 @@ pub fn serve_guarded(
             .h1_allow_half_closed(true)
             // Idle connections of HTTP/1.1 end then, others with their answer.
             .graceful_shutdown_signal(move || {
-                let leaving = leaving.clone();
-                async move { leaving.drains().await }
+                let (leaving, opened) = (leaving.clone(), tokio::time::Instant::now());
+                async move {
+                    leaving.drains().await;
+                    tokio::time::sleep_until(opened + FIRST_REQUEST).await;
+                }
             })
             .on_connect_ext(|io: &ClientIo, data| {
                 if let Some(connection) = io.take_connection() {

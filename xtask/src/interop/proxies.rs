@@ -40,17 +40,8 @@ pub fn alone() -> Result<()> {
     gateway.stop().map(drop)
 }
 
-/// Both proxies, in front of gateways of the brokers with these internal addresses. nginx makes a connection
-/// for each call, and one that the system takes in the moment in which a gateway closes its port is reset: so
-/// there is a second try.
+/// Both proxies, in front of gateways of the brokers with these internal addresses.
 pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
-    once(tours, binary, brokers).or_else(|error| {
-        println!("once more, because: {error:#}");
-        once(tours, binary, brokers)
-    })
-}
-
-fn once(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     if skipped(program("haproxy"))? || skipped(program("nginx"))? {
         return Ok(());
     }
