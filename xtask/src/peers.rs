@@ -72,9 +72,13 @@ pub fn run(words: &[&str]) -> Result<()> {
         VERSIONS.iter().filter(|version| only.is_none_or(|only| only == version.name)).collect();
     ensure!(!chosen.is_empty(), "there are no peers of this version");
     let mut lines = vec!["| brokers | commands | creations | as a member |".to_owned()];
-    for version in chosen {
-        let report = in_front_of(version, &binary, short)
-            .with_context(|| format!("in front of {}", version.full))?;
+    // One after the other: members that get no processor time suspect each other.
+    let started = chosen.iter().map(|version| start_peers(version)).collect::<Result<Vec<_>>>()?;
+    let reports = xtask::side_by_side(chosen.iter().zip(started), |(version, (peers, points))| {
+        in_front_of(version, peers, &points, &binary, short)
+            .with_context(|| format!("in front of {}", version.full))
+    })?;
+    for (version, report) in chosen.iter().zip(reports) {
         let Report { sent, arrived, spread, member } = report;
         ensure!(sent == arrived, "{arrived} of {sent} commands arrived at {}", version.full);
         lines.push(format!(
@@ -88,14 +92,23 @@ pub fn run(words: &[&str]) -> Result<()> {
     Ok(())
 }
 
-fn in_front_of(version: &Version, binary: &Path, short: bool) -> Result<Report> {
+/// Peers of a version, and their addresses.
+fn start_peers(version: &Version) -> Result<(Peers, Vec<String>)> {
     let first = consecutive_ports(MEMBERS)?;
-    let mut peers = Peers::start(version, first, MEMBERS, PARTITIONS[0])?;
-    let points: Vec<String> =
-        (0..MEMBERS).map(|member| format!("127.0.0.1:{}", first + member)).collect();
+    let points = (0..MEMBERS).map(|member| format!("127.0.0.1:{}", first + member));
+    Ok((Peers::start(version, first, MEMBERS, PARTITIONS[0])?, points.collect()))
+}
+
+fn in_front_of(
+    version: &Version,
+    mut peers: Peers,
+    points: &[String],
+    binary: &Path,
+    short: bool,
+) -> Result<Report> {
     let log = cache()?.join(format!("peers-{}.log", version.name));
     let settings = ["grpc.host=127.0.0.1", "rest.host=127.0.0.1", "long_polling.timeout=20s"];
-    let gateway = Gateway::start(binary, Behind::Cluster(&points), &settings, log)?;
+    let gateway = Gateway::start(binary, Behind::Cluster(points), &settings, log)?;
     let began = Instant::now();
     let mut client = Client::connect(gateway.grpc, gateway.rest)?;
 

@@ -37,10 +37,9 @@ pub fn run(options: &[&str]) -> Result<()> {
     tours.run(&target)?;
     check_membership(&cluster)?;
     libraries.run(&target)?;
-    rolling::run(&tours, &binary, &points)?;
-    proxies::run(&tours, &binary, &points)?;
     xds::run(&binary, &points)?;
-    fleet::run(&tours, &binary, &points)?;
+    let restarts = [rolling::run, proxies::run, fleet::run];
+    xtask::side_by_side(restarts, |suite| suite(&tours, &binary, &points))?;
     let took = gateway.stop()?;
     println!("stopped within {:.1} s of SIGTERM", took.as_secs_f64());
     cluster.stop()

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::proxies::{Proxy, program};
@@ -62,7 +62,7 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
         xtask::until("three gateways that know each other", NEWS, || knows(&gateways, SIZE))?;
     println!("three gateways know each other after {:.1} s", found.as_secs_f64());
     agree(&gateways)?;
-    let (balancer, [port, _]) = Proxy::haproxy(&places)?;
+    let (balancer, [port, _]) = Proxy::haproxy("fleet", &places)?;
     let mut load = Load::start(tours, port)?;
     std::thread::sleep(PAUSE);
 
@@ -90,15 +90,7 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     load.end()?;
     drop(balancer);
     println!("a fleet behind HAProxy: {:.1} s", began.elapsed().as_secs_f64());
-    std::thread::scope(|scope| {
-        let ends = gateways.into_iter().map(|gateway| scope.spawn(|| gateway.stop()));
-        let ends: Vec<_> = ends.collect();
-        let joined = |end: std::thread::ScopedJoinHandle<'_, Result<Duration>>| end.join();
-        ends.into_iter().map(joined).try_for_each(|end| match end {
-            Ok(stopped) => stopped.map(drop),
-            Err(_) => bail!("a thread that stops a gateway panicked"),
-        })
-    })
+    xtask::side_by_side(gateways, Gateway::stop).map(drop)
 }
 
 /// What a gateway tells of the fleet.

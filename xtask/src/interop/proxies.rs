@@ -55,7 +55,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
         Gateway::start(binary, Behind::Cluster(brokers), &settings, log)
     };
     let (first, second) = (start("1")?, start("2")?);
-    let (haproxy, ports) = Proxy::haproxy(&[first.ports(), second.ports()])?;
+    let (haproxy, ports) = Proxy::haproxy("proxies", &[first.ports(), second.ports()])?;
     through(tours, ports, first)?;
     drop(haproxy);
     // Each knows who the clients of both surfaces were, by the header of their connections.
@@ -126,7 +126,7 @@ pub(super) struct Proxy(Child);
 
 impl Proxy {
     /// HAProxy in front of two gateways or more, and its ports for gRPC and REST.
-    pub(super) fn haproxy(gateways: &[Ports]) -> Result<(Self, [u16; 2])> {
+    pub(super) fn haproxy(suite: &str, gateways: &[Ports]) -> Result<(Self, [u16; 2])> {
         let ports = two_ports()?;
         let mut pairs = vec![
             ("bind :26500\n".to_owned(), format!("bind 127.0.0.1:{}\n", ports[0])),
@@ -146,10 +146,11 @@ impl Proxy {
                 pairs.push((shipped, format!("{}\n", own.trim_end())));
             }
         }
-        let file = substituted("deploy/haproxy/haproxy.cfg", &pairs)?;
+        let name = format!("{suite}-haproxy");
+        let file = substituted("deploy/haproxy/haproxy.cfg", &name, &pairs)?;
         let mut command = Command::new(program("haproxy")?);
         command.arg("-db").arg("-f").arg(file);
-        Ok((Self::start(command, "haproxy", ports)?, ports))
+        Ok((Self::start(command, &name, ports)?, ports))
     }
 
     fn nginx(gateways: [&Gateway; 2]) -> Result<(Self, [u16; 2])> {
@@ -163,7 +164,7 @@ impl Proxy {
                 pairs.push((format!(" gateway-{number}:{port} "), format!(" 127.0.0.1:{own} ")));
             }
         }
-        let file = substituted("deploy/nginx/nginx.conf", &pairs)?;
+        let file = substituted("deploy/nginx/nginx.conf", "nginx", &pairs)?;
         let pid = file.with_extension("pid");
         let mut command = Command::new(program("nginx")?);
         let global = format!("daemon off; error_log stderr warn; pid {};", pid.display());
@@ -201,14 +202,13 @@ fn two_ports() -> Result<[u16; 2]> {
 }
 
 /// The shipped file with these texts in the place of others, each of which must be there.
-fn substituted(shipped: &str, pairs: &[(String, String)]) -> Result<PathBuf> {
+fn substituted(shipped: &str, name: &str, pairs: &[(String, String)]) -> Result<PathBuf> {
     let mut text = std::fs::read_to_string(root().join(shipped))?;
     for (shown, own) in pairs {
         ensure!(text.contains(shown.as_str()), "{shipped} has no `{shown}`");
         text = text.replace(shown.as_str(), own);
     }
-    let name = shipped.rsplit('/').next().unwrap_or(shipped);
-    let file = cache()?.join(format!("interop-{name}"));
+    let file = cache()?.join(format!("interop-{name}.conf"));
     std::fs::write(&file, text)?;
     Ok(file)
 }

@@ -1,6 +1,6 @@
 //! The exchanges recorded with 8.6.0, replayed against the release binary and its embedded broker.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::time::{Duration, Instant};
 
@@ -20,21 +20,34 @@ pub fn alone() -> Result<()> {
 
 /// Each suite against a gateway that is set up as the recorded one was.
 pub fn run(tours: &Tours, binary: &Path) -> Result<()> {
-    let suite = |name: &str, environment: &[(&str, &str)], behind, settings: &[&str]| {
-        let log = cache()?.join(format!("interop-recorded-{name}.log"));
-        let gateway = Gateway::start_in(environment, binary, behind, settings, log)?;
-        tours.replay(&Target::beegate(&gateway), name)?;
-        gateway.stop().map(drop)
-    };
-    suite("plain", &[], Behind::Embedded, &[])?;
-    suite(
-        "multitenancy",
-        &[],
-        Behind::Embedded,
-        &["multi_tenancy.enabled=true", "compatibility.exact=true"],
-    )?;
-    suite("no-brokers", &[], Behind::Nothing, &[])?;
+    let suites = [plain, multitenancy, no_brokers, identity, hard_times];
+    xtask::side_by_side(suites, |suite| suite(tours, binary)).map(drop)
+}
 
+fn log(suite: &str) -> Result<PathBuf> {
+    Ok(cache()?.join(format!("interop-recorded-{suite}.log")))
+}
+
+fn replay(tours: &Tours, suite: &str, start: impl Fn(PathBuf) -> Result<Gateway>) -> Result<()> {
+    let gateway = start(log(suite)?)?;
+    tours.replay(&Target::beegate(&gateway), suite)?;
+    gateway.stop().map(drop)
+}
+
+fn plain(tours: &Tours, binary: &Path) -> Result<()> {
+    replay(tours, "plain", |log| Gateway::start(binary, Behind::Embedded, &[], log))
+}
+
+fn multitenancy(tours: &Tours, binary: &Path) -> Result<()> {
+    let settings = ["multi_tenancy.enabled=true", "compatibility.exact=true"];
+    replay(tours, "multitenancy", |log| Gateway::start(binary, Behind::Embedded, &settings, log))
+}
+
+fn no_brokers(tours: &Tours, binary: &Path) -> Result<()> {
+    replay(tours, "no-brokers", |log| Gateway::start(binary, Behind::Nothing, &[], log))
+}
+
+fn identity(tours: &Tours, binary: &Path) -> Result<()> {
     let provider = Provider::start(tours)?;
     let base = url(provider.port);
     let realm = format!("{base}/realm");
@@ -45,19 +58,17 @@ pub fn run(tours: &Tours, binary: &Path) -> Result<()> {
         ("CAMUNDA_IDENTITY_BASEURL", base.as_str()),
         ("CAMUNDA_IDENTITY_AUDIENCE", "zeebe-api"),
     ];
-    suite("identity", &environment, Behind::Embedded, &[])?;
-    drop(provider);
-    hard_times(tours, binary)
+    replay(tours, "identity", |log| {
+        Gateway::start_in(&environment, binary, Behind::Embedded, &[], log)
+    })
 }
 
 /// What was recorded of a broker that has too much to do, and of one that is lost.
 fn hard_times(tours: &Tours, binary: &Path) -> Result<()> {
-    let log = cache()?.join("interop-recorded-broker.log");
-    let mut broker = Gateway::start(binary, Behind::Embedded, &[], log)?;
+    let mut broker = Gateway::start(binary, Behind::Embedded, &[], log("broker")?)?;
     let contact = [format!("127.0.0.1:{}", broker.internal)];
-    let log = cache()?.join("interop-recorded-hard-times.log");
     let exact = ["compatibility.exact=true"];
-    let gateway = Gateway::start(binary, Behind::Cluster(&contact), &exact, log)?;
+    let gateway = Gateway::start(binary, Behind::Cluster(&contact), &exact, log("hard-times")?)?;
     tours.hard_times(&Target::beegate(&gateway), None)?;
     tours.hard_times(&Target::beegate(&gateway), Some(broker.pid()))?;
     broker.kill()?;

@@ -90,7 +90,7 @@ impl Tours {
     }
 
     /// Asks a gateway, alone at its brokers, for everything that its OpenAPI document says, and for
-    /// what it says is wrong. The same questions every time; a few minutes at most.
+    /// what it says is wrong. The same questions every time.
     pub fn schema(&self, target: &Target) -> Result<()> {
         let bin = environment("schemathesis-venv", "schemathesis-requirements.txt")?;
         run(Command::new(bin.join("schemathesis"))
@@ -101,7 +101,7 @@ impl Tours {
             .arg("run")
             .arg(format!("{}/v2/openapi.json", target.rest))
             .args(["--checks", SCHEMA_CHECKS, "--phases", "examples,coverage,fuzzing"])
-            .args(["--max-examples", "30", "--seed", "1", "--max-time", "120"])
+            .args(["--max-examples", "30", "--seed", "1"])
             .args(["--request-timeout", "20", "--continue-on-failure", "--no-color"])
             .args(["--generation-database", "none", "--warnings", "off"]))
     }

@@ -84,19 +84,20 @@ async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
         .await?;
     checks.that(deployed.deployments().len() == 1, "a process is deployed")?;
 
-    let workers = [
-        tokio::spawn(
-            client
-                .worker()
-                .with_request_timeout(Duration::from_secs(5))
-                .with_job_timeout(Duration::from_secs(10))
-                .with_max_jobs_to_activate(4)
-                .with_concurrency_limit(2)
-                .with_job_type("charge-card".to_owned())
-                .with_handler(charge)
-                .build()
-                .run(),
-        ),
+    let charging = || {
+        client
+            .worker()
+            .with_request_timeout(Duration::from_secs(5))
+            .with_job_timeout(Duration::from_secs(10))
+            .with_max_jobs_to_activate(4)
+            .with_concurrency_limit(2)
+            .with_job_type("charge-card".to_owned())
+            .with_handler(charge)
+            .build()
+            .run()
+    };
+    let mut workers = vec![
+        tokio::spawn(charging()),
         tokio::spawn(
             client
                 .worker()
@@ -136,6 +137,8 @@ async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
     checks.that(outcome.charged && outcome.insured, "both workers' results are in the instance")?;
     checks.that(outcome.signed_by == "Ada", "the message correlated")?;
 
+    // A worker of zeebe-rs asks when it starts, and then every 15 s.
+    workers.push(tokio::spawn(charging()));
     let declined = client
         .create_process_instance()
         .with_bpmn_process_id("order".to_owned())
