@@ -6,9 +6,6 @@
 
 use std::fmt;
 
-use tokio::sync::mpsc;
-
-use beegate_error::GatewayError;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::JobRecord;
 
@@ -73,10 +70,6 @@ pub enum Unconfirmed {
     /// Nobody can know.
     Unknown,
 }
-
-/// Deliveries of one poll or stream, on the side of job activation. Boxed, because a channel has room
-/// for some from the start, and most polls wait without any.
-pub type DeliverySender = mpsc::Sender<Box<Result<JobDelivery, GatewayError>>>;
 
 /// Gives delivered jobs back after all. Dropping it means that the client has them.
 pub struct Recall {

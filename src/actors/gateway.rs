@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
-use tokio::sync::{mpsc, oneshot};
+use futures::stream::{FusedStream as _, StreamExt as _};
+use tokio::sync::oneshot;
 
 use super::admission::Permits;
-use super::delivery::DeliverySender;
 use super::dispatcher::Dispatch;
+use super::job_caller::{DeliveryReceiver, DeliverySender};
 use super::jobs::Jobs;
 use super::mailbox::Mailbox;
 use super::management::{Manage, Management};
@@ -491,7 +492,7 @@ impl SessionHandle {
         given_up: fn(&Jobs),
         open: impl FnOnce(&Jobs, DeliverySender),
     ) -> JobDeliveries {
-        let (sender, receiver) = mpsc::channel(room.max(1));
+        let (sender, receiver) = DeliverySender::channel(room.max(1));
         let gateway = &self.inner.gateway;
         let held = match held {
             Ok(_) if gateway.is_stopping() => Err(GatewayError::ShuttingDown),
@@ -503,8 +504,7 @@ impl SessionHandle {
                 held
             }
             Err(error) => {
-                // The channel is new, so it has room.
-                drop(sender.try_send(Box::new(Err(error))));
+                sender.fail(error);
                 Held::default()
             }
         };
@@ -551,7 +551,7 @@ pub struct OpenCall {
 /// Deliveries of one poll or stream. Ends when the poll is complete or failed.
 #[derive(Debug)]
 pub struct JobDeliveries {
-    receiver: mpsc::Receiver<Box<Result<JobDelivery, GatewayError>>>,
+    receiver: DeliveryReceiver,
     path: Arc<DataPath>,
     /// Tells the actor that serves it.
     given_up: fn(&Jobs),
@@ -563,7 +563,7 @@ pub struct JobDeliveries {
 impl JobDeliveries {
     /// The next delivery; `None` when the poll is complete.
     pub async fn next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
-        self.receiver.recv().await.map(|delivery| *delivery)
+        self.receiver.next().await.map(|delivery| *delivery)
     }
 
     /// The same for who polls.
@@ -571,7 +571,7 @@ impl JobDeliveries {
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
-        self.receiver.poll_recv(cx).map(|next| next.map(|delivery| *delivery))
+        self.receiver.poll_next_unpin(cx).map(|next| next.map(|delivery| *delivery))
     }
 
     /// The next delivery, if it is there already.
@@ -582,7 +582,7 @@ impl JobDeliveries {
 
 impl Drop for JobDeliveries {
     fn drop(&mut self) {
-        if !self.receiver.is_closed() {
+        if !self.receiver.is_terminated() {
             self.receiver.close();
             (self.given_up)(&self.path.jobs);
         }

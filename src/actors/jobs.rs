@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::activation::{self, Activate, GiveBack, JobActivation, JobsAvailable};
-use super::delivery::DeliverySender;
-use super::job_caller::{CallerLeft, JobCaller};
+use super::job_caller::{CallerLeft, DeliverySender, JobCaller};
 use super::job_stream::{self, JobStreamActor, Open, Pushed, Recreate};
 use super::mailbox::Mailbox;
 use super::shared::{Retire, Shared};

@@ -140,7 +140,8 @@ struct Open {
 pub struct JobActivation {
     parts: Arc<ActivationParts>,
     polls: LongPolls,
-    open: BTreeMap<PollId, Open>,
+    /// Boxed: ids only grow, which leaves the nodes of a tree half empty.
+    open: BTreeMap<PollId, Box<Open>>,
     /// Partitions with a leader, and who that is.
     leaders: BTreeMap<PartitionId, BrokerId>,
     /// Whether there is a reason for a sweep.
@@ -260,7 +261,7 @@ impl JobActivation {
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {
                 let _waits = self.parts.waiting.enter(&request.job_type);
-                self.open.insert(id, Open { request, caller, _waits });
+                self.open.insert(id, Box::new(Open { request, caller, _waits }));
             }
             Err(full) => caller.fail(GatewayError::Overloaded {
                 limit: "limits.polls_per_job_type",
@@ -298,8 +299,9 @@ impl JobActivation {
                 self.complete(poll);
             }
             Output::Exhausted { poll } => {
-                if let Some(Open { request, caller, .. }) = self.open.remove(&poll) {
-                    caller.fail(GatewayError::JobsExhausted { job_type: request.job_type });
+                if let Some(open) = self.open.remove(&poll) {
+                    open.caller
+                        .fail(GatewayError::JobsExhausted { job_type: open.request.job_type });
                 }
             }
         }

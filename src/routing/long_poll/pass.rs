@@ -29,7 +29,7 @@ impl LongPolls {
     /// Asks the next partitions of the pass, or ends the pass.
     pub(super) fn step(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
         while self.ask_next(id, now, out) {}
-        if self.polls.get(&id).is_some_and(Poll::is_parked) {
+        if self.polls.get(&id).is_some_and(|poll| poll.is_parked()) {
             self.end_pass(id, now, out);
         }
     }
@@ -92,6 +92,8 @@ impl LongPolls {
         if poll.expired {
             return self.expire(id, now, out);
         }
+        // A poll that waits needs no room for a list of all partitions.
+        poll.todo.shrink_to_fit();
         if poll.deadline.is_none() {
             let at = now + wait;
             poll.deadline = Some(at);

@@ -28,7 +28,8 @@ pub struct LongPolls {
     /// Partitions with a leader, sorted.
     pub(super) ring: Vec<PartitionId>,
     pub(super) queues: BTreeMap<QueueKey, Queue>,
-    pub(super) polls: BTreeMap<PollId, Poll>,
+    /// Boxed: ids only grow, which leaves the nodes of a tree half empty.
+    pub(super) polls: BTreeMap<PollId, Box<Poll>>,
     pub(super) asks: BTreeMap<AskId, Ask>,
     pub(super) timers: BTreeSet<(Millis, PollId)>,
     /// When questions become overdue.
@@ -185,7 +186,7 @@ impl LongPolls {
             exhausted: false,
             empty_truncations: 0,
         };
-        self.polls.insert(id, poll);
+        self.polls.insert(id, Box::new(poll));
         self.step(id, now, out);
         self.schedule_wake(&new.queue, now);
         Ok(id)
