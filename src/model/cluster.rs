@@ -170,11 +170,11 @@ impl ClusterView {
     /// partition cannot do.
     #[must_use]
     pub fn oldest_leader(&self) -> Option<(PartitionId, &BrokerView)> {
-        let leaders = self
-            .partitions
-            .iter()
-            .filter_map(|partition| Some((partition.id, self.broker(partition.leader?)?)));
-        leaders.min_by_key(|(_, leader)| leader.release())
+        let leaders = self.brokers.iter().filter_map(|broker| {
+            let led = self.partitions.iter().find(|one| one.leader == Some(broker.id))?;
+            Some((led.id, broker))
+        });
+        leaders.min_by_key(|(partition, leader)| (leader.release(), *partition))
     }
 
     /// The partition with this number, if it was ever seen.

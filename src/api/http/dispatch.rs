@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix_web::body::{BodySize, MessageBody as _};
-use actix_web::http::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue};
+use actix_web::http::header::{AUTHORIZATION, CACHE_CONTROL, HeaderName, HeaderValue, USER_AGENT};
 use actix_web::http::{ConnectionType, Method, StatusCode, Version};
 use actix_web::web::{Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
@@ -43,6 +43,9 @@ use beegate_error::GatewayError;
 use beegate_journal::{self as journal, Call as Journaled, Client, Headers, Operation, note};
 use beegate_model::{self as model, ClusterView, Command, CommandKind, Key, Route};
 use beegate_wire::DecodeError;
+
+const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
+const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 
 /// Answers a request, and leaves an entry of it in the journal.
 pub(super) async fn handle(
@@ -89,11 +92,11 @@ fn client<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> &'a Arc<Clien
 
 fn begin(request: &HttpRequest, frontend: &Frontend) -> Journaled {
     let client = client(request, frontend);
-    let header = |name| request.headers().get(name).map(HeaderValue::as_bytes);
+    let header = |name: HeaderName| request.headers().get(name).map(HeaderValue::as_bytes);
     let headers = Headers {
-        user_agent: header("user-agent"),
-        traceparent: header("traceparent"),
-        tracestate: header("tracestate"),
+        user_agent: header(USER_AGENT),
+        traceparent: header(TRACEPARENT),
+        tracestate: header(TRACESTATE),
         forwarded_for: frontend.proxies.client_of(client.peer, |name| {
             request.headers().get_all(name).map(HeaderValue::as_bytes).collect()
         }),

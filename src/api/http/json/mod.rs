@@ -1,7 +1,9 @@
 //! Request bodies in, response bodies out, both without a value tree.
 
+mod cursor;
 mod read;
 mod write;
 
-pub(super) use read::{FromJson, Unreadable, Variables, document, members, request};
+pub(super) use cursor::{Cursor, Unreadable};
+pub(super) use read::{FromJson, Variables, document, members, request};
 pub(super) use write::{Array, Members, Object, Style, object};

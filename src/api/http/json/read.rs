@@ -4,30 +4,25 @@
 //! [`FromJson`]. Unknown members are ignored, of duplicates the last wins, and what follows the
 //! first value is not looked at.
 
-use std::borrow::Cow;
 use std::fmt;
 
 use serde::Deserializer as _;
-use serde::de::{Deserialize, MapAccess, SeqAccess, Visitor};
+use serde::de::{SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::cursor::{Cursor, Unreadable};
 use beegate_wire::msgpack::json::{JsonDialect, JsonError, document_from_json};
 use beegate_wire::record::Document;
-
-/// The text is not JSON, or a member has a type that cannot be coerced.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::http) struct Unreadable;
-
-impl From<serde_json::Error> for Unreadable {
-    fn from(_: serde_json::Error) -> Self {
-        Unreadable
-    }
-}
 
 /// A type that a member of a request can have.
 pub(in crate::http) trait FromJson<'a>: Sized {
     /// Reads the one JSON value that `text` is, without blanks around it.
     fn from_json(text: &'a str) -> Result<Self, Unreadable>;
+
+    /// Takes the value of a member, which may be `null`.
+    fn take(cursor: &mut Cursor<'a>) -> Result<Option<Self>, Unreadable> {
+        Option::from_json(cursor.value()?)
+    }
 }
 
 /// Defines a request object: `field: Type = "member";`, each `Option`, with the value it has when
@@ -55,12 +50,12 @@ macro_rules! request {
         impl<$life> $crate::http::json::FromJson<$life> for $name<$life> {
             fn from_json(text: &$life str) -> Result<Self, $crate::http::json::Unreadable> {
                 let mut request = Self::default();
-                $crate::http::json::members(text.as_bytes(), |name, value| {
+                $crate::http::json::Cursor::walk(text, &mut |name, cursor| {
                     match name {
                         $($member => {
-                            request.$field = $crate::http::json::FromJson::from_json(value)?;
+                            request.$field = $crate::http::json::FromJson::take(cursor)?;
                         })*
-                        _ => {}
+                        _ => _ = cursor.value()?,
                     }
                     Ok(())
                 })?;
@@ -74,56 +69,11 @@ pub(in crate::http) use request;
 /// Calls `member` with the name and the text of each member of the object that `text` begins with.
 pub(in crate::http) fn members<'a>(
     text: &'a [u8],
-    member: impl FnMut(&str, &'a str) -> Result<(), Unreadable>,
+    mut member: impl FnMut(&str, &'a str) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
-    struct Members<F>(F);
-
-    impl<'de, F: FnMut(&str, &'de str) -> Result<(), Unreadable>> Visitor<'de> for Members<F> {
-        type Value = Result<(), Unreadable>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("an object")
-        }
-
-        fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self::Value, A::Error> {
-            let mut outcome = Ok(());
-            while let Some(Name(name)) = map.next_key()? {
-                let value: &'de RawValue = map.next_value()?;
-                // An unreadable member is remembered, for the rest must still be JSON.
-                outcome = outcome.and((self.0)(&name, value.get()));
-            }
-            Ok(outcome)
-        }
-    }
-
-    serde_json::Deserializer::from_slice(text).deserialize_map(Members(member))?
-}
-
-/// A member's name, borrowed where it has no escapes.
-struct Name<'a>(Cow<'a, str>);
-
-impl<'de> Deserialize<'de> for Name<'de> {
-    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Text;
-
-        impl<'de> Visitor<'de> for Text {
-            type Value = Name<'de>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a member name")
-            }
-
-            fn visit_borrowed_str<E>(self, text: &'de str) -> Result<Self::Value, E> {
-                Ok(Name(Cow::Borrowed(text)))
-            }
-
-            fn visit_str<E>(self, text: &str) -> Result<Self::Value, E> {
-                Ok(Name(Cow::Owned(text.to_owned())))
-            }
-        }
-
-        from.deserialize_str(Text)
-    }
+    // What follows the object need not be text.
+    let text = text.utf8_chunks().next().ok_or(Unreadable)?.valid();
+    Cursor::walk(text, &mut |name, cursor| member(name, cursor.value()?))
 }
 
 impl<'a, T: FromJson<'a>> FromJson<'a> for Option<T> {
@@ -258,20 +208,31 @@ impl<'a, T: FromJson<'a>> FromJson<'a> for Vec<T> {
     }
 }
 
-/// A `variables` object, still the client's text.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::http) struct Variables<'a>(&'a str);
+/// A `variables` object.
+#[derive(Clone, Debug)]
+pub(in crate::http) struct Variables<'a> {
+    text: &'a str,
+    /// There if it was converted while it was read. What is wrong with one is told later.
+    converted: Option<Document>,
+}
 
 impl<'a> FromJson<'a> for Variables<'a> {
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
-        if text.starts_with('{') { Ok(Self(text)) } else { Err(Unreadable) }
+        if text.starts_with('{') { Ok(Self { text, converted: None }) } else { Err(Unreadable) }
+    }
+
+    fn take(cursor: &mut Cursor<'a>) -> Result<Option<Self>, Unreadable> {
+        match cursor.document() {
+            Some((text, document)) => Ok(Some(Self { text, converted: Some(document) })),
+            None => Option::from_json(cursor.value()?),
+        }
     }
 }
 
 impl Variables<'_> {
     /// Whether the object has no members.
     pub(in crate::http) fn is_empty(&self) -> bool {
-        let inside = self.0.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
+        let inside = self.text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
         inside.is_some_and(|inside| inside.trim().is_empty())
     }
 }
@@ -280,7 +241,8 @@ impl Variables<'_> {
 pub(in crate::http) fn document(variables: Option<Variables<'_>>) -> Result<Document, JsonError> {
     match variables {
         None => Ok(Document::empty()),
-        Some(variables) => document_from_json(variables.0, JsonDialect::Strict),
+        Some(Variables { converted: Some(document), .. }) => Ok(document),
+        Some(Variables { text, .. }) => document_from_json(text, JsonDialect::Strict),
     }
 }
 

@@ -64,7 +64,7 @@ pub(in crate::http) fn object(
 fn text(out: &mut String, value: &str) {
     out.push('"');
     let mut rest = value;
-    while let Some(at) = rest.find(|c: char| c < ' ' || c == '"' || c == '\\') {
+    while let Some(at) = rest.bytes().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
         let (plain, special) = rest.split_at(at);
         out.push_str(plain);
         let (byte, after) = special.split_at(1);

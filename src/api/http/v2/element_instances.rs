@@ -55,7 +55,7 @@ pub(super) fn activate_ad_hoc(input: &Input<'_>) -> Result<Command, Problem> {
 pub(super) fn set_variables(input: &Input<'_>) -> Result<Command, Problem> {
     let request: SetVariablesRequest<'_> = input.required()?;
     let mut violations = Violations::default();
-    if request.variables.is_none_or(|variables| variables.is_empty()) {
+    if request.variables.as_ref().is_none_or(|variables| variables.is_empty()) {
         violations.missing("variables");
     }
     violations.operation_reference(request.operation_reference);

@@ -241,7 +241,7 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
     if activate.iter().any(|a| a.element_id.as_deref().is_none_or(str::is_empty)) {
         violations.missing("elementId");
     }
-    let without = |set: &SetVariables<'_>| set.variables.is_none_or(|v| v.is_empty());
+    let without = |set: &SetVariables<'_>| set.variables.as_ref().is_none_or(|v| v.is_empty());
     if activate.iter().flat_map(|a| a.variable_instructions.iter().flatten()).any(without) {
         violations.missing("variables");
     }

@@ -28,11 +28,16 @@ const NIL: u8 = 0xc0;
 /// # Errors
 /// [`JsonError`], but never [`JsonError::NotAnObject`].
 pub fn json_to_msgpack(text: &str, dialect: JsonDialect) -> Result<Bytes, JsonError> {
+    convert(text, dialect).map(|(msgpack, _)| msgpack)
+}
+
+/// The same, with the length of the value's text.
+fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError> {
     if text.len() > MAX_TEXT {
         return Err(JsonError::TooLong { limit: MAX_TEXT });
     }
     if dialect == JsonDialect::Lenient && text.trim_start().is_empty() {
-        return Ok(Bytes::from_static(&[EMPTY_MAP]));
+        return Ok((Bytes::from_static(&[EMPTY_MAP]), text.len()));
     }
     let (mut out, mut patches) =
         (Vec::with_capacity(text.len() + MAX_STR_HEADER + ROOM), Patches::default());
@@ -42,9 +47,10 @@ pub fn json_to_msgpack(text: &str, dialect: JsonDialect) -> Result<Bytes, JsonEr
         Converter { text: text.as_bytes(), pos, lenient, out: Output::new(&mut out) };
     match converter.run(dialect.max_depth(), &mut patches) {
         Ok(()) => {
+            let length = converter.pos;
             converter.out.finish();
             patches.apply(&mut out);
-            Ok(out.into())
+            Ok((out.into(), length))
         }
         Err(Stop::Fault(fault)) => Err(JsonError::syntax(text, fault.at, fault.what)),
         Err(Stop::Error(error)) => Err(error),
@@ -56,7 +62,15 @@ pub fn json_to_msgpack(text: &str, dialect: JsonDialect) -> Result<Bytes, JsonEr
 /// # Errors
 /// [`JsonError`].
 pub fn document_from_json(text: &str, dialect: JsonDialect) -> Result<Document, JsonError> {
-    let msgpack = json_to_msgpack(text, dialect)?;
+    leading_document(text, dialect).map(|(document, _)| document)
+}
+
+/// The document that `text` begins with, and how many of its bytes that takes.
+///
+/// # Errors
+/// [`JsonError`].
+pub fn leading_document(text: &str, dialect: JsonDialect) -> Result<(Document, usize), JsonError> {
+    let (msgpack, length) = convert(text, dialect)?;
     let found = match msgpack.first() {
         Some(0x90..=0x9f | 0xdc | 0xdd) => "ARRAY",
         Some(0xa0..=0xbf | 0xd9..=0xdb) => "STRING",
@@ -64,7 +78,7 @@ pub fn document_from_json(text: &str, dialect: JsonDialect) -> Result<Document, 
         Some(0xca | 0xcb) => "FLOAT",
         _ => "INTEGER",
     };
-    Document::from_msgpack(msgpack).map_err(|_| JsonError::NotAnObject { found })
+    Ok((Document::from_msgpack(msgpack).map_err(|_| JsonError::NotAnObject { found })?, length))
 }
 
 /// A container whose end was not read yet. Around the outermost one there is the default.

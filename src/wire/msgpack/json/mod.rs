@@ -13,7 +13,7 @@ mod text;
 mod to_json;
 
 pub use error::JsonError;
-pub use from_json::{document_from_json, json_to_msgpack};
+pub use from_json::{document_from_json, json_to_msgpack, leading_document};
 pub use to_json::{append_json, msgpack_to_json, write_json};
 
 /// How strict JSON is read.

@@ -1,0 +1,122 @@
+//! Walks over the members of a JSON object. Variables, most of a body, are converted where they stand;
+//! serde would have to pass over them first.
+
+use std::borrow::Cow;
+
+use serde::Deserialize as _;
+use serde_json::value::RawValue;
+
+use beegate_wire::msgpack::json::{JsonDialect, leading_document};
+use beegate_wire::record::Document;
+
+/// The text is not JSON, or a member has a type that cannot be coerced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::http) struct Unreadable;
+
+impl From<serde_json::Error> for Unreadable {
+    fn from(_: serde_json::Error) -> Self {
+        Unreadable
+    }
+}
+
+/// A place in an object, before the value of a member.
+pub(in crate::http) struct Cursor<'a> {
+    rest: &'a str,
+    /// A conversion makes room for all the rest, so an object gets only one.
+    converted: bool,
+}
+
+impl<'a> Cursor<'a> {
+    /// Has `member` take the value of each member of the object that `text` begins with.
+    pub(in crate::http) fn walk(
+        text: &'a str,
+        member: &mut dyn FnMut(&str, &mut Self) -> Result<(), Unreadable>,
+    ) -> Result<(), Unreadable> {
+        let mut cursor = Self { rest: text, converted: false };
+        cursor.take('{')?;
+        if cursor.take('}').is_ok() {
+            return Ok(());
+        }
+        loop {
+            let name = cursor.name()?;
+            cursor.take(':')?;
+            member(&name, &mut cursor)?;
+            if cursor.take(',').is_err() {
+                return cursor.take('}');
+            }
+        }
+    }
+
+    /// Takes the value as its text.
+    pub(in crate::http) fn value(&mut self) -> Result<&'a str, Unreadable> {
+        let value = <&RawValue>::deserialize(&mut serde_json::Deserializer::from_str(self.rest))?;
+        self.advance(value.get().len()).ok_or(Unreadable)
+    }
+
+    /// Takes the value as its text and as a document, if it is an object that can be converted.
+    pub(super) fn document(&mut self) -> Option<(&'a str, Document)> {
+        if !self.rest.starts_with('{') || std::mem::replace(&mut self.converted, true) {
+            return None;
+        }
+        let (document, length) = leading_document(self.rest, JsonDialect::Strict).ok()?;
+        Some((self.advance(length)?, document))
+    }
+
+    fn name(&mut self) -> Result<Cow<'a, str>, Unreadable> {
+        let quoted = self.value()?;
+        match quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+            Some(plain) if !plain.contains('\\') => Ok(plain.into()),
+            _ => Ok(serde_json::from_str::<String>(quoted)?.into()),
+        }
+    }
+
+    /// Passes over this token and the blanks around it.
+    fn take(&mut self, token: char) -> Result<(), Unreadable> {
+        let blank = |c| matches!(c, ' ' | '\t' | '\n' | '\r');
+        let behind = self.rest.trim_start_matches(blank).strip_prefix(token).ok_or(Unreadable)?;
+        self.rest = behind.trim_start_matches(blank);
+        Ok(())
+    }
+
+    fn advance(&mut self, length: usize) -> Option<&'a str> {
+        let (taken, rest) = self.rest.split_at_checked(length)?;
+        self.rest = rest;
+        Some(taken)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+    use serde::Deserialize;
+
+    use super::*;
+
+    const OBJECT: &str =
+        r#" { "a":1, "v" : {"x":[1.5,"\"}",null],"y":{}} ,"\u0062":"t","a":{"z":true}} 7"#;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(4_000))]
+
+        #[test]
+        fn cursor_takes_and_refuses_what_serde_does(
+            at in 0..OBJECT.len() - 2,
+            cut in 0..3_usize,
+            put in r#"[\[\]{}:,"'\\ \n\x0c0-9eü.-]{0,2}"#,
+        ) {
+            let text = format!("{}{put}{}", &OBJECT[..at], &OBJECT[at + cut..]);
+            let mut found = BTreeMap::new();
+            let walked = Cursor::walk(&text, &mut |name, cursor| {
+                let value = cursor.document().map_or_else(|| cursor.value(), |(text, _)| Ok(text));
+                found.insert(name.to_owned(), value?);
+                Ok(())
+            });
+            let mut reader = serde_json::Deserializer::from_str(&text);
+            let expected = BTreeMap::<String, &RawValue>::deserialize(&mut reader).ok();
+            let expected = expected.map(|all| all.into_iter().map(|(k, v)| (k, v.get())).collect());
+            prop_assert_eq!(walked.ok().map(|()| found), expected, "{}", text);
+        }
+    }
+}
