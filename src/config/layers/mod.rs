@@ -123,18 +123,19 @@ impl Merge {
     }
 
     fn file(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
+        let lines = Lines::of(text);
         let parsed = DeTable::parse(text).map_err(|e| ConfigError::Syntax {
             name: name.to_owned(),
-            line: e.span().map_or(1, |span| line_of(text, span.start)),
+            line: e.span().map_or(1, |span| lines.at(span.start)),
             cause: e.message().to_owned(),
         })?;
-        self.file_table(name, text, parsed.get_ref(), "")
+        self.file_table(name, &lines, parsed.get_ref(), "")
     }
 
     fn file_table(
         &mut self,
         name: &str,
-        text: &str,
+        lines: &Lines,
         table: &DeTable<'_>,
         prefix: &str,
     ) -> Result<(), ConfigError> {
@@ -143,11 +144,11 @@ impl Merge {
         entries.sort_by_key(|(key, _)| key.span().start);
         for (key, value) in entries {
             let path = join(prefix, key.get_ref());
-            let line = line_of(text, key.span().start);
+            let line = lines.at(key.span().start);
             let at = Source::File { name: name.to_owned(), line };
             match value.get_ref() {
                 DeValue::Table(inner) if self.is_table(&path) => {
-                    self.file_table(name, text, inner, &path)?;
+                    self.file_table(name, lines, inner, &path)?;
                 }
                 other => self.set(&path, owned(other), at)?,
             }
@@ -180,7 +181,10 @@ impl Merge {
             return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
         }
         let before = std::mem::replace(slot, value);
-        if let Err(cause) = self.config() {
+        // A check reads the whole configuration, and most lines of a file repeat a default.
+        if *slot != before
+            && let Err(cause) = self.config()
+        {
             // What else is set must not be blamed for it.
             if let Some(slot) = self::slot(&mut self.table, path) {
                 *slot = before;
@@ -407,8 +411,18 @@ pub(super) fn slot<'t>(table: &'t mut Table, path: &str) -> Option<&'t mut Value
     }
 }
 
-fn line_of(text: &str, offset: usize) -> usize {
-    text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1
+/// Where the lines of a text end.
+struct Lines(Vec<usize>);
+
+impl Lines {
+    fn of(text: &str) -> Self {
+        Self(text.match_indices('\n').map(|(at, _)| at).collect())
+    }
+
+    /// The number of the line with this byte.
+    fn at(&self, offset: usize) -> usize {
+        self.0.partition_point(|end| *end < offset) + 1
+    }
 }
 
 fn article(value: &Value) -> &'static str {
