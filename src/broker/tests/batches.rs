@@ -40,7 +40,7 @@ async fn all(broker: &BrokerHandle, path: &str, body: Json) -> Json {
         other => panic!("{other:?}"),
     };
     let of_it = json!({"batchOperationKey": begun});
-    eventually_over(broker, &of_it).await;
+    until_completed(broker, &of_it).await;
     found(broker, "batch-operations", of_it).await.remove(0)
 }
 
@@ -260,7 +260,7 @@ async fn a_restart_in_the_middle_leaves_no_item_out_and_does_none_twice() {
     assert!((1..240).contains(&before), "{before} were done before the restart");
 
     let second = start(&config, &cluster).unwrap();
-    eventually_over(&second, &of_it).await;
+    until_completed(&second, &of_it).await;
     let items = json!({"filter": of_it, "page": {"limit": 500}});
     let Answer::Json(items) = post(&second, "batch-operation-items/search", items).await else {
         panic!("no items")
@@ -274,11 +274,9 @@ async fn a_restart_in_the_middle_leaves_no_item_out_and_does_none_twice() {
     second.stop();
 }
 
-async fn eventually_over(broker: &BrokerHandle, of_it: &Json) {
-    let over = async {
-        while found(broker, "batch-operations", of_it.clone()).await[0]["state"] != "COMPLETED" {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, over).await.expect("it ends");
+async fn until_completed(broker: &BrokerHandle, of_it: &Json) {
+    let mut retry = harness::Retry::default();
+    while found(broker, "batch-operations", of_it.clone()).await[0]["state"] != "COMPLETED" {
+        retry.pause("the batch does not end").await;
+    }
 }

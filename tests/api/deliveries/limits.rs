@@ -71,13 +71,13 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
     create(&stand, "p", 100_000).await;
     create(&stand, "p", 10).await;
     let mut small = Vec::new();
-    eventually_take(&mut small, &mut client, 2).await;
+    take_until(&mut small, &mut client, 2).await;
     assert!(small.iter().all(|job| job.variables.len() < 100));
     eventually("another incident", || stand.count("incidents") == 2).await;
 }
 
 /// Polls until this many jobs came.
-async fn eventually_take(
+async fn take_until(
     jobs: &mut Vec<pb::ActivatedJob>,
     client: &mut pb::gateway_client::GatewayClient<tonic::transport::Channel>,
     count: usize,
