@@ -2,6 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs as _};
+use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ const BACKLOG: i32 = 2048;
 /// How long the handshakes of TCP that have begun may take before a port closes: enough for a local network.
 const ROUND_TRIP: Duration = Duration::from_millis(3);
 /// How long those who connected before a port closed may take for PROXY header, TLS and first bytes.
-pub(crate) const LAST_HANDSHAKE: Duration = Duration::from_secs(2);
+const LAST_HANDSHAKE: Duration = Duration::from_secs(2);
 
 /// Listens on all addresses of this host. Port 0 takes a free one, the same for all.
 ///
@@ -83,6 +84,22 @@ pub(crate) async fn close(listeners: Vec<tokio::net::TcpListener>) -> Vec<(TcpSt
         }
     }
     late
+}
+
+/// Waits for the handshake of an accepted connection, but not for long once its port is `closed`.
+pub(crate) async fn finish_handshake<T>(
+    handshake: Pin<&mut impl Future<Output = Option<T>>>,
+    closed: impl Future<Output = ()>,
+) -> Option<T> {
+    let too_late = async {
+        closed.await;
+        tokio::time::sleep(LAST_HANDSHAKE).await;
+    };
+    tokio::select! {
+        biased;
+        done = handshake => done,
+        () = too_late => None,
+    }
 }
 
 /// Lets nobody new into the backlog, or they could enter between the last accept and the close. Their

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
@@ -327,15 +328,9 @@ impl Acceptor {
     }
 
     async fn serve(&self, stream: TcpStream, peer: SocketAddr, thread: usize) {
-        let too_late = async {
-            self.closed.cancelled().await;
-            tokio::time::sleep(listeners::LAST_HANDSHAKE).await;
-        };
-        let shaken = tokio::select! {
-            biased;
-            shaken = self.shake(stream, peer) => shaken,
-            () = too_late => None,
-        };
+        let shaken =
+            listeners::finish_handshake(pin!(self.shake(stream, peer)), self.closed.cancelled())
+                .await;
         let Some(Shaken { socket, io, peer, principal, counted: _counted }) = shaken else {
             return;
         };

@@ -33,7 +33,7 @@ use crate::limits::farewell::{Farewell, Wish};
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::limits::frame_guard::FrameGuard;
 use crate::limits::lifetime::{Facts, Lifetime, Stay, Terms, Verdict};
-use crate::listeners::LAST_HANDSHAKE;
+use crate::listeners::finish_handshake;
 use crate::pages::Arrived;
 use crate::proxies::{self, Early, Opening, Proxies, Refused};
 use beegate_actors::gateway::{Gateway, SessionHandle, SessionInfo};
@@ -285,15 +285,7 @@ where
     }
     // Whoever has none is told so with the first answer.
     let place = Arc::clone(&door.places).try_acquire_owned().ok();
-    let too_late = async {
-        door.lifecycle.drains().await;
-        tokio::time::sleep(LAST_HANDSHAKE).await;
-    };
-    let opened = tokio::select! {
-        biased;
-        opened = door.open(stream, peer) => opened,
-        () = too_late => None,
-    };
+    let opened = finish_handshake(pin!(door.open(stream, peer)), door.lifecycle.drains()).await;
     let Some(opened) = opened else { return };
     let Admitted { io, client, protocol, mut lifetime, activity, parting } =
         door.admit(opened, thread, place);

@@ -84,35 +84,20 @@ async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
         .await?;
     checks.that(deployed.deployments().len() == 1, "a process is deployed")?;
 
-    let charging = || {
+    let worker = |job_type: &str| {
         client
             .worker()
             .with_request_timeout(Duration::from_secs(5))
             .with_job_timeout(Duration::from_secs(10))
             .with_max_jobs_to_activate(4)
             .with_concurrency_limit(2)
-            .with_job_type("charge-card".to_owned())
-            .with_handler(charge)
-            .build()
-            .run()
+            .with_job_type(job_type.to_owned())
     };
-    let mut workers = vec![
-        tokio::spawn(charging()),
-        tokio::spawn(
-            client
-                .worker()
-                .with_request_timeout(Duration::from_secs(5))
-                .with_job_timeout(Duration::from_secs(10))
-                .with_max_jobs_to_activate(4)
-                .with_concurrency_limit(2)
-                .with_job_type("insure-parcel".to_owned())
-                .with_handler(|_client, _job| async move {
-                    Ok::<_, WorkerError<()>>(Insured { insured: true })
-                })
-                .build()
-                .run(),
-        ),
-    ];
+    let charging = || worker("charge-card").with_handler(charge).build().run();
+    let insuring = worker("insure-parcel").with_handler(|_client, _job| async move {
+        Ok::<_, WorkerError<()>>(Insured { insured: true })
+    });
+    let mut workers = vec![tokio::spawn(charging()), tokio::spawn(insuring.build().run())];
 
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?.as_nanos();
     let order_id = format!("zeebe-rs-{now}");
