@@ -44,6 +44,13 @@ const CREATIONS_SHORT: usize = 30;
 const WATCHED: Duration = Duration::from_secs(180);
 const WATCHED_SHORT: Duration = Duration::from_secs(5);
 const PATIENCE: Duration = Duration::from_secs(30);
+/// Within `PATIENCE` only a broker's word makes a poll ask again.
+const SETTINGS: &[&str] = &[
+    "grpc.host=127.0.0.1",
+    "rest.host=127.0.0.1",
+    "long_polling.timeout=5m",
+    "long_polling.probe_timeout=5m",
+];
 
 /// What was seen with one version.
 struct Report {
@@ -107,8 +114,7 @@ fn in_front_of(
     short: bool,
 ) -> Result<Report> {
     let log = cache()?.join(format!("peers-{}.log", version.name));
-    let settings = ["grpc.host=127.0.0.1", "rest.host=127.0.0.1", "long_polling.timeout=20s"];
-    let gateway = Gateway::start(binary, Behind::Cluster(points), &settings, log)?;
+    let gateway = Gateway::start(binary, Behind::Cluster(points), SETTINGS, log)?;
     let began = Instant::now();
     let mut client = Client::connect(gateway.grpc, gateway.rest)?;
 
@@ -130,7 +136,6 @@ fn in_front_of(
     }
     // While the cluster grows, not each partition that is there takes creations.
     peers.order(&routing(version, &[1, 2, 3, 5], 5))?;
-    std::thread::sleep(Duration::from_secs(1));
     let before = peers.mark();
     client.create(creations, false)?;
     let reached = creations_by_partition(&peers, before, creations);
@@ -149,10 +154,11 @@ fn in_front_of(
     ensure!(missing.is_empty(), "what did not arrive: {missing:?}; what did: {came:?}");
     callers_are_named(version, &peers)?;
     jobs_are_pushed(version, &mut peers, &mut client, "pushed")?;
-    polls_hear_of_jobs(&mut peers, &mut client, "available late", 5)?;
     if version.name == "8.10" {
         tenants_are_apart(version, &mut peers, &gateway)?;
     }
+    // Last, because commands of this poll can arrive after it is given up.
+    polls_hear_of_jobs(&mut peers, &mut client, None, 5)?;
 
     std::thread::sleep(if short { WATCHED_SHORT } else { WATCHED });
     let mut changes = peers.membership();
@@ -257,18 +263,20 @@ fn jobs_are_pushed(
 fn polls_hear_of_jobs(
     peers: &mut Peers,
     client: &mut Client,
-    order: &str,
+    tenant: Option<&str>,
     partitions: usize,
 ) -> Result<()> {
     let before = peers.mark();
     let polls = |peers: &Peers| {
-        peers.commands(before).iter().filter(|command| command.what.0 == "JOB_BATCH").count()
+        let commands = peers.commands(before).into_iter();
+        commands.filter(|one| one.what.0 == "JOB_BATCH" && one.tenant() == tenant).count()
     };
     let poll = client.poll("late", 0);
-    let asked =
-        until("the first pass", || Some(polls(peers)).filter(|&polls| polls >= partitions))?;
-    peers.order(order)?;
-    until("the poll to ask again", || (polls(peers) > asked).then_some(()))?;
+    xtask::until("the first pass", PATIENCE, || Ok(polls(peers) >= partitions))?;
+    std::thread::sleep(Duration::from_millis(200));
+    ensure!(polls(peers) == partitions, "the poll asked again by itself");
+    peers.order(&format!("available late {}", tenant.unwrap_or_default()))?;
+    xtask::until("the poll to ask again", PATIENCE, || Ok(polls(peers) > partitions))?;
     poll.abort();
     Ok(())
 }
@@ -295,23 +303,12 @@ fn tenants_are_apart(version: &Version, peers: &mut Peers, gateway: &Gateway) ->
     let came = settled(came, |came| came.len() >= sent);
     ensure!(came.len() >= sent, "{} of {sent} commands arrived", came.len());
     jobs_are_pushed(version, peers, &mut client, "billed")?;
-    polls_hear_of_jobs(peers, &mut client, "available late billing", PARTITIONS.into())?;
+    polls_hear_of_jobs(peers, &mut client, Some("billing"), PARTITIONS.into())?;
     let stray = peers.commands(before).into_iter().find(|command| command.prefix != "billing-");
     ensure!(stray.is_none(), "this came to another tenant: {stray:?}");
     let added = peers.until("stream", |parts| parts[1] == "billed")?;
     ensure!(added[3] == "billing-", "the stream was added at {added:?}");
     Ok(())
-}
-
-fn until<T>(what: &str, found: impl Fn() -> Option<T>) -> Result<T> {
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(5) {
-        if let Some(found) = found() {
-            return Ok(found);
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    bail!("waited in vain for {what}")
 }
 
 /// The first of so many free ports side by side.

@@ -254,13 +254,13 @@ impl Topology {
         let release = teller.member.version.as_ref().map_or(Release::NEWEST, Version::release);
         match self.directory.learn_configuration(&message.payload, release) {
             Ok(changed) => {
-                // An empty answer: a gateway has no configuration of its own to tell.
-                responder.into_iter().for_each(|to| to.reply(Bytes::new()));
                 if changed {
                     self.parts.configuration.store(self.directory.configuration().cloned());
                     self.publish(context);
                 }
                 self.configure_groups(&message.payload);
+                // An empty answer: a gateway has no configuration of its own to tell.
+                responder.into_iter().for_each(|to| to.reply(Bytes::new()));
             }
             Err(error) => {
                 log::warn!("event=configuration_refused from={} cause=\"{error}\"", message.sender);

@@ -137,19 +137,22 @@ class Load:
         while line := await loop.run_in_executor(None, sys.stdin.readline):
             if line.strip() == "kill":
                 self.killed.append(time.monotonic())
+            print("noted", flush=True)
 
 
 async def main() -> None:
     load = Load()
     stubs = [GatewayStub(grpc.aio.insecure_channel(GRPC, options=OWN)) for _ in range(12)]
     resource = pb.Resource(name=f"{TYPE}.bpmn", content=PROCESS.encode())
-    await stubs[0].DeployResource(pb.DeployResourceRequest(resources=[resource]))
-    known = 0
+    await stubs[0].DeployResource(pb.DeployResourceRequest(resources=[resource]), timeout=30)
+    known, deadline = 0, time.monotonic() + 30
     while known < 6:
         try:
             load.created.add((await stubs[0].CreateProcessInstance(CREATION)).processInstanceKey)
             known += 1
         except grpc.aio.AioRpcError:
+            if time.monotonic() > deadline:
+                raise
             known = 0
     print("load begins", flush=True)
     tasks = [asyncio.create_task(load.create(stub)) for stub in stubs[:6]]

@@ -163,14 +163,16 @@ async def main() -> None:
     address = await relay() if SOURCE else GRPC
     stubs = [GatewayStub(grpc.aio.insecure_channel(address, options=OWN)) for _ in range(8)]
     resource = pb.Resource(name=f"{TYPE}.bpmn", content=PROCESS.encode())
-    await stubs[0].DeployResource(pb.DeployResourceRequest(resources=[resource]))
-    known = 0
+    await stubs[0].DeployResource(pb.DeployResourceRequest(resources=[resource]), timeout=30)
+    known, deadline = 0, time.monotonic() + 30
     while known < 6:
         try:
             request = pb.CreateProcessInstanceRequest(bpmnProcessId=TYPE, version=-1)
             await stubs[0].CreateProcessInstance(request)
             known, load.created = known + 1, load.created + 1
         except grpc.aio.AioRpcError:
+            if time.monotonic() > deadline:
+                raise
             known = 0
     print("load begins", flush=True)
     tasks = [asyncio.create_task(load.create(stub)) for stub in stubs[:4]]

@@ -1,14 +1,13 @@
 //! Three gateways of a fleet behind HAProxy: they know each other, one is
 //! killed and comes back, all are replaced, and clients notice as little as possible.
 
-use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use super::load::Load;
 use super::proxies::{Proxy, program};
 use super::tours::Tours;
 use crate::cache;
@@ -63,7 +62,7 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     println!("three gateways know each other after {:.1} s", found.as_secs_f64());
     agree(&gateways)?;
     let (balancer, [port, _]) = Proxy::haproxy("fleet", &places)?;
-    let mut load = Load::start(tours, port)?;
+    let mut load = Load::start(&mut tours.script("fleet.py"), port)?;
     std::thread::sleep(PAUSE);
 
     load.tell("kill")?;
@@ -136,43 +135,4 @@ fn agree(gateways: &[Gateway]) -> Result<()> {
         ensure!(told.windows(2).all(|pair| pair[0] == pair[1]), "{client}: {told:?} differ");
     }
     Ok(())
-}
-
-/// The load, until its input ends.
-struct Load {
-    child: Child,
-}
-
-impl Load {
-    fn start(tours: &Tours, port: u16) -> Result<Self> {
-        let mut script = tours.script("fleet.py");
-        script.env("BEEGATE_TOUR_GRPC", format!("127.0.0.1:{port}")).stdin(Stdio::piped());
-        Ok(Self { child: script.spawn()? })
-    }
-
-    fn tell(&mut self, command: &str) -> Result<()> {
-        let stdin = self.child.stdin.as_mut().context("the load takes commands")?;
-        writeln!(stdin, "{command}")?;
-        Ok(stdin.flush()?)
-    }
-
-    fn end(mut self) -> Result<()> {
-        drop(self.child.stdin.take());
-        let began = Instant::now();
-        while self.child.try_wait()?.is_none() {
-            ensure!(began.elapsed() < Duration::from_secs(90), "the load does not end");
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        let status = self.child.wait()?;
-        ensure!(status.success(), "calls failed or jobs were lost");
-        Ok(())
-    }
-}
-
-impl Drop for Load {
-    fn drop(&mut self) {
-        // Gone already, unless something else failed.
-        self.child.kill().ok();
-        self.child.wait().ok();
-    }
 }

@@ -3,6 +3,7 @@
 mod cluster;
 mod fleet;
 mod libraries;
+mod load;
 mod newest;
 mod opensearch;
 mod process_test;

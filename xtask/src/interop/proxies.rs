@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::rolling::Load;
+use super::load::Load;
 use super::tours::Tours;
 use crate::gateway::{self, Behind, Gateway, Ports};
 use crate::{cache, ports, root, skipped};
@@ -84,7 +84,7 @@ fn through(tours: &Tours, [grpc, rest]: [u16; 2], leaving: Gateway) -> Result<()
         ("BEEGATE_TOUR_REST_ADDRESS", format!("127.0.0.1:{rest}")),
         ("BEEGATE_TOUR_SOURCE", SOURCE.to_owned()),
     ];
-    let load = Load::start(tours, grpc, &more)?;
+    let load = Load::start(tours.script("rolling.py").envs(more), grpc)?;
     std::thread::sleep(PAUSE * 2);
     let took = leaving.stop()?;
     println!("a gateway ended within {:.1} s of SIGTERM", took.as_secs_f64());

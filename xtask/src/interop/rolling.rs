@@ -3,15 +3,15 @@
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
+use super::load::Load;
 use super::tours::Tours;
+use crate::cache;
 use crate::gateway::{self, Behind, Gateway, get};
-use crate::{cache, root};
 
 /// Between two looks of the balancer at who is ready, as a readiness probe has it.
 const LOOK: Duration = Duration::from_millis(250);
@@ -39,7 +39,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     let known = |gateways: &[Gateway]| gateways.iter().map(|g| (g.grpc, g.monitoring)).collect();
     let backends: Backends = Arc::new(Mutex::new(known(&gateways)));
     let port = balance(Arc::clone(&backends))?;
-    let load = Load::start(tours, port, &[])?;
+    let load = Load::start(&mut tours.script("rolling.py"), port)?;
     std::thread::sleep(PAUSE);
     for round in 2..6 {
         let new = start(round.to_string())?;
@@ -51,42 +51,6 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     }
     load.end()?;
     gateways.into_iter().try_for_each(|gateway| gateway.stop().map(drop))
-}
-
-/// Real clients that call without pause.
-pub(super) struct Load(Child);
-
-impl Load {
-    /// Starts them, with more environment variables, for the gateways behind this port.
-    pub(super) fn start(tours: &Tours, grpc: u16, more: &[(&str, String)]) -> Result<Self> {
-        let mut script = tours.script("rolling.py");
-        script.current_dir(root()).env("BEEGATE_TOUR_GRPC", format!("127.0.0.1:{grpc}"));
-        script.envs(more.iter().map(|(name, value)| (name, value)));
-        Ok(Self(script.stdin(Stdio::piped()).spawn()?))
-    }
-
-    /// Ends them when all that was created is done.
-    ///
-    /// # Errors
-    /// A call failed, or a job was lost.
-    pub(super) fn end(mut self) -> Result<()> {
-        drop(self.0.stdin.take());
-        let began = Instant::now();
-        while self.0.try_wait()?.is_none() {
-            ensure!(began.elapsed() < Duration::from_secs(90), "the load does not end");
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        ensure!(self.0.wait()?.success(), "calls failed or jobs were lost");
-        Ok(())
-    }
-}
-
-impl Drop for Load {
-    fn drop(&mut self) {
-        // An error means that it has ended.
-        self.0.kill().ok();
-        self.0.wait().ok();
-    }
 }
 
 fn lock(backends: &Backends) -> std::sync::MutexGuard<'_, Vec<(u16, u16)>> {

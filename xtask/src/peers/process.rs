@@ -37,6 +37,13 @@ pub struct Arrived {
     pub claims: String,
 }
 
+impl Arrived {
+    /// Its physical tenant, unless that is the default one.
+    pub fn tenant(&self) -> Option<&str> {
+        self.prefix.strip_suffix('-').filter(|name| *name != "default")
+    }
+}
+
 /// Whether peers can be built here.
 pub fn tools() -> Result<()> {
     java::home_since(JAVA)?;

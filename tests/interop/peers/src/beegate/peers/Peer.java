@@ -114,23 +114,22 @@ final class Peer {
     }
   }
 
-  /** Tells another cluster configuration from now on. */
+  /** Tells another cluster configuration from now on, and waits for the gateways' answers. */
   void configure(byte[] changed) {
     configuration = changed;
-    tellConfiguration();
+    tellConfiguration().forEach(CompletableFuture::join);
   }
 
-  private void tellConfiguration() {
+  /** A gateway refuses it from a member that it has not met yet. It then has it from another. */
+  private List<CompletableFuture<Void>> tellConfiguration() {
     List<Address> all;
     synchronized (gateways) {
       all = List.copyOf(gateways.values());
     }
-    for (Address gateway : all) {
-      cluster.getMessagingService()
-          .sendAndReceive(gateway, CONFIGURATION, configuration, Duration.ofSeconds(2))
-          .whenComplete((reply, error) -> Main.tell("configured", "" + id,
-              error == null ? reply.length + " bytes" : error.toString()));
-    }
+    return all.stream().map(gateway -> cluster.getMessagingService()
+        .sendAndReceive(gateway, CONFIGURATION, configuration, Duration.ofSeconds(10))
+        .handle((reply, error) -> error == null ? reply.length + " bytes" : error.toString())
+        .thenAccept(outcome -> Main.tell("configured", "" + id, outcome))).toList();
   }
 
   /** Announces another number of partitions; gossip carries it. */
@@ -143,8 +142,13 @@ final class Peer {
     return Commands.info(id, members, partitions, HOST + ":" + port, version, group);
   }
 
-  void available(String jobType, String prefix) {
-    cluster.getEventService().broadcast(prefix + "jobsAvailable", jobType);
+  /** Says once that there are jobs, as soon as gossip has brought a subscription. */
+  void available(String jobType, String prefix) throws InterruptedException {
+    String topic = prefix + "jobsAvailable";
+    while (cluster.getEventService().getSubscribers(topic).isEmpty()) {
+      Thread.sleep(10);
+    }
+    cluster.getEventService().broadcast(topic, jobType);
   }
 
   void push(String jobType, long key) {
