@@ -51,6 +51,8 @@ pub struct ActorCell {
     exiting: AtomicBool,
     started: AtomicI64,
     last_poll: AtomicI64,
+    /// When somebody last saw it without work. The watchdog looks often enough.
+    last_free: AtomicI64,
     panics: AtomicU64,
     errors: AtomicU64,
     last_panic: ArcSwapOption<String>,
@@ -84,6 +86,7 @@ impl ActorCell {
             exiting: AtomicBool::new(false),
             started: AtomicI64::new(now),
             last_poll: AtomicI64::new(now),
+            last_free: AtomicI64::new(now),
             panics: AtomicU64::new(0),
             errors: AtomicU64::new(0),
             last_panic: ArcSwapOption::empty(),
@@ -140,7 +143,13 @@ impl ActorCell {
     #[must_use]
     pub fn stalled(&self) -> bool {
         let working = self.polling.load(Relaxed) || self.depth.load(Relaxed) > 0;
-        working && self.state() == ActorState::Running && self.idle() > STALL_TIME
+        let now = self.clock.now();
+        if !working {
+            self.last_free.store(now.0, Relaxed);
+            return false;
+        }
+        let waited = self.idle().min(now - Millis(self.last_free.load(Relaxed)));
+        self.state() == ActorState::Running && waited > STALL_TIME
     }
 
     /// The actor now.
@@ -324,15 +333,22 @@ mod tests {
     fn work_without_a_poll_is_a_stall() {
         let cell = Registry::new(Clock::system()).register("dispatcher", &[], Arc::new(()));
         cell.started();
-        cell.last_poll.fetch_sub(STALL_TIME.0 + 1, Relaxed);
+        let wait_long = || {
+            for time in [&cell.last_poll, &cell.last_free] {
+                time.fetch_sub(STALL_TIME.0 + 1, Relaxed);
+            }
+        };
+        wait_long();
         assert!(!cell.stalled(), "nothing to do");
         cell.queued();
+        assert!(!cell.stalled(), "its first work after a rest has just come");
+        wait_long();
         assert!(cell.stalled());
         assert!(cell.snapshot().stalled);
         cell.poll_begins();
         cell.unqueued();
         assert!(!cell.stalled(), "it just ran");
-        cell.last_poll.fetch_sub(STALL_TIME.0 + 1, Relaxed);
+        wait_long();
         assert!(cell.stalled(), "it is stuck in a handler");
     }
 }
