@@ -9,7 +9,7 @@ pub struct SwimConfig {
     pub gossip_interval: Millis,
     /// Members that each batch of updates is sent to.
     pub gossip_fanout: usize,
-    /// Between the end of one probe round and the next.
+    /// Between the end of one probe round and the next, at least.
     pub probe_interval: Millis,
     /// Same, while no member is known yet: how fast a started gateway finds its brokers.
     pub bootstrap_interval: Millis,

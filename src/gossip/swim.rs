@@ -111,11 +111,15 @@ impl Swim {
     pub fn poll_timeout(&self) -> Millis {
         // Without news nobody is woken only to gossip.
         let gossip = self.has_news().then_some(self.next_gossip);
-        let probe = self.round.is_none().then_some(self.next_probe);
         let sync = (!self.syncing).then_some(self.next_sync);
-        let next = [gossip, probe, sync, self.outstanding.next_deadline()];
+        let next = [gossip, self.probe_due(), sync, self.outstanding.next_deadline()];
         // A round and a synchronisation have a deadline.
         next.into_iter().flatten().min().unwrap_or(self.next_gossip)
+    }
+
+    /// When the next probe is due; none while one is under way.
+    fn probe_due(&self) -> Option<Millis> {
+        self.round.is_none().then(|| self.targets.due(self.next_probe, &self.members, &self.config))
     }
 
     /// Whether there is something to tell, and somebody to tell it.
@@ -148,7 +152,7 @@ impl Swim {
         if now >= self.next_gossip {
             self.gossip(now);
         }
-        if self.round.is_none() && now >= self.next_probe {
+        if self.probe_due().is_some_and(|due| now >= due) {
             self.probe(now);
         }
         if !self.syncing && now >= self.next_sync {
@@ -265,7 +269,8 @@ impl Swim {
     // ---- probes ----
 
     fn probe(&mut self, now: Millis) {
-        let Some(target) = self.targets.next(&self.members, &mut self.rng) else {
+        let Some(target) = self.targets.next(now, &self.members, &self.config, &mut self.rng)
+        else {
             self.end_round(now);
             return;
         };

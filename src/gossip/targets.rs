@@ -1,4 +1,7 @@
 //! Whom to probe next: contact points and members in turn, suspects out of turn.
+//!
+//! A member's probe of us tells both sides all that our probe of it would. So only those are probed
+//! that have been silent for a while.
 
 use std::collections::VecDeque;
 
@@ -6,8 +9,9 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 
-use super::members::Members;
-use beegate_model::{MemberId, MemberState};
+use super::SwimConfig;
+use super::members::{KnownMember, Members};
+use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member};
 
 /// Bytes of a random member id.
@@ -18,6 +22,22 @@ const ID_BYTES: usize = 16;
 struct ContactPoint {
     address: Address,
     placeholder: MemberId,
+    probed: Option<Millis>,
+}
+
+impl ContactPoint {
+    /// As [`quiet_since`]. Without any member the search goes on without a rest.
+    fn quiet_since(&self, members: &Members) -> Option<Millis> {
+        match members.iter().find(|known| known.member.address == self.address) {
+            Some(known) => quiet_since(known),
+            None => self.probed.filter(|_| members.len() > 0),
+        }
+    }
+}
+
+/// Since when a member's silence counts; none if it is to be probed in any case.
+fn quiet_since(known: &KnownMember) -> Option<Millis> {
+    known.last_heard.filter(|_| known.state() == MemberState::Alive)
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +66,7 @@ impl Targets {
             }
             let id = uuid::Builder::from_random_bytes(rng.random::<[u8; ID_BYTES]>());
             let placeholder = MemberId::new(id.into_uuid().to_string());
-            contacts.push(ContactPoint { address, placeholder });
+            contacts.push(ContactPoint { address, placeholder, probed: None });
         }
         Self { contacts, round: VecDeque::new(), out_of_turn: false }
     }
@@ -60,8 +80,35 @@ impl Targets {
         }
     }
 
+    /// How long somebody may be silent: as long as a round over everybody takes. In large clusters
+    /// probes also spread news, so there it is less.
+    fn patience(&self, members: &Members, config: &SwimConfig) -> Millis {
+        let everybody = i64::try_from(members.len() + self.contacts.len()).unwrap_or(i64::MAX);
+        Millis(config.probe_interval.0.saturating_mul(everybody)).min(config.sync_interval)
+    }
+
+    /// When there is somebody to probe, from `earliest` on.
+    pub(super) fn due(&self, earliest: Millis, members: &Members, config: &SwimConfig) -> Millis {
+        let patience = self.patience(members, config);
+        let contacts = self.contacts.iter().map(|contact| contact.quiet_since(members));
+        let mut first = None;
+        for since in members.iter().map(quiet_since).chain(contacts) {
+            match since.map(|since| since + patience) {
+                Some(due) if due > earliest => first = Some(due.min(first.unwrap_or(due))),
+                _ => return earliest,
+            }
+        }
+        first.unwrap_or(earliest)
+    }
+
     /// The next one to probe, as we know it.
-    pub(super) fn next(&mut self, members: &Members, rng: &mut StdRng) -> Option<Member> {
+    pub(super) fn next(
+        &mut self,
+        now: Millis,
+        members: &Members,
+        config: &SwimConfig,
+        rng: &mut StdRng,
+    ) -> Option<Member> {
         self.out_of_turn = !self.out_of_turn;
         if self.out_of_turn {
             let suspects = members.iter().filter(|known| known.state() == MemberState::Suspect);
@@ -71,24 +118,33 @@ impl Targets {
                 return chosen.map(|known| known.member.clone());
             }
         }
-        if self.round.is_empty() {
+        let patience = self.patience(members, config);
+        self.next_in_round(now, patience, members).or_else(|| {
             self.begin_round(members, rng);
-        }
-        while let Some(target) = self.round.pop_front() {
-            let found = match &target {
-                Target::Contact(address) => self.placeholder(address),
-                Target::Member(id) => members.get(id).map(|known| known.member.clone()),
-            };
-            if found.is_some() {
-                return found;
-            }
-        }
-        None
+            self.next_in_round(now, patience, members)
+        })
     }
 
-    fn placeholder(&self, address: &Address) -> Option<Member> {
-        let contact = self.contacts.iter().find(|contact| contact.address == *address)?;
-        Some(Member::placeholder(contact.placeholder.clone(), contact.address.clone()))
+    fn next_in_round(
+        &mut self,
+        now: Millis,
+        patience: Millis,
+        members: &Members,
+    ) -> Option<Member> {
+        let is_due = |since: Option<Millis>| since.is_none_or(|since| since + patience <= now);
+        std::iter::from_fn(|| self.round.pop_front()).find_map(|target| match target {
+            Target::Member(id) => {
+                let known = members.get(&id)?;
+                is_due(quiet_since(known)).then(|| known.member.clone())
+            }
+            Target::Contact(address) => {
+                let contact = self.contacts.iter_mut().find(|one| one.address == address)?;
+                is_due(contact.quiet_since(members)).then(|| {
+                    contact.probed = Some(now);
+                    Member::placeholder(contact.placeholder.clone(), address)
+                })
+            }
+        })
     }
 
     fn begin_round(&mut self, members: &Members, rng: &mut StdRng) {

@@ -166,6 +166,53 @@ fn contact_points_are_probed_at_once_and_for_ever_with_placeholders() {
     assert_eq!(probes[0].id.as_str().len(), 36);
 }
 
+/// The ports that are probed in so many seconds. In each, the `talking` members probe us. All answer.
+fn probed_in(bench: &mut Bench, seconds: i64, talking: &[u16]) -> Vec<u16> {
+    let member = |port: u16| other(&port.to_string(), port, 10);
+    let mut probed = Vec::new();
+    for _ in 0..seconds {
+        bench.now = bench.now + Millis(1_000);
+        let mut outputs = VecDeque::new();
+        for port in talking {
+            outputs.extend(bench.ask(probe_of(member(*port), bench.swim.own().clone())).1);
+        }
+        outputs.extend(bench.input(Input::Tick));
+        while let Some(output) = outputs.pop_front() {
+            let Output::Send { to, token, request, .. } = output else { continue };
+            let response = match request {
+                Request::Probe { .. } => {
+                    probed.push(to.port);
+                    // Port 9 is another name of member 2.
+                    Response::Member(Box::new(member(if to.port == 9 { 2 } else { to.port })))
+                }
+                _ => Response::Members(Vec::new()),
+            };
+            outputs.extend(bench.input(Input::Response { token, response }));
+        }
+    }
+    probed
+}
+
+#[test]
+fn a_member_is_probed_after_a_round_of_silence_and_a_suspect_at_once() {
+    let mut bench = Bench::new(vec![address(2)]);
+    probed_in(&mut bench, 2, &[2, 3, 4]);
+    assert_eq!(probed_in(&mut bench, 20, &[2, 3, 4]), [0; 0]);
+    assert_eq!(bench.swim.poll_timeout(), bench.now + Millis(4_000), "nobody is woken before");
+    assert_eq!(probed_in(&mut bench, 3, &[2, 4]), [0; 0]);
+    assert_eq!(probed_in(&mut bench, 1, &[2, 4]), [3]);
+    assert_eq!(probed_in(&mut bench, 8, &[2, 4]), [3, 3]);
+    bench.input(Input::Gossip(vec![in_state(&other("4", 4, 10), MemberState::Suspect)]));
+    assert_eq!(probed_in(&mut bench, 1, &[]), [4]);
+}
+
+#[test]
+fn a_contact_point_that_is_no_members_address_is_probed_in_each_round() {
+    let mut bench = Bench::new(vec![address(9)]);
+    probed_in(&mut bench, 2, &[2, 3, 4]);
+    assert_eq!(probed_in(&mut bench, 12, &[2, 3, 4]), [9, 9, 9]);
+}
+
 #[test]
 fn the_first_answer_makes_a_member_and_asks_it_for_all_others() {
     let mut bench = Bench::new(vec![address(9)]);

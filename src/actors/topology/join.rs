@@ -9,7 +9,7 @@ use rand::RngExt as _;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::{Configuration, Gossip, Topology};
+use super::{Configuration, Gossip, Refresh, Topology};
 use crate::mailbox::Mailbox;
 use beegate_config::{self as config, Config};
 use beegate_model::MemberId;
@@ -179,6 +179,7 @@ pub fn serve(
         seed: chance::rng().random(),
     };
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
+    let mut snapshots = candidate.membership().snapshots();
     let driving = candidate.run(options, messenger, udp, sender);
     task::spawn_here(async move {
         select! {
@@ -187,8 +188,16 @@ pub fn serve(
         }
     });
     task::spawn_here(async move {
-        while let Some(event) = events.recv().await {
-            topology.send(Gossip(event));
+        loop {
+            tokio::select! {
+                // A snapshot is of the time after its events.
+                biased;
+                event = events.recv() => match event {
+                    Some(event) => topology.send(Gossip(event)),
+                    None => return,
+                },
+                Ok(()) = snapshots.changed() => topology.send(Refresh),
+            }
         }
     });
 }

@@ -14,9 +14,8 @@ mod observe;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Context, Handler, Supervised};
+use actix::{Actor, Context, Handler, Supervised};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 
@@ -42,8 +41,9 @@ use beegate_wire::swim::Version;
 /// Kind of this actor.
 pub const KIND: &str = "topology";
 
-/// How often the published ages of members are brought up to date.
-const REFRESH: Duration = Duration::from_secs(1);
+/// There is a newer snapshot of the members. It comes with gossip, so the topology needs no timer for it.
+#[derive(Debug)]
+pub struct Refresh;
 
 /// A change of the membership.
 #[derive(Debug)]
@@ -297,7 +297,6 @@ impl Actor for Topology {
     type Context = Context<Self>;
 
     fn started(&mut self, context: &mut Self::Context) {
-        context.run_interval(REFRESH, Self::refresh);
         self.relearn();
         self.publish(context);
     }
@@ -314,6 +313,15 @@ impl Handler<Mail<Gossip>> for Topology {
 
     fn handle(&mut self, mail: Mail<Gossip>, context: &mut Self::Context) {
         self.gossip(&mail.open().0, context);
+    }
+}
+
+impl Handler<Mail<Refresh>> for Topology {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<Refresh>, context: &mut Self::Context) {
+        let Refresh = mail.open();
+        self.refresh(context);
     }
 }
 

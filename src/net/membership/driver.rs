@@ -6,9 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
 use bytes::Bytes;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::members::{Contact, Members};
@@ -31,7 +30,7 @@ use beegate_wire::swim::{
 const DATAGRAM_BYTES: usize = 64 << 10;
 /// Pause after the UDP socket failed.
 const UDP_PAUSE: Duration = Duration::from_millis(50);
-/// At most this old is what the snapshot says of when members were last heard.
+/// Without news, an input renews the snapshot when it is this old.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 /// Answers to our own requests that wait for the driver; their tasks wait when it is full.
 const ANSWERS_MAX: usize = 256;
@@ -90,7 +89,7 @@ impl Driver {
         mut self,
         mut control: mpsc::UnboundedReceiver<Control>,
         mut inbound: mpsc::Receiver<Inbound>,
-        members: Arc<ArcSwap<Members>>,
+        members: watch::Sender<Arc<Members>>,
         messenger: Messenger,
         udp: UdpSocket,
         events: mpsc::Sender<Event>,
@@ -100,7 +99,7 @@ impl Driver {
         let preamble = reach.messenger.endpoint().preamble();
         let mut datagram = vec![0; DATAGRAM_BYTES];
         let mut published = Instant::now();
-        members.store(Arc::new(self.snapshot()));
+        members.send_replace(Arc::new(self.snapshot()));
         loop {
             let due = self.clock.until(self.swim.poll_timeout());
             let input = select! {
@@ -140,7 +139,7 @@ impl Driver {
             self.swim.handle(self.clock.now(), input);
             let news = self.emit(&reach);
             if !news.is_empty() || published.elapsed() >= SNAPSHOT_INTERVAL {
-                members.store(Arc::new(self.snapshot()));
+                members.send_replace(Arc::new(self.snapshot()));
                 published = Instant::now();
             }
             for event in news {

@@ -18,8 +18,7 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 pub use members::{Contact, Members};
 
@@ -63,7 +62,7 @@ pub struct MembershipOptions {
 #[derive(Clone, Debug)]
 pub struct Membership {
     control: mpsc::UnboundedSender<Control>,
-    members: Arc<ArcSwap<Members>>,
+    members: watch::Sender<Arc<Members>>,
 }
 
 /// A membership whose driver does not run yet; it takes requests already.
@@ -81,7 +80,7 @@ impl Candidate {
     pub fn new() -> Self {
         let (control, changes) = mpsc::unbounded_channel();
         let (requests, inbound) = mpsc::channel(INBOUND_MAX);
-        let membership = Membership { control, members: Arc::default() };
+        let membership = Membership { control, members: watch::Sender::default() };
         Self { membership, control: changes, requests, inbound }
     }
 
@@ -118,7 +117,7 @@ impl Candidate {
         events: mpsc::Sender<Event>,
     ) {
         let Self { membership, control, requests, inbound } = self;
-        let members = Arc::clone(&membership.members);
+        let members = membership.members.clone();
         drop((membership, requests));
         let identity = SwimIdentity {
             id: options.id,
@@ -138,10 +137,16 @@ impl Default for Candidate {
 }
 
 impl Membership {
-    /// The members as of now. Never waits.
+    /// The members as of now.
     #[must_use]
     pub fn members(&self) -> Arc<Members> {
-        self.members.load_full()
+        Arc::clone(&self.members.borrow())
+    }
+
+    /// Tells of each newer snapshot: after news, and else at most once a second while members talk.
+    #[must_use]
+    pub fn snapshots(&self) -> watch::Receiver<Arc<Members>> {
+        self.members.subscribe()
     }
 
     /// Tells something about ourselves from now on; `None` takes it back.
