@@ -6,6 +6,7 @@ mod counts;
 mod figures;
 mod interop;
 mod load;
+mod order;
 mod page;
 mod peers;
 mod pgo;
@@ -61,6 +62,8 @@ cargo xtask <command>
   figures --calls           the gateway's processor time for each kind of call
   figures --scaling         how it grows with calls in flight, connections, partitions and payload
   pgo                       builds the fastest binary, with profile-guided optimisation; needs llvm-profdata
+  order [--check]           writes link/order.ld anew, or fails if the code that a gateway runs has spread
+                            over the binary; needs valgrind
   counts [--guard | --keep] instructions of codecs and of whole calls beside those in benches/counts.txt;
                             fails if one has grown by more than 5 %, or keeps them there; needs valgrind";
 
@@ -86,6 +89,8 @@ fn main() -> ExitCode {
         ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling")] => {
             figures::run(Some(part))
         }
+        ["order"] => order::write(),
+        ["order", "--check"] => order::check(),
         ["pgo"] => pgo::build(),
         ["counts", options @ ..] => counts::run(options),
         _ => {

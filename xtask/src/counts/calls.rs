@@ -1,13 +1,10 @@
 //! What whole calls need in the shipped binary, from socket to socket, as valgrind counts it.
 
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use anyhow::{Context as _, Result};
 
-use anyhow::{Context as _, Result, ensure};
-
+use crate::cache;
+use crate::load::valgrind::{tell, under_valgrind};
 use crate::load::{Call, Rig};
-use crate::{cache, gateway};
 
 /// Calls that are counted together, one after the other. Of several such windows the lowest counts, because
 /// timers and gossip fall into some.
@@ -75,26 +72,6 @@ pub fn copies() -> Result<Vec<(String, f64)>> {
             Ok((format!("{}: copies of variables", call.name()), (copies * 10.0).round() / 10.0))
         })
         .collect()
-}
-
-/// A script that runs the binary. The last of the `options` gets the file `out` in `folder`.
-fn under_valgrind(folder: &Path, options: &str) -> Result<PathBuf> {
-    std::fs::create_dir_all(folder)?;
-    let (script, out, binary) =
-        (folder.join("beegate"), folder.join("out"), gateway::build()?.canonicalize()?);
-    std::fs::write(
-        &script,
-        format!("#!/bin/sh\nexec valgrind {options}={out:?} {binary:?} \"$@\"\n"),
-    )?;
-    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755))?;
-    Ok(script)
-}
-
-fn tell(rig: &Rig, command: &str) -> Result<()> {
-    let pid = format!("--pid={}", rig.gateway.pid());
-    let told = Command::new("vgdb").args([&pid, command]).output()?;
-    ensure!(told.status.success(), "vgdb: {}", String::from_utf8_lossy(&told.stderr));
-    Ok(())
 }
 
 /// The sums in a profile of callgrind.

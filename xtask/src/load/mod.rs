@@ -2,6 +2,7 @@
 
 mod client;
 mod stub;
+pub mod valgrind;
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,0 +1,157 @@
+//! The order of functions in the binary: those that a gateway runs lie together (`link/order.ld`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::ops::Range;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::load::valgrind::{tell, under_valgrind};
+use crate::load::{Call, Rig};
+use crate::{cache, gateway, root};
+
+const SCRIPT: &str = "link/order.ld";
+/// So much of a name is kept. It makes the script short, and takes new neighbours along.
+const PREFIX: usize = 40;
+/// Linux maps a file in pieces of this size.
+const PIECE: u64 = 64 << 10;
+/// The script is outdated when the code that ran lies in more.
+const TOUCHED_MAX: u64 = 8 << 20;
+/// Every timer of an idle gateway fires in this time.
+const REST: Duration = Duration::from_secs(11);
+const SETTINGS: &[&str] = &["limits.max_queue_time=0s", "cluster.membership.probe_timeout=30s"];
+
+/// A function of the binary.
+struct Function {
+    /// The crate whose object has it; none if the symbol table does not say.
+    object: Option<String>,
+    name: String,
+    addresses: Range<u64>,
+}
+
+/// Names of the functions that ran.
+struct Ran {
+    without_calls: BTreeSet<String>,
+    with_calls: BTreeSet<String>,
+}
+
+/// Writes the script anew.
+pub fn write() -> Result<()> {
+    let (ran, functions) = (watch(REST)?, functions()?);
+    let patterns = |names: &BTreeSet<String>| -> BTreeSet<_> {
+        let found = functions.iter().filter(|function| names.contains(&function.name));
+        found.map(|function| (function.object.as_deref(), pattern(&function.name))).collect()
+    };
+    let (idle, busy) = (patterns(&ran.without_calls), patterns(&ran.with_calls));
+    let mut script = String::from(
+        "/* Written by `cargo xtask order`; see docs/development/building.md. */\n\
+         OVERWRITE_SECTIONS { .text : {\n",
+    );
+    for (title, group) in
+        [("calls", &busy - &idle), ("both", &busy & &idle), ("start and rest", &idle - &busy)]
+    {
+        writeln!(script, "/* {title} */")?;
+        let mut by_object = BTreeMap::<_, String>::new();
+        for (object, pattern) in group {
+            writeln!(by_object.entry(object).or_default(), "  .text.{pattern}")?;
+        }
+        for (object, sections) in by_object {
+            let file = object.map(|name| format!(".{name}.*")).unwrap_or_default();
+            writeln!(script, "*{file}(\n{sections})")?;
+        }
+    }
+    // Functions that are marked as cold have sections of another name, and many of them run once.
+    script.push_str("*(.text.unlikely.*)\n/* all others */\n*(.text .text.*)\n} }\n");
+    Ok(std::fs::write(root().join(SCRIPT), script)?)
+}
+
+/// Fails if the script is outdated or was not used.
+pub fn check() -> Result<()> {
+    if !cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+        println!("skipped: Rust links with lld only on x86-64 Linux");
+        return Ok(());
+    }
+    let ran = watch(Duration::ZERO)?;
+    let ran = &ran.without_calls | &ran.with_calls;
+    let found = functions()?.into_iter().filter(|function| ran.contains(&function.name));
+    let pieces = found.flat_map(|one| one.addresses.start / PIECE..=one.addresses.end / PIECE);
+    let touched = pieces.collect::<BTreeSet<_>>().len() as u64 * PIECE;
+    println!("the code that ran lies in {} KiB", touched >> 10);
+    ensure!(touched > 0, "none of the functions that ran is in the binary");
+    ensure!(touched <= TOUCHED_MAX, "more than {} KiB: run `cargo xtask order`", TOUCHED_MAX >> 10);
+    Ok(())
+}
+
+/// Starts a gateway, lets it rest, and makes each kind of call.
+fn watch(rest: Duration) -> Result<Ran> {
+    let folder = cache()?.join("order");
+    let options = "--tool=callgrind --demangle=no --compress-strings=no --callgrind-out-file";
+    let rig = Rig::start(&under_valgrind(&folder, options)?, 3, 1024, SETTINGS)?;
+    let dump = |number: usize| -> Result<BTreeSet<String>> {
+        tell(&rig, "dump")?;
+        let profile = std::fs::read_to_string(folder.join(format!("out.{number}")))?;
+        let names = profile.lines().filter_map(|line| line.strip_prefix("fn=")?.split('\'').next());
+        Ok(names.map(str::to_owned).collect())
+    };
+    std::thread::sleep(rest);
+    let without_calls = dump(1)?;
+    for call in Call::ALL {
+        for (clients, connections) in [(1, 1), (16, 4)] {
+            rig.run(&mut rig.clients(call, clients, connections)?, 10)?;
+        }
+    }
+    for path in ["/metrics", "/live"] {
+        gateway::ask("GET", rig.gateway.monitoring, path, Duration::from_secs(30))?;
+    }
+    std::thread::sleep(rest);
+    Ok(Ran { without_calls, with_calls: dump(2)? })
+}
+
+fn functions() -> Result<Vec<Function>> {
+    let table =
+        Command::new("readelf").arg("-sW").arg(gateway::build()?).output().context("no readelf")?;
+    ensure!(table.status.success(), "readelf: {}", String::from_utf8_lossy(&table.stderr));
+    let (mut functions, mut object) = (Vec::new(), None);
+    for line in String::from_utf8(table.stdout)?.lines() {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            // Local symbols follow the name of their file.
+            [_, _, _, "FILE", .., file] => {
+                object =
+                    file.split('.').next().filter(|_| file.contains("-cgu.")).map(str::to_owned);
+            }
+            [_, address, size, "FUNC", binding, .., name] => {
+                let start = u64::from_str_radix(address, 16)?;
+                let size = match size.strip_prefix("0x") {
+                    Some(digits) => u64::from_str_radix(digits, 16)?,
+                    None => size.parse()?,
+                };
+                let object = object.clone().filter(|_| binding == "LOCAL");
+                functions.push(Function {
+                    object,
+                    name: name.to_owned(),
+                    addresses: start..start + size,
+                });
+            }
+            _ => {}
+        }
+    }
+    Ok(functions)
+}
+
+/// What of a name stays the same from build to build.
+fn pattern(name: &str) -> String {
+    let name = name.split_once(".llvm.").map_or(name, |(name, _)| name);
+    let path = name.rsplit_once("17h").map_or(name, |(path, _hash)| path);
+    format!("{path:.PREFIX$}*")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_pattern_has_no_hash() {
+        assert_eq!(super::pattern("_ZN2h24poll17h0123456789abcdefE.llvm.42"), "_ZN2h24poll*");
+        assert_eq!(super::pattern("mi_free"), "mi_free*");
+    }
+}
