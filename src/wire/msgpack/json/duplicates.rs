@@ -45,6 +45,7 @@ fn are_all_unlike<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
 }
 
 /// The string that was written at `at`.
+#[inline(always)]
 fn written_str(out: &[u8], at: usize) -> &[u8] {
     let rest = &out[at..];
     match *rest {

@@ -54,11 +54,27 @@ pub(super) fn number(text: &[u8], start: usize, alone: bool) -> Result<(Number, 
             let value = value.cast_signed() as f64 / POWERS[places - 1];
             Number::Float(if negative { -value } else { value })
         }
+        (places @ 1.., ..=20) if !has_exponent && value > 0 => {
+            let value = quotient(value, places - 1);
+            Number::Float(if negative { -value } else { value })
+        }
         (places, _) => {
             long(&text[start..end], places > 0).ok_or(Stop::Error(JsonError::IntegerOutOfRange))?
         }
     };
     Ok((number, end))
+}
+
+/// The nearest double to `digits` / 10<sup>`places`</sup>, for digits that are not zero and up to 19 places.
+#[inline(never)]
+fn quotient(digits: u64, places: usize) -> f64 {
+    let power = 10_u64.pow(places as u32);
+    // So that the quotient has 62 or 63 bits, which is more than a double has.
+    let shift = 62 + digits.leading_zeros() - power.leading_zeros();
+    let (dividend, divisor) = (u128::from(digits) << shift, u128::from(power));
+    // A remainder sets the last bit: what is just above a tie is rounded up.
+    let quotient = (dividend / divisor) as i64 | i64::from(dividend % divisor != 0);
+    quotient as f64 * f64::from_bits(u64::from(1023 - shift) << 52)
 }
 
 /// A well-formed number of any length; none for an integer of more than 64 bits.
@@ -81,4 +97,47 @@ fn digits(text: &[u8], begin: usize, mut value: u64) -> Result<(u64, usize), Fau
         at += 1;
     }
     if at == begin { Err(Fault { at, what: "a digit was expected" }) } else { Ok((value, at)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn assert_reads_as_std(text: &str) {
+        let Ok((Number::Float(read), end)) = number(text.as_bytes(), 0, false) else {
+            panic!("{text} is no float");
+        };
+        assert_eq!(
+            (read.to_bits(), end),
+            (text.parse::<f64>().unwrap().to_bits(), text.len()),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn a_tie_goes_to_the_even_double_and_a_little_more_up() {
+        for text in [
+            "9007199254740993.0",
+            "9007199254740993.001",
+            "9007199254740995.0",
+            "4503599627370496.5",
+            "4503599627370496.501",
+            "999999999999999999.9",
+            "0.000000000000000001",
+            "-0.000000000000000000",
+        ] {
+            assert_reads_as_std(text);
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(20_000))]
+        #[test]
+        fn a_decimal_is_the_nearest_double(whole: u64, cut in 0..64, after: u64, places in 1..20_usize) {
+            let after = format!("{after:020}");
+            assert_reads_as_std(&format!("{}.{}", whole >> cut, &after[20 - places..]));
+        }
+    }
 }

@@ -64,13 +64,21 @@ pub(super) fn is_decimal(magnitude: f64) -> bool {
 #[inline(always)]
 pub(super) fn write_decimal(room: &mut Room, magnitude: f64) -> usize {
     // Most are prices. A decimal of up to 15 digits that reads as this double is the shortest that does.
-    let cents = (magnitude * 100.0 + 0.5) as u32;
-    if f64::from(cents) / 100.0 != magnitude {
+    // From 2^52 on a double has no fraction, so the sum is rounded and its low bits are the number.
+    const WHOLE: f64 = (1_u64 << 52) as f64;
+    let rounded = magnitude * 100.0 + WHOLE;
+    let cents = u64::from(rounded.to_bits() as u32);
+    if cents >= EIGHT_DIGITS || (rounded - WHOLE) / 100.0 != magnitude {
         return write_shortest(room, magnitude);
     }
-    let (len, after) = (write_digits(room, (cents / 100).into()), (cents % 100) as u8);
-    room[len..len + 3].copy_from_slice(&[b'.', b'0' + after / 10, b'0' + after % 10]);
-    len + 2 + usize::from(after % 10 != 0)
+    let digits = digit_bytes(cents);
+    // The sixth digit is the last before the point, and stays if it is a zero.
+    let leading = (digits | 1 << 40).trailing_zeros() / 8;
+    let (text, point) = (digits | ZEROS, 6 - leading as usize);
+    room[..8].copy_from_slice(&(text >> (8 * leading)).to_le_bytes());
+    let after = (text >> 48 << 8) as u32 | u32::from(b'.');
+    room[point..point + 4].copy_from_slice(&after.to_le_bytes());
+    point + 2 + usize::from(digits >> 56 != 0)
 }
 
 #[inline(never)]
