@@ -52,6 +52,7 @@ use actix_service::{fn_factory, map_config};
 use actix_web::App;
 use actix_web::dev::AppConfig;
 use actix_web::web::{self, Data};
+use futures::stream::{FuturesUnordered, StreamExt as _};
 
 use accept::{Accepting, Door};
 pub(crate) use fallback::Miss;
@@ -149,7 +150,9 @@ pub fn serve_guarded(
             .graceful_shutdown_signal(move || {
                 let (leaving, opened) = (leaving.clone(), tokio::time::Instant::now());
                 async move {
-                    leaving.drains().await;
+                    // This is polled with each request, and `drains` takes a lock that all connections
+                    // share. In the set it is polled only when it is woken.
+                    FuturesUnordered::from_iter([leaving.drains()]).next().await;
                     tokio::time::sleep_until(opened + FIRST_REQUEST).await;
                 }
             })

@@ -108,7 +108,7 @@ impl Metadata {
         }
         o.int("size", i64::try_from(size).unwrap_or(i64::MAX));
         for (name, value) in &self.more {
-            o.raw(name, value);
+            o.custom(name, value);
         }
         if !o.complete() {
             return;

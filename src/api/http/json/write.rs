@@ -92,20 +92,22 @@ fn separate(out: &mut String, empty: &mut bool) {
 }
 
 impl Object<'_> {
-    fn name(&mut self, name: &str) {
+    fn name(&mut self, name: &'static str) {
         separate(self.out, &mut self.empty);
-        text(self.out, name);
-        self.out.push(':');
+        // Names are our own, and need no escapes.
+        self.out.push('"');
+        self.out.push_str(name);
+        self.out.push_str("\":");
     }
 
     /// Text.
-    pub(in crate::http) fn text(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn text(&mut self, name: &'static str, value: &str) {
         self.name(name);
         text(self.out, value);
     }
 
     /// An integer.
-    pub(in crate::http) fn int(&mut self, name: &str, value: impl Into<i64>) {
+    pub(in crate::http) fn int(&mut self, name: &'static str, value: impl Into<i64>) {
         self.name(name);
         write!(self.out, "{}", value.into()).expect("a string takes everything");
     }
@@ -127,7 +129,7 @@ impl Object<'_> {
     }
 
     /// Text, or `null` where it is empty.
-    pub(in crate::http) fn text_or_null(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn text_or_null(&mut self, name: &'static str, value: &str) {
         match value {
             "" => self.raw(name, "null"),
             value => self.text(name, value),
@@ -135,7 +137,7 @@ impl Object<'_> {
     }
 
     /// Text that 8.6 leaves empty where later versions have `null`; those write keys as strings.
-    pub(in crate::http) fn text_or_nothing(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn text_or_nothing(&mut self, name: &'static str, value: &str) {
         match self.style.keys {
             KeyForm::Number => self.text(name, value),
             KeyForm::String => self.text_or_null(name, value),
@@ -143,7 +145,7 @@ impl Object<'_> {
     }
 
     /// A key, or `null` where there is none.
-    pub(in crate::http) fn key_or_null(&mut self, name: &str, value: Option<i64>) {
+    pub(in crate::http) fn key_or_null(&mut self, name: &'static str, value: Option<i64>) {
         match value.filter(|key| *key >= 0) {
             Some(key) => self.key(name, key),
             None => self.raw(name, "null"),
@@ -151,7 +153,7 @@ impl Object<'_> {
     }
 
     /// The key of an entity, in the form the client wants (rest-v2 §2).
-    pub(in crate::http) fn key(&mut self, name: &str, value: i64) {
+    pub(in crate::http) fn key(&mut self, name: &'static str, value: i64) {
         self.name(name);
         match self.style.keys {
             KeyForm::Number => write!(self.out, "{value}"),
@@ -161,7 +163,7 @@ impl Object<'_> {
     }
 
     /// A key under the name that newer versions have for it, unless they break the client.
-    pub(in crate::http) fn newer_key(&mut self, name: &str, value: i64) {
+    pub(in crate::http) fn newer_key(&mut self, name: &'static str, value: i64) {
         if !self.exact() {
             self.key(name, value);
         }
@@ -178,14 +180,14 @@ impl Object<'_> {
     }
 
     /// Text that newer versions have and clients of 8.6 ignore.
-    pub(in crate::http) fn newer_text(&mut self, name: &str, value: &str) {
+    pub(in crate::http) fn newer_text(&mut self, name: &'static str, value: &str) {
         if !self.exact() {
             self.text(name, value);
         }
     }
 
     /// Texts.
-    pub(in crate::http) fn texts(&mut self, name: &str, values: &[String]) {
+    pub(in crate::http) fn texts(&mut self, name: &'static str, values: &[String]) {
         self.name(name);
         self.out.push('[');
         let mut empty = true;
@@ -197,13 +199,21 @@ impl Object<'_> {
     }
 
     /// JSON that is known to be one value.
-    pub(in crate::http) fn raw(&mut self, name: &str, json: &str) {
+    pub(in crate::http) fn raw(&mut self, name: &'static str, json: &str) {
         self.name(name);
         self.out.push_str(json);
     }
 
+    /// The same under a name that a client chose.
+    pub(in crate::http) fn custom(&mut self, name: &str, json: &str) {
+        separate(self.out, &mut self.empty);
+        text(self.out, name);
+        self.out.push(':');
+        self.out.push_str(json);
+    }
+
     /// A boolean.
-    pub(in crate::http) fn bool(&mut self, name: &str, value: bool) {
+    pub(in crate::http) fn bool(&mut self, name: &'static str, value: bool) {
         self.name(name);
         self.out.push_str(if value { "true" } else { "false" });
     }
@@ -211,7 +221,7 @@ impl Object<'_> {
     /// A MsgPack value as JSON.
     pub(in crate::http) fn msgpack(
         &mut self,
-        name: &str,
+        name: &'static str,
         value: &Bytes,
     ) -> Result<(), DecodeError> {
         self.name(name);
@@ -221,7 +231,7 @@ impl Object<'_> {
     /// A MsgPack value as text that holds its JSON.
     pub(in crate::http) fn msgpack_text(
         &mut self,
-        name: &str,
+        name: &'static str,
         value: &Bytes,
     ) -> Result<(), DecodeError> {
         let mut json = String::new();
@@ -233,7 +243,7 @@ impl Object<'_> {
     /// An object.
     pub(in crate::http) fn object(
         &mut self,
-        name: &str,
+        name: &'static str,
         members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         self.name(name);
@@ -243,7 +253,7 @@ impl Object<'_> {
     /// An array.
     pub(in crate::http) fn array(
         &mut self,
-        name: &str,
+        name: &'static str,
         elements: impl FnOnce(&mut Array<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         self.name(name);
@@ -286,6 +296,17 @@ mod tests {
         .expect("well-formed");
         let expected = r#"{"a":"x\"\u0001","b":-5,"c":true,"d":[{},{"e":{}}],"#;
         assert_eq!(out, format!("{expected}{}", r#""f":{"k":[1,null]},"g":"\"v\""}"#));
+    }
+
+    #[test]
+    fn a_name_of_a_client_is_escaped() {
+        let mut out = String::new();
+        let members = |o: &mut Object<'_>| {
+            o.custom("a\":1,\"b", "2");
+            Ok(())
+        };
+        object(&mut out, Style::PLAIN, members).expect("well-formed");
+        assert_eq!(out, r#"{"a\":1,\"b":2}"#);
     }
 
     #[test]

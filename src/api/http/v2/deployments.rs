@@ -57,7 +57,7 @@ const KINDS: [&str; 5] =
 
 fn item(
     items: &mut Array<'_>,
-    kind: &str,
+    kind: &'static str,
     members: impl FnOnce(&mut Object<'_>),
 ) -> Result<(), DecodeError> {
     items.object(|item| {
