@@ -35,6 +35,13 @@ impl ContactPoint {
     }
 }
 
+/// How long somebody may be silent: a little longer than a broker takes to come round to us. It probes each
+/// broker twice, as a member and as a contact point. In large clusters probes also spread news, hence the cap.
+fn patience(members: &Members, config: &SwimConfig) -> Millis {
+    let probes = i64::try_from(2 * members.len() + 1).unwrap_or(i64::MAX);
+    Millis(config.probe_interval.0.saturating_mul(probes)).min(config.sync_interval)
+}
+
 /// Since when a member's silence counts; none if it is to be probed in any case.
 fn quiet_since(known: &KnownMember) -> Option<Millis> {
     known.last_heard.filter(|_| known.state() == MemberState::Alive)
@@ -80,16 +87,9 @@ impl Targets {
         }
     }
 
-    /// How long somebody may be silent: as long as a round over everybody takes. In large clusters
-    /// probes also spread news, so there it is less.
-    fn patience(&self, members: &Members, config: &SwimConfig) -> Millis {
-        let everybody = i64::try_from(members.len() + self.contacts.len()).unwrap_or(i64::MAX);
-        Millis(config.probe_interval.0.saturating_mul(everybody)).min(config.sync_interval)
-    }
-
     /// When there is somebody to probe, from `earliest` on.
     pub(super) fn due(&self, earliest: Millis, members: &Members, config: &SwimConfig) -> Millis {
-        let patience = self.patience(members, config);
+        let patience = patience(members, config);
         let contacts = self.contacts.iter().map(|contact| contact.quiet_since(members));
         let mut first = None;
         for since in members.iter().map(quiet_since).chain(contacts) {
@@ -118,7 +118,7 @@ impl Targets {
                 return chosen.map(|known| known.member.clone());
             }
         }
-        let patience = self.patience(members, config);
+        let patience = patience(members, config);
         self.next_in_round(now, patience, members).or_else(|| {
             self.begin_round(members, rng);
             self.next_in_round(now, patience, members)

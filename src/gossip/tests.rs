@@ -198,10 +198,10 @@ fn a_member_is_probed_after_a_round_of_silence_and_a_suspect_at_once() {
     let mut bench = Bench::new(vec![address(2)]);
     probed_in(&mut bench, 2, &[2, 3, 4]);
     assert_eq!(probed_in(&mut bench, 20, &[2, 3, 4]), [0; 0]);
-    assert_eq!(bench.swim.poll_timeout(), bench.now + Millis(4_000), "nobody is woken before");
-    assert_eq!(probed_in(&mut bench, 3, &[2, 4]), [0; 0]);
+    assert_eq!(bench.swim.poll_timeout(), bench.now + Millis(7_000), "nobody is woken before");
+    assert_eq!(probed_in(&mut bench, 6, &[2, 4]), [0; 0]);
     assert_eq!(probed_in(&mut bench, 1, &[2, 4]), [3]);
-    assert_eq!(probed_in(&mut bench, 8, &[2, 4]), [3, 3]);
+    assert_eq!(probed_in(&mut bench, 14, &[2, 4]), [3, 3]);
     bench.input(Input::Gossip(vec![in_state(&other("4", 4, 10), MemberState::Suspect)]));
     assert_eq!(probed_in(&mut bench, 1, &[]), [4]);
 }
@@ -210,7 +210,7 @@ fn a_member_is_probed_after_a_round_of_silence_and_a_suspect_at_once() {
 fn a_contact_point_that_is_no_members_address_is_probed_in_each_round() {
     let mut bench = Bench::new(vec![address(9)]);
     probed_in(&mut bench, 2, &[2, 3, 4]);
-    assert_eq!(probed_in(&mut bench, 12, &[2, 3, 4]), [9, 9, 9]);
+    assert_eq!(probed_in(&mut bench, 21, &[2, 3, 4]), [9, 9, 9]);
 }
 
 #[test]

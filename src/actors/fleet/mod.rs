@@ -203,7 +203,10 @@ impl Actor for FleetActor {
     type Context = Context<Self>;
 
     fn started(&mut self, context: &mut Self::Context) {
-        context.run_interval(LOOK, |actor, _| actor.look());
+        let fleet = &self.parts.shared.config().fleet;
+        // Outside a fleet nobody is told, and the load is only shown.
+        let pause = if fleet.cluster_id.is_empty() { fleet.load_interval.max(LOOK) } else { LOOK };
+        context.run_interval(pause, |actor, _| actor.look());
         self.look();
     }
 }
