@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use super::activation::{self, Activate, GiveBack, JobActivation, JobsAvailable};
+use super::activation::{self, Activate, GiveBack, JobsAvailable, Shards};
 use super::job_caller::{CallerLeft, DeliverySender, JobCaller};
 use super::job_stream::{self, JobStreamActor, Open, Pushed, Recreate};
 use super::mailbox::Mailbox;
@@ -16,7 +16,7 @@ use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
 /// The job actors. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Jobs {
-    activation: Mailbox<JobActivation>,
+    activation: Shards,
     streams: Mailbox<JobStreamActor>,
     open_streams: Arc<AtomicUsize>,
     /// The partition group whose jobs they are.
@@ -27,16 +27,16 @@ pub struct Jobs {
 #[must_use]
 pub fn start(shared: &Shared, submitter: Submitter, messenger: Messenger) -> Jobs {
     let give_back = GiveBack::new(submitter.clone());
-    let activation = activation::start(shared, submitter, give_back.clone());
+    let activation = Shards::start(shared, &submitter, &give_back);
     let open_streams = Arc::new(AtomicUsize::new(0));
     let streams = job_stream::start(shared, messenger, give_back, Arc::clone(&open_streams));
     Jobs { activation, streams, open_streams, group: Arc::clone(shared.group()) }
 }
 
 impl Jobs {
-    /// The actor that answers polls.
+    /// The actors that answer polls.
     #[cfg(test)]
-    pub(super) fn activation(&self) -> &Mailbox<JobActivation> {
+    pub(super) fn activation(&self) -> &Shards {
         &self.activation
     }
 
@@ -58,7 +58,9 @@ impl Jobs {
         handlers.on(available, move |message: Message, responder: Responder| {
             match decode_jobs_available(&message.payload) {
                 Ok(job_type) => {
-                    activation.send(JobsAvailable { job_type, sender: message.sender });
+                    activation
+                        .of(&job_type)
+                        .send(JobsAvailable { job_type, sender: message.sender });
                     responder.reply(bytes::Bytes::new());
                 }
                 Err(error) => responder.error(format!("unreadable event: {error}")),
@@ -99,12 +101,12 @@ impl Jobs {
     }
 
     fn tell(&self, retire: Retire) {
-        self.activation.send(retire);
+        self.activation.all().for_each(|one| one.send(retire));
         self.streams.send(retire);
     }
 
     pub(super) fn poll_given_up(&self) {
-        self.activation.send(CallerLeft);
+        self.activation.all().for_each(|one| one.send(CallerLeft));
     }
 
     pub(super) fn stream_given_up(&self) {
@@ -114,7 +116,7 @@ impl Jobs {
     /// Begins a poll for jobs. It is over when the sender is dropped, given up when it is closed.
     pub(super) fn activate(&self, poll: ActivateJobs, deliveries: DeliverySender) {
         let caller = JobCaller::new(deliveries, activation::KIND);
-        self.activation.send(Activate { poll, caller });
+        self.activation.of(&poll.job_type).send(Activate { poll, caller });
     }
 
     /// Opens a stream of pushed jobs. It is over when the sender is closed.

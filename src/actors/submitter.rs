@@ -19,7 +19,7 @@ pub struct Submitter {
 }
 
 impl Submitter {
-    /// Submits to the first of these dispatchers.
+    /// Submits to these dispatchers.
     #[must_use]
     pub fn new(shared: Shared, dispatchers: Vec<Mailbox<Dispatcher>>) -> Self {
         Self { shared, dispatchers: dispatchers.into() }
@@ -36,10 +36,15 @@ impl Submitter {
 
     /// Sends a command whatever the limits say; the caller bounds how many it sends.
     pub fn submit(&self, command: Command, reply: ReplyTo) {
+        self.submit_on(0, command, reply);
+    }
+
+    /// The same through the dispatcher of this data thread.
+    pub(super) fn submit_on(&self, thread: usize, command: Command, reply: ReplyTo) {
         let permits = self.shared.admission().admit_own(Ticket::bytes_of(&command));
         let mut ticket = self.ticket(command, permits, reply);
         ticket.held_by(Holder::Dispatcher);
-        self.first().send(Dispatch(ticket));
+        self.dispatcher(thread).send(Dispatch(ticket));
     }
 
     pub(super) fn ticket(&self, command: Command, permits: Permits, reply: ReplyTo) -> Ticket {

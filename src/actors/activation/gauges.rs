@@ -1,5 +1,6 @@
 //! What job activation shows of itself.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use serde_json::{Value, json};
@@ -7,7 +8,8 @@ use serde_json::{Value, json};
 use super::give_back::GiveBack;
 use crate::cell::Observe;
 
-#[derive(Debug)]
+/// Of one actor.
+#[derive(Debug, Default)]
 pub(super) struct Gauges {
     pub lives: AtomicU64,
     pub polls: AtomicU64,
@@ -16,38 +18,30 @@ pub(super) struct Gauges {
     pub asked: AtomicU64,
     pub delivered_jobs: AtomicU64,
     pub notifications: AtomicU64,
-    give_back: GiveBack,
     /// The gateway stops. Here, because it outlives a restart of the actor.
     pub retired: AtomicBool,
 }
 
-impl Gauges {
-    pub fn new(give_back: GiveBack) -> Self {
-        Self {
-            lives: AtomicU64::new(0),
-            polls: AtomicU64::new(0),
-            waiting: AtomicU64::new(0),
-            asking: AtomicU64::new(0),
-            asked: AtomicU64::new(0),
-            delivered_jobs: AtomicU64::new(0),
-            notifications: AtomicU64::new(0),
-            give_back,
-            retired: AtomicBool::new(false),
-        }
-    }
+/// The sums over all actors. The first one shows them.
+#[derive(Debug)]
+pub(super) struct Totals {
+    pub gauges: Vec<Arc<Gauges>>,
+    pub give_back: GiveBack,
 }
 
-impl Observe for Gauges {
+impl Observe for Totals {
     fn observe(&self) -> Value {
-        let read = |counter: &AtomicU64| counter.load(Relaxed);
+        let sum = |counter: fn(&Gauges) -> &AtomicU64| {
+            self.gauges.iter().map(|one| counter(one).load(Relaxed)).sum::<u64>()
+        };
         json!({
-            "polls": read(&self.polls),
-            "open": read(&self.waiting),
-            "questions_under_way": read(&self.asking),
-            "questions": read(&self.asked),
-            "jobs_delivered": read(&self.delivered_jobs),
+            "polls": sum(|one| &one.polls),
+            "open": sum(|one| &one.waiting),
+            "questions_under_way": sum(|one| &one.asking),
+            "questions": sum(|one| &one.asked),
+            "jobs_delivered": sum(|one| &one.delivered_jobs),
             "jobs_given_back": self.give_back.count(),
-            "notifications": read(&self.notifications),
+            "notifications": sum(|one| &one.notifications),
         })
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Frontend → **job-activation** → dispatcher → leader connections. What to ask and whom to serve is
 //! decided by [`LongPolls`]; this actor holds what the scheduler does not know: the requests, the
-//! clients' channels, and the jobs between a broker's answer and the client.
+//! clients' channels, and the jobs between a broker's answer and the client. Each data thread has one,
+//! for its share of the job types.
 //!
 //! Invariant: an activated job is delivered or given back. An answer carries the duty from the
 //! connection to this actor, a [`JobDelivery`] from here to the client; dropping either gives back.
@@ -10,6 +11,7 @@
 mod batch;
 mod gauges;
 mod give_back;
+mod shards;
 mod wait;
 
 use std::collections::BTreeMap;
@@ -23,6 +25,7 @@ use gauges::Gauges;
 use wait::wait;
 
 pub use give_back::{GiveBack, NOT_SENT, Owed, Why};
+pub use shards::Shards;
 
 use super::alarm::Alarm;
 use super::gateway::{ActivatedJob, Delivered, JobDelivery};
@@ -31,7 +34,6 @@ use super::mailbox::{Mail, Mailbox};
 use super::shared::{Retire, Shared, ViewChanged};
 use super::submitter::Submitter;
 use super::ticket::{CommandResult, ReplyTo};
-use super::{JOB_ACTIVATION, supervise};
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_metrics::polls::{WaitingPolls, Waits};
@@ -121,6 +123,7 @@ enum Progress {
 
 /// What outlives restarts of the actor.
 struct ActivationParts {
+    thread: usize,
     mailbox: Mailbox<JobActivation>,
     shared: Shared,
     submitter: Submitter,
@@ -148,32 +151,6 @@ pub struct JobActivation {
     callers_left: bool,
     next_sweep: Millis,
     alarm: Alarm,
-}
-
-/// Starts job activation.
-#[must_use]
-pub fn start(shared: &Shared, submitter: Submitter, give_back: GiveBack) -> Mailbox<JobActivation> {
-    let late = give_back.clone();
-    shared.on_late_jobs(Box::new(move |partition, reply| late.reply(partition, &reply)));
-    shared.measure(give_back.metrics());
-    let gauges = Arc::new(Gauges::new(give_back.clone()));
-    let waiting = WaitingPolls::default();
-    shared.measure(Arc::new(waiting.clone()));
-    let observed: Arc<Gauges> = Arc::clone(&gauges);
-    let cell = shared.register(KIND, &[], observed);
-    let supervision = shared.supervision(JOB_ACTIVATION);
-    let arbiter = shared.spawner().first().clone();
-    let own = shared.clone();
-    let mailbox = supervise::start(&arbiter, cell, supervision, move |mailbox| {
-        let shared = own;
-        let parts = ActivationParts { mailbox, shared, submitter, give_back, gauges, waiting };
-        JobActivation::new(Arc::new(parts))
-    });
-    let follower = mailbox.clone();
-    shared.on_view(move |_| follower.send(ViewChanged));
-    let follower = mailbox.clone();
-    shared.on_config(move |_| follower.send(Reconfigured));
-    mailbox
 }
 
 fn settings(config: &Config) -> Settings {
@@ -344,7 +321,11 @@ impl JobActivation {
         let answered = move |outcome| {
             mailbox.send(Answered { ask, poll, partition, outcome: Some(outcome), give_back });
         };
-        self.parts.submitter.submit(command, ReplyTo::Callback(Box::new(answered)));
+        self.parts.submitter.submit_on(
+            self.parts.thread,
+            command,
+            ReplyTo::Callback(Box::new(answered)),
+        );
     }
 
     fn answered(&mut self, mut answered: Answered) -> Vec<Output> {

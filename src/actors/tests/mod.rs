@@ -10,6 +10,7 @@ mod jobs;
 mod overload;
 mod panics;
 mod path;
+mod polls;
 
 use std::time::Duration;
 

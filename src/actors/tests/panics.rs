@@ -131,13 +131,13 @@ async fn a_session_that_panics_ends_alone() {
 
 /// What a broker that has endless jobs did with them.
 #[derive(Default)]
-struct Ledger {
+pub(super) struct Ledger {
     activated: BTreeSet<i64>,
     given_back: Vec<i64>,
 }
 
 /// Lets the broker activate two jobs per question and take jobs back.
-fn with_endless_jobs(broker: &FakeBroker) -> Arc<Mutex<Ledger>> {
+pub(super) fn with_endless_jobs(broker: &FakeBroker) -> Arc<Mutex<Ledger>> {
     let ledger: Arc<Mutex<Ledger>> = Arc::default();
     let notes = Arc::clone(&ledger);
     broker.on_command(move |arrived| {
@@ -229,13 +229,13 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
         // Wants no jobs, so it waits for sure while the others may be between two polls.
         let waiting = session(&gateway);
         let mut waits = waiting.activate_jobs(ActivateJobs { max_jobs: 0, ..poll() });
-        shutdown.jobs().activation().send(Panic);
+        shutdown.jobs().activation().all().for_each(|one| one.send(Panic));
         let end = tokio::time::timeout(PATIENCE, waits.next()).await.expect("it ends");
         let restarted = GatewayError::ActorRestarted { actor: "job-activation", partition: None };
         assert_eq!(end.unwrap().unwrap_err(), restarted);
         eventually("counted and running again", || {
-            let activation = actor(&gateway, "job-activation").unwrap();
-            activation.restarts.panic == panics && activation.state == ActorState::Running
+            let mut all = gateway.actors().into_iter().filter(|one| one.kind == "job-activation");
+            all.all(|one| one.restarts.panic == panics && one.state == ActorState::Running)
         })
         .await;
     }

@@ -223,7 +223,7 @@ fn partitions(actors: &[ActorSnapshot], limit: usize, out: &mut Exposition) {
     }
 }
 
-/// The actor of which there is one.
+/// What the first actor of a kind shows.
 fn observed<'a>(actors: &'a [ActorSnapshot], kind: &str) -> &'a Value {
     actors.iter().find(|actor| actor.kind == kind).map_or(&Value::Null, |actor| &actor.observed)
 }

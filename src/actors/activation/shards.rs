@@ -1,0 +1,72 @@
+//! The job activation actors, one on each data thread.
+//!
+//! All polls of a job type meet in one actor, because they share answers and take turns.
+
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+
+use super::gauges::{Gauges, Totals};
+use super::{ActivationParts, GiveBack, JobActivation, KIND, Reconfigured};
+use crate::cell::Observe;
+use crate::mailbox::Mailbox;
+use crate::shared::{Shared, ViewChanged};
+use crate::spawner::of_thread;
+use crate::submitter::Submitter;
+use crate::{JOB_ACTIVATION, supervise};
+use beegate_metrics::polls::WaitingPolls;
+
+/// See the module. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Shards(Arc<[Mailbox<JobActivation>]>);
+
+impl Shards {
+    /// Starts them; they follow the cluster view and the configuration by themselves.
+    #[must_use]
+    pub fn start(shared: &Shared, submitter: &Submitter, give_back: &GiveBack) -> Self {
+        let late = give_back.clone();
+        shared.on_late_jobs(Box::new(move |partition, reply| late.reply(partition, &reply)));
+        shared.measure(give_back.metrics());
+        let waiting = WaitingPolls::default();
+        shared.measure(Arc::new(waiting.clone()));
+        let gauges = (0..shared.spawner().data_threads()).map(|_| Arc::default()).collect();
+        let totals = Arc::new(Totals { gauges, give_back: give_back.clone() });
+        let start = |(thread, gauges): (usize, Arc<Gauges>)| {
+            let shown: Arc<dyn Observe> = if thread == 0 { totals.clone() } else { Arc::new(()) };
+            let cell = shared.register(KIND, &of_thread(thread), shown);
+            let (place, supervision) =
+                (shared.spawner().nth(thread), shared.supervision(JOB_ACTIVATION));
+            let (shared, submitter) = (shared.clone(), submitter.clone());
+            let (give_back, waiting) = (give_back.clone(), waiting.clone());
+            supervise::start(place, cell, supervision, move |mailbox| {
+                let parts = ActivationParts {
+                    thread,
+                    mailbox,
+                    shared,
+                    submitter,
+                    give_back,
+                    gauges,
+                    waiting,
+                };
+                JobActivation::new(Arc::new(parts))
+            })
+        };
+        let shards = Self(totals.gauges.iter().cloned().enumerate().map(start).collect());
+        let followers = shards.clone();
+        shared.on_view(move |_| followers.all().for_each(|one| one.send(ViewChanged)));
+        let followers = shards.clone();
+        shared.on_config(move |_| followers.all().for_each(|one| one.send(Reconfigured)));
+        shards
+    }
+
+    /// The actor that has the polls of this job type.
+    #[must_use]
+    pub fn of(&self, job_type: &str) -> &Mailbox<JobActivation> {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(job_type);
+        &self.0[hash as usize % self.0.len()]
+    }
+
+    /// Each of them.
+    pub fn all(&self) -> impl Iterator<Item = &Mailbox<JobActivation>> {
+        self.0.iter()
+    }
+}

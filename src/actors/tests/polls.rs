@@ -1,0 +1,29 @@
+//! Polls on several threads.
+
+use super::broker::{FakeBroker, view};
+use super::panics::{poll, with_endless_jobs};
+use super::*;
+use beegate_model::ActivateJobs;
+
+#[tokio::test]
+async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
+    let broker = FakeBroker::start(&[1]).await;
+    with_endless_jobs(&broker);
+    let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
+    let session = session(&gateway);
+    for number in 0..20 {
+        let poll = ActivateJobs { job_type: format!("type-{number}"), max_jobs: 2, ..poll() };
+        let mut deliveries = session.activate_jobs(poll);
+        let jobs = tokio::time::timeout(PATIENCE, deliveries.next()).await.expect("an answer");
+        jobs.unwrap().unwrap().delivered();
+    }
+    let actors = gateway.actors();
+    let named = |name: &str| actors.iter().find(|actor| actor.name == name).expect(name);
+    for thread in ["", "[thread=1]"] {
+        let asked = named(&format!("job-activation{thread}")).messages_out;
+        assert!((1..20).contains(&asked), "{thread}: {asked}");
+        assert!(named(&format!("dispatcher{thread}")).messages_in >= asked, "on its own thread");
+    }
+    let sums = &named("job-activation").observed;
+    assert_eq!((&sums["polls"], &sums["jobs_delivered"]), (&20.into(), &40.into()));
+}
