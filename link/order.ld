@@ -2,46 +2,50 @@
 OVERWRITE_SECTIONS { .text : {
 /* calls */
 *(
-  .text._RNvMsn_NtCslNYArtu3iFV_5alloc4syncINtB5*
-  .text._RNvNtNtCsgEmfK2I1SDS_4core3num7flt2dec1*
-  .text._RNvNtNtCsjrHSEGnQ3l9_3std3sys2fs8read_d*
-  .text._RNvNtNtNtNtCsgEmfK2I1SDS_4core3num7flt2*
-  .text._RNvXs7_NtNtCsgEmfK2I1SDS_4core3fmt5floa*
-  .text._RNvXsb_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4*
-  .text._RNvXsc_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4*
-  .text._ZN100_$LT$beegate_api..http..json..read*
-  .text._ZN100_$LT$beegate_wire..sbe..stream..Pu*
-  .text._ZN101_$LT$beegate_wire..record..documen*
-  .text._ZN102_$LT$beegate_wire..record..job..Jo*
-  .text._ZN102_$LT$beegate_wire..record..newer..*
-  .text._ZN104_$LT$beegate_wire..sbe..command..E*
-  .text._ZN105_$LT$beegate_wire..record..job..Jo*
-  .text._ZN105_$LT$beegate_wire..sbe..command..E*
-  .text._ZN10actix_http8requests4head11RequestHe*
-  .text._ZN110_$LT$beegate_proto..gateway..Compl*
-  .text._ZN112_$LT$beegate_wire..record..process*
-  .text._ZN113_$LT$tokio_util..codec..length_del*
-  .text._ZN115_$LT$beegate_api..http..v2..proces*
+  .text._RNvMsn_NtCslNYArtu3iFV_5alloc4syncINtB5_3ArcNtNtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix12InnerReadDirE9d*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core3num7flt2dec17digits_to_dec_str*
+  .text._RNvNtNtCsjrHSEGnQ3l9_3std3sys2fs8read_dir*
+  .text._RNvNtNtNtNtCsgEmfK2I1SDS_4core3num7flt2dec8strategy5grisu19format_shortest_opt*
+  .text._RNvXs7_NtNtCsgEmfK2I1SDS_4core3fmt5floatdNtB7_7Display3fmt*
+  .text._RNvXsb_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_7ReadDirNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits8ite*
+  .text._RNvXsc_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_9DirStreamNtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop4d*
+  .text._ZN100_$LT$beegate_api..http..json..read..Variables$u20$as$u20$beegate_api..http..json..read..FromJs*
+  .text._ZN100_$LT$beegate_wire..sbe..stream..PushStreamResponse$u20$as$u20$beegate_wire..sbe..layout..Messa*
+  .text._ZN101_$LT$beegate_wire..record..document..Document$u20$as$u20$beegate_wire..record..property..Prope*
+  .text._ZN102_$LT$beegate_wire..record..job..JobBatchRecord$u20$as$u20$beegate_wire..record..property..Prop*
+  .text._ZN102_$LT$beegate_wire..record..newer..CreatedNames$u20$as$u20$beegate_wire..record..property..Prop*
+  .text._ZN104_$LT$beegate_wire..sbe..command..ExecuteCommandRequest$u20$as$u20$beegate_wire..sbe..layout..M*
+  .text._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*
+  .text._ZN105_$LT$beegate_wire..sbe..command..ExecuteCommandResponse$u20$as$u20$beegate_wire..sbe..layout..*
+  .text._ZN10actix_http8requests4head11RequestHead7upgrade*
+  .text._ZN110_$LT$beegate_proto..gateway..CompleteJobRequest$u20$as$u20$beegate_api..grpc..convert..newer..*
+  .text._ZN112_$LT$beegate_wire..record..process_instance..ProcessInstanceCreationRecord$u20$as$u20$core..de*
+  .text._ZN113_$LT$tokio_util..codec..length_delimited..LengthDelimitedCodec$u20$as$u20$tokio_util..codec..d*
+  .text._ZN115_$LT$beegate_api..http..v2..process_instances..CreateRequest$u20$as$u20$beegate_api..http..jso*
   .text._ZN11beegate_api15physical_tenant4find*
-  .text._ZN11beegate_api4call6caller6Caller15ten*
-  .text._ZN11beegate_api4call6caller6Caller21aut*
-  .text._ZN11beegate_api4call6caller6Caller5chec*
-  .text._ZN11beegate_api4grpc10connection10Conne*
+  .text._ZN11beegate_api4call6caller6Caller15tenants_of_jobs*
+  .text._ZN11beegate_api4call6caller6Caller21authorization_of_jobs*
+  .text._ZN11beegate_api4call6caller6Caller5check*
+  .text._ZN11beegate_api4grpc10connection10Connection3new*
+  .text._ZN11beegate_api4grpc10connection10Connection6accept*
   .text._ZN11beegate_api4grpc4head4Head5check*
   .text._ZN11beegate_api4grpc4head4Head7timeout*
   .text._ZN11beegate_api4grpc4jobs4Jobs5write*
   .text._ZN11beegate_api4grpc4rpcs5Input4poll*
   .text._ZN11beegate_api4grpc4rpcs5Input6stream*
-  .text._ZN11beegate_api4grpc6server8Acceptor5ad*
-  .text._ZN11beegate_api4grpc7request6Reader4tak*
-  .text._ZN11beegate_api4grpc7request6Reader6fin*
-  .text._ZN11beegate_api4grpc8response8Response1*
-  .text._ZN11beegate_api4grpc8response8Response3*
-  .text._ZN11beegate_api4grpc8response8Response5*
+  .text._ZN11beegate_api4grpc6server8Acceptor5admit*
+  .text._ZN11beegate_api4grpc7request6Reader4take*
+  .text._ZN11beegate_api4grpc7request6Reader6finish*
+  .text._ZN11beegate_api4grpc8response8Response12expire_after*
+  .text._ZN11beegate_api4grpc8response8Response3end*
+  .text._ZN11beegate_api4grpc8response8Response5begin*
   .text._ZN11beegate_api4grpc8topology8topology*
-  .text._ZN11beegate_api4grpc9transport12ClientS*
-  .text._ZN11beegate_api4http4json5write6Object4*
-  .text._ZN11beegate_api4http4json6cursor6Cursor*
+  .text._ZN11beegate_api4grpc9transport12ClientSocket3new*
+  .text._ZN11beegate_api4grpc9transport12ClientSocket4left*
+  .text._ZN11beegate_api4grpc9transport12ClientSocket7flushed*
+  .text._ZN11beegate_api4grpc9transport12ClientSocket9poll_send*
+  .text._ZN11beegate_api4http4json5write6Object4name*
+  .text._ZN11beegate_api4http4json6cursor6Cursor5value*
   .text._ZN11beegate_api4http4page6handle*
   .text._ZN11beegate_api4http5input5Input3raw*
   .text._ZN11beegate_api4http5media8answered*
@@ -50,179 +54,194 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4http6router6Router4find*
   .text._ZN11beegate_api4http7charset7to_utf8*
   .text._ZN11beegate_api4http7upgrade5offer*
-  .text._ZN11beegate_api4http8dispatch4Call7sess*
+  .text._ZN11beegate_api4http8dispatch4Call7session*
   .text._ZN11beegate_api4http8dispatch5begin*
   .text._ZN11beegate_api4http8dispatch5named*
-  .text._ZN11beegate_api4http8endpoint8Endpoint9*
-  .text._ZN11beegate_api4http8frontend8Frontend3*
+  .text._ZN11beegate_api4http8endpoint8Endpoint9operation*
+  .text._ZN11beegate_api4http8frontend8Frontend3way*
   .text._ZN11beegate_api5fleet5Fleet8topology*
   .text._ZN11beegate_api5pages5Pages5share*
-  .text._ZN11beegate_api6limits5flood10FloodWatc*
-  .text._ZN11beegate_api6limits8lifetime8Lifetim*
-  .text._ZN11beegate_api6limits8shedding4Pool5en*
-  .text._ZN11beegate_api9addresses9Addresses5ent*
-  .text._ZN11beegate_net4peer4Peer6let_go*
-  .text._ZN11beegate_net4peer7Pending6settle*
+  .text._ZN11beegate_api6limits5flood10FloodWatch8received*
+  .text._ZN11beegate_api6limits8lifetime8Lifetime4look*
+  .text._ZN11beegate_api6limits8shedding4Pool5enter*
+  .text._ZN11beegate_api9addresses9Addresses5enter*
   .text._ZN11beegate_net8handlers9Responder4hold*
-  .text._ZN11beegate_net9messaging9Messenger7enq*
-  .text._ZN120_$LT$beegate_proto..gateway..Creat*
-  .text._ZN126_$LT$arc_swap..ArcSwapAny$LT$alloc*
-  .text._ZN12beegate_wire6record3job17JobStreamM*
-  .text._ZN12beegate_wire6record5newer15with_pro*
-  .text._ZN12beegate_wire7msgpack4json7to_json10*
-  .text._ZN12beegate_wire7msgpack4json7to_json11*
-  .text._ZN12beegate_wire7msgpack4json9from_json*
-  .text._ZN12beegate_wire7msgpack6reader6Reader3*
-  .text._ZN12beegate_wire7msgpack6reader6Reader4*
-  .text._ZN12beegate_wire7msgpack6writer6Writer3*
-  .text._ZN12beegate_wire7msgpack6writer6Writer5*
-  .text._ZN130_$LT$beegate_wire..record..process*
-  .text._ZN13beegate_model7command11CommandKind1*
-  .text._ZN13beegate_model7command11CommandKind5*
-  .text._ZN13beegate_model7command11CommandKind6*
-  .text._ZN13beegate_model7command45_$LT$impl$u2*
-  .text._ZN13beegate_model8protocol9ValueType9fr*
-  .text._ZN13beegate_proto7gateway13activated_jo*
-  .text._ZN14beegate_actors10job_caller14Deliver*
-  .text._ZN14beegate_actors10job_caller9JobCalle*
+  .text._ZN120_$LT$beegate_proto..gateway..CreateProcessInstanceRequest$u20$as$u20$beegate_api..grpc..conver*
+  .text._ZN126_$LT$arc_swap..ArcSwapAny$LT$alloc..sync..Arc$LT$serde_json..value..Value$GT$$GT$$u20$as$u20$b*
+  .text._ZN12beegate_wire6record3job17JobStreamMetadata7fitting*
+  .text._ZN12beegate_wire6record5newer15with_properties*
+  .text._ZN12beegate_wire7msgpack4json7to_json10write_json*
+  .text._ZN12beegate_wire7msgpack4json7to_json11append_json*
+  .text._ZN12beegate_wire7msgpack4json9from_json16leading_document*
+  .text._ZN12beegate_wire7msgpack6reader6Reader3bin*
+  .text._ZN12beegate_wire7msgpack6reader6Reader3raw*
+  .text._ZN12beegate_wire7msgpack6reader6Reader4skip*
+  .text._ZN12beegate_wire7msgpack6writer6Writer3bin*
+  .text._ZN12beegate_wire7msgpack6writer6Writer3int*
+  .text._ZN12beegate_wire7msgpack6writer6Writer3map*
+  .text._ZN12beegate_wire7msgpack6writer6Writer5array*
+  .text._ZN130_$LT$beegate_wire..record..process_instance..ProcessInstanceCreationRecord$u20$as$u20$beegate_*
+  .text._ZN13beegate_model7command11CommandKind10value_type*
+  .text._ZN13beegate_model7command11CommandKind5since*
+  .text._ZN13beegate_model7command11CommandKind6intent*
+  .text._ZN13beegate_model7command45_$LT$impl$u20$beegate_model..class..Class$GT$2of*
+  .text._ZN13beegate_model8protocol9ValueType9from_wire*
+  .text._ZN13beegate_proto7gateway13activated_job17ListenerEventType13from_str_name*
+  .text._ZN14beegate_actors10activation6shards6Shards2of*
+  .text._ZN14beegate_actors10job_caller14DeliverySender7channel*
+  .text._ZN14beegate_actors10job_caller9JobCaller4send*
   .text._ZN14beegate_actors4cell8Registry6remove*
-  .text._ZN14beegate_actors4cell8Registry9snapsh*
-  .text._ZN14beegate_actors4cell9ActorCell8snaps*
+  .text._ZN14beegate_actors4cell8Registry9snapshots*
+  .text._ZN14beegate_actors4cell9ActorCell8snapshot*
   .text._ZN14beegate_actors4jobs4Jobs4push*
-  .text._ZN14beegate_actors6leader3mux3Mux6encod*
-  .text._ZN14beegate_actors6leader3mux3Mux6settl*
-  .text._ZN14beegate_actors6shared6Shared11leave*
-  .text._ZN14beegate_actors6ticket6Ticket14hold_*
+  .text._ZN14beegate_actors6leader3mux3Mux6encode*
+  .text._ZN14beegate_actors6leader3mux3Mux6settle*
+  .text._ZN14beegate_actors6leader6health11HealthCheck4sent*
+  .text._ZN14beegate_actors6shared6Shared11leave_queue*
+  .text._ZN14beegate_actors6ticket6Ticket14hold_partition*
   .text._ZN14beegate_actors6ticket6Ticket6answer*
-  .text._ZN14beegate_actors7gateway13JobDeliveri*
-  .text._ZN14beegate_actors7gateway13SessionHand*
-  .text._ZN14beegate_actors7gateway7Gateway15ope*
+  .text._ZN14beegate_actors7gateway13JobDeliveries9poll_next*
+  .text._ZN14beegate_actors7gateway13SessionHandle11stream_jobs*
+  .text._ZN14beegate_actors7gateway13SessionHandle13activate_jobs*
+  .text._ZN14beegate_actors7gateway13SessionHandle5admit*
+  .text._ZN14beegate_actors7gateway13SessionHandle6submit*
+  .text._ZN14beegate_actors7gateway7Gateway15open_session_on*
   .text._ZN14beegate_actors7gateway7Gateway4view*
-  .text._ZN14beegate_actors7spawner7Spawner10for*
-  .text._ZN14beegate_actors9admission9Admission5*
-  .text._ZN14beegate_actors9submitter9Submitter6*
+  .text._ZN14beegate_actors7spawner7Spawner10for_client*
+  .text._ZN14beegate_actors9admission9Admission5admit*
   .text._ZN15beegate_journal4call5about*
   .text._ZN15beegate_journal7Journal5begin*
   .text._ZN15beegate_metrics3tls8Surfaces6expose*
-  .text._ZN15beegate_metrics4grpc11GrpcMetrics5b*
-  .text._ZN15beegate_metrics4grpc11RunningCall3e*
+  .text._ZN15beegate_metrics4grpc11GrpcMetrics5begin*
+  .text._ZN15beegate_metrics4grpc11RunningCall3end*
   .text._ZN15beegate_metrics4http7Running3end*
-  .text._ZN15beegate_metrics4text10Exposition6fa*
-  .text._ZN15beegate_metrics4text10Exposition6fi*
+  .text._ZN15beegate_metrics4text10Exposition6family*
+  .text._ZN15beegate_metrics4text10Exposition6finish*
   .text._ZN15beegate_metrics4text6escape*
-  .text._ZN15beegate_metrics5polls12WaitingPolls*
+  .text._ZN15beegate_metrics5polls12WaitingPolls5enter*
   .text._ZN15beegate_metrics8Registry6expose*
-  .text._ZN15beegate_metrics8requests17Partition*
-  .text._ZN15beegate_metrics9histogram9Histogram*
-  .text._ZN15beegate_routing10queue_time9QueueTi*
-  .text._ZN15beegate_routing11job_streams7window*
+  .text._ZN15beegate_metrics8requests17PartitionRequests5ended*
+  .text._ZN15beegate_metrics9histogram9Histogram6expose*
+  .text._ZN15beegate_routing10queue_time9QueueTime4pass*
+  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*
+  .text._ZN15beegate_routing11job_streams7windows65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text._ZN15beegate_routing8versions3fit*
-  .text._ZN161_$LT$beegate_actors..leader..Leade*
-  .text._ZN163_$LT$beegate_actors..dispatcher..D*
-  .text._ZN163_$LT$beegate_actors..job_stream..J*
-  .text._ZN165_$LT$beegate_actors..job_stream..J*
-  .text._ZN166_$LT$beegate_actors..activation..J*
-  .text._ZN168_$LT$beegate_actors..topology..Top*
-  .text._ZN2h25codec11framed_read12FrameDecoder3*
-  .text._ZN2h25codec11framed_read12FrameDecoder6*
+  .text._ZN15beegate_routing9long_poll9scheduler9LongPolls5taken*
+  .text._ZN15beegate_routing9long_poll9scheduler9LongPolls6arrive*
+  .text._ZN15beegate_routing9long_poll9scheduler9LongPolls7on_time*
+  .text._ZN15beegate_routing9long_poll9scheduler9LongPolls8answered*
+  .text._ZN161_$LT$beegate_actors..leader..LeaderConnection$u20$as$u20$actix..handler..Handler$LT$beegate_ac*
+  .text._ZN163_$LT$beegate_actors..dispatcher..Dispatcher$u20$as$u20$actix..handler..Handler$LT$beegate_acto*
+  .text._ZN163_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
+  .text._ZN165_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
+  .text._ZN166_$LT$beegate_actors..activation..JobActivation$u20$as$u20$actix..handler..Handler$LT$beegate_a*
+  .text._ZN168_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..handler..Handler$LT$beegate_actors..*
+  .text._ZN2h25codec11framed_read12FrameDecoder3new*
+  .text._ZN2h25codec11framed_read12FrameDecoder6decode*
   .text._ZN2h25frame7headers7Headers6encode*
   .text._ZN2h25frame8settings8Settings6encode*
-  .text._ZN2h25proto7go_away6GoAway11go_away_now*
-  .text._ZN2h25proto7streams10prioritize10Priori*
-  .text._ZN2h25proto7streams12flow_control11Flow*
-  .text._ZN2h25proto7streams4recv4Recv12recv_hea*
-  .text._ZN2h25proto7streams4recv4Recv12take_req*
-  .text._ZN2h25proto7streams4recv4Recv20apply_lo*
-  .text._ZN2h25proto7streams4recv4Recv27clear_ex*
+  .text._ZN2h25proto7streams10prioritize10Prioritize16pop_pending_open*
+  .text._ZN2h25proto7streams10prioritize10Prioritize16reserve_capacity*
+  .text._ZN2h25proto7streams10prioritize10Prioritize19try_assign_capacity*
+  .text._ZN2h25proto7streams12flow_control11FlowControl9send_data*
+  .text._ZN2h25proto7streams4recv4Recv12recv_headers*
+  .text._ZN2h25proto7streams4recv4Recv12take_request*
+  .text._ZN2h25proto7streams4recv4Recv20apply_local_settings*
+  .text._ZN2h25proto7streams4recv4Recv27clear_expired_reset_streams*
   .text._ZN2h25proto7streams4recv4Recv4open*
   .text._ZN2h25proto7streams4recv4Recv9recv_data*
-  .text._ZN2h25proto7streams4send4Send10poll_res*
-  .text._ZN2h25proto7streams4send4Send12recv_go_*
-  .text._ZN2h25proto7streams4send4Send13check_he*
-  .text._ZN2h25proto7streams4send4Send29recv_con*
-  .text._ZN2h25proto7streams5state5State16ensure*
-  .text._ZN2h25proto7streams5store11VacantEntry6*
+  .text._ZN2h25proto7streams4send4Send10poll_reset*
+  .text._ZN2h25proto7streams4send4Send12recv_go_away*
+  .text._ZN2h25proto7streams4send4Send13check_headers*
+  .text._ZN2h25proto7streams4send4Send29recv_connection_window_update*
+  .text._ZN2h25proto7streams5state5State16ensure_recv_open*
+  .text._ZN2h25proto7streams5store11VacantEntry6insert*
   .text._ZN2h25proto7streams5store3Ptr6remove*
   .text._ZN2h25proto7streams5store3Ptr6unlink*
-  .text._ZN2h25proto7streams5store5Store8find_mu*
-  .text._ZN2h25proto7streams6counts6Counts16tran*
-  .text._ZN2h25proto7streams7streams15OpaqueStre*
+  .text._ZN2h25proto7streams5store5Store8find_mut*
+  .text._ZN2h25proto7streams6counts6Counts16transition_after*
+  .text._ZN2h25proto7streams7streams15OpaqueStreamRef3new*
   .text._ZN2h25proto7streams7streams5Inner3new*
-  .text._ZN2h25proto7streams7streams7Actions12cl*
+  .text._ZN2h25proto7streams7streams7Actions12clear_queues*
   .text._ZN2h25share10RecvStream9poll_data*
-  .text._ZN2h25share11FlowControl16release_capac*
+  .text._ZN2h25share11FlowControl16release_capacity*
   .text._ZN2h26server4Peer20convert_send_message*
-  .text._ZN45_$LT$f64$u20$as$u20$zmij..private..*
+  .text._ZN45_$LT$f64$u20$as$u20$zmij..private..Sealed$GT$20write_to_zmij_buffer*
   .text._ZN4http3uri3Uri10from_parts*
-  .text._ZN4http3uri9authority9Authority11from_s*
-  .text._ZN4http6header4name10HeaderName14from_l*
+  .text._ZN4http3uri9authority9Authority11from_shared*
+  .text._ZN4http6header4name10HeaderName14from_lowercase*
   .text._ZN4http6header4name9parse_hdr*
-  .text._ZN55_$LT$str$u20$as$u20$serde_json..val*
-  .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2*
+  .text._ZN55_$LT$str$u20$as$u20$serde_json..value..index..Index$GT$15index_or_insert*
+  .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*
   .text._ZN5bytes5bytes13static_to_mut*
   .text._ZN5bytes5bytes5Bytes15copy_from_slice*
   .text._ZN5bytes5bytes5Bytes9slice_ref*
-  .text._ZN5tokio3net3tcp6stream9TcpStream10loca*
-  .text._ZN5tokio3net3tcp6stream9TcpStream8try_r*
-  .text._ZN5tokio3net3tcp6stream9TcpStream9try_w*
-  .text._ZN5tokio4sync6notify6Notify14notify_wai*
+  .text._ZN5tokio3net3tcp6stream9TcpStream10local_addr*
+  .text._ZN5tokio3net3tcp6stream9TcpStream8try_read*
+  .text._ZN5tokio3net3tcp6stream9TcpStream9try_write*
+  .text._ZN5tokio4sync6notify6Notify14notify_waiters*
   .text._ZN5tokio4time5sleep5Sleep11new_timeout*
   .text._ZN5tokio7runtime7context5defer*
-  .text._ZN63_$LT$h2..share..RecvStream$u20$as$u*
-  .text._ZN68_$LT$bytes..bytes_mut..BytesMut$u20*
-  .text._ZN6memchr4arch6x86_646memchr11memchr2_r*
-  .text._ZN70_$LT$serde_json..read..SliceRead$u2*
-  .text._ZN71_$LT$beegate_metrics..polls..Waits$*
-  .text._ZN72_$LT$beegate_actors..ticket..Ticket*
-  .text._ZN72_$LT$http..uri..scheme..Scheme$u20$*
-  .text._ZN73_$LT$beegate_api..addresses..Counte*
-  .text._ZN74_$LT$beegate_journal..Journal$u20$a*
-  .text._ZN74_$LT$h2..proto..streams..store..Ptr*
-  .text._ZN77_$LT$h2..proto..streams..store..Ptr*
-  .text._ZN78_$LT$beegate_actors..gateway..OpenS*
-  .text._ZN78_$LT$beegate_api..limits..shedding.*
-  .text._ZN79_$LT$beegate_actors..activation..Ac*
-  .text._ZN79_$LT$beegate_wire..record..job..Job*
+  .text._ZN63_$LT$h2..share..RecvStream$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN68_$LT$bytes..bytes_mut..BytesMut$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN6memchr4arch6x86_646memchr11memchr2_raw6detect*
+  .text._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$10ignore_str*
+  .text._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$13parse_str_raw*
+  .text._ZN71_$LT$beegate_metrics..polls..Waits$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN72_$LT$beegate_actors..ticket..Ticket$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN72_$LT$http..uri..scheme..Scheme$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
+  .text._ZN73_$LT$beegate_api..addresses..Counted$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN74_$LT$beegate_journal..Journal$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN74_$LT$h2..proto..streams..store..Ptr$u20$as$u20$core..ops..deref..Deref$GT$5deref*
+  .text._ZN77_$LT$h2..proto..streams..store..Ptr$u20$as$u20$core..ops..deref..DerefMut$GT$9deref_mut*
+  .text._ZN78_$LT$beegate_actors..gateway..OpenSession$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN78_$LT$beegate_api..limits..shedding..Place$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN79_$LT$beegate_actors..activation..Activated$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN79_$LT$beegate_wire..record..job..JobRecord$u20$as$u20$core..default..Default$GT$7default*
   .text._ZN7tracing4span4Span10record_all*
   .text._ZN7tracing4span4Span7current*
-  .text._ZN80_$LT$actix_http..h1..payload..Paylo*
-  .text._ZN80_$LT$beegate_actors..quotas..Quotas*
-  .text._ZN81_$LT$actix_http..h1..payload..Paylo*
-  .text._ZN81_$LT$alloc..string..String$u20$as$u*
-  .text._ZN82_$LT$alloc..string..String$u20$as$u*
-  .text._ZN82_$LT$beegate_metrics..xds..XdsMetri*
-  .text._ZN83_$LT$beegate_actors..management..St*
-  .text._ZN83_$LT$h2..frame..headers..Iter$u20$a*
-  .text._ZN83_$LT$h2..proto..streams..streams..O*
-  .text._ZN84_$LT$beegate_actors..dispatcher..Ga*
-  .text._ZN84_$LT$beegate_metrics..grpc..GrpcMet*
-  .text._ZN84_$LT$beegate_metrics..http..HttpMet*
-  .text._ZN85_$LT$beegate_actors..fleet..board..*
-  .text._ZN85_$LT$beegate_actors..idempotency..G*
-  .text._ZN85_$LT$beegate_metrics..messaging..Tr*
-  .text._ZN86_$LT$beegate_metrics..polls..Waitin*
-  .text._ZN86_$LT$h2..proto..streams..streams..O*
-  .text._ZN87_$LT$beegate_actors..session..Sessi*
-  .text._ZN88_$LT$beegate_actors..leader..gauges*
+  .text._ZN80_$LT$actix_http..h1..payload..PayloadSender$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN80_$LT$beegate_actors..quotas..Quotas$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN81_$LT$actix_http..h1..payload..Payload$u20$as$u20$futures_core..stream..Stream$GT$9poll_next*
+  .text._ZN81_$LT$alloc..string..String$u20$as$u20$beegate_api..http..json..read..FromJson$GT$9from_json*
+  .text._ZN82_$LT$alloc..string..String$u20$as$u20$beegate_wire..record..property..Property$GT$4read*
+  .text._ZN82_$LT$beegate_metrics..xds..XdsMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN83_$LT$beegate_actors..management..State$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
+  .text._ZN83_$LT$h2..frame..headers..Iter$u20$as$u20$core..iter..traits..iterator..Iterator$GT$4next*
+  .text._ZN83_$LT$h2..proto..streams..streams..OpaqueStreamRef$u20$as$u20$core..clone..Clone$GT$5clone*
+  .text._ZN84_$LT$beegate_actors..dispatcher..Gauges$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
+  .text._ZN84_$LT$beegate_metrics..grpc..GrpcMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN84_$LT$beegate_metrics..http..HttpMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN85_$LT$beegate_actors..fleet..board..Board$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
+  .text._ZN85_$LT$beegate_actors..idempotency..Gauges$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
+  .text._ZN85_$LT$beegate_actors..idempotency..Gauges$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN85_$LT$beegate_metrics..messaging..Traffic$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN86_$LT$beegate_metrics..polls..WaitingPolls$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
+  .text._ZN86_$LT$h2..proto..streams..streams..OpaqueStreamRef$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN87_$LT$beegate_actors..session..SessionState$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
+  .text._ZN88_$LT$beegate_actors..leader..gauges..Gauges$u20$as$u20$beegate_actors..cell..Observe$GT$7observ*
   .text._ZN8foldhash15hash_bytes_long*
-  .text._ZN90_$LT$alloc..borrow..Cow$LT$str$GT$$*
-  .text._ZN91_$LT$beegate..bootstrap..reload..Re*
-  .text._ZN91_$LT$beegate_actors..queue_time..Qu*
-  .text._ZN91_$LT$beegate_api..grpc..transport..*
-  .text._ZN91_$LT$beegate_metrics..connections..*
-  .text._ZN91_$LT$beegate_metrics..requests..Req*
-  .text._ZN92_$LT$beegate_actors..activation..ga*
-  .text._ZN92_$LT$bytes..bytes..Bytes$u20$as$u20*
-  .text._ZN92_$LT$h2..proto..error..Error$u20$as*
-  .text._ZN93_$LT$beegate_api..grpc..transport..*
-  .text._ZN95_$LT$actix_http..h1..decoder..Paylo*
-  .text._ZN95_$LT$beegate_actors..activation..gi*
-  .text._ZN95_$LT$beegate_api..admin..auth_metri*
-  .text._ZN95_$LT$beegate_wire..record..job..Job*
-  .text._ZN97_$LT$beegate_wire..record..job..Job*
-  .text._ZN98_$LT$beegate_actors..topology..obse*
-  .text._ZN98_$LT$beegate_wire..sbe..stream..Add*
-  .text._ZN99_$LT$beegate_wire..sbe..stream..Pus*
+  .text._ZN90_$LT$alloc..borrow..Cow$LT$str$GT$$u20$as$u20$beegate_wire..record..property..Property$GT$4read*
+  .text._ZN91_$LT$beegate..bootstrap..reload..ReloadMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
+  .text._ZN91_$LT$beegate_actors..queue_time..QueueRefusals$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
+  .text._ZN91_$LT$beegate_api..grpc..transport..ClientIo$u20$as$u20$tokio..io..async_read..AsyncRead$GT$9pol*
+  .text._ZN91_$LT$beegate_api..grpc..transport..SocketIo$u20$as$u20$tokio..io..async_read..AsyncRead$GT$9pol*
+  .text._ZN91_$LT$beegate_metrics..connections..Connections$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
+  .text._ZN91_$LT$beegate_metrics..requests..RequestMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
+  .text._ZN92_$LT$beegate_actors..activation..gauges..Totals$u20$as$u20$beegate_actors..cell..Observe$GT$7ob*
+  .text._ZN92_$LT$bytes..bytes..Bytes$u20$as$u20$core..convert..From$LT$alloc..vec..Vec$LT$u8$GT$$GT$$GT$4fr*
+  .text._ZN92_$LT$h2..proto..error..Error$u20$as$u20$core..convert..From$LT$std..io..error..Error$GT$$GT$4fr*
+  .text._ZN93_$LT$beegate_api..grpc..transport..ClientIo$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$13*
+  .text._ZN93_$LT$beegate_api..grpc..transport..ClientIo$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$19*
+  .text._ZN93_$LT$beegate_api..grpc..transport..SocketIo$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$19*
+  .text._ZN95_$LT$actix_http..h1..decoder..PayloadDecoder$u20$as$u20$tokio_util..codec..decoder..Decoder$GT$*
+  .text._ZN95_$LT$beegate_actors..activation..give_back..Counts$u20$as$u20$beegate_metrics..text..Source$GT$*
+  .text._ZN95_$LT$beegate_api..admin..auth_metrics..AuthMetrics$u20$as$u20$beegate_metrics..text..Source$GT$*
+  .text._ZN95_$LT$beegate_wire..record..job..JobPush$u20$as$u20$beegate_wire..record..property..Property$GT$*
+  .text._ZN97_$LT$beegate_wire..record..job..JobRecord$u20$as$u20$beegate_wire..record..property..Property$G*
+  .text._ZN98_$LT$beegate_actors..topology..observe..TopologyState$u20$as$u20$beegate_actors..cell..Observe$*
+  .text._ZN98_$LT$beegate_wire..sbe..stream..AddStreamRequest$u20$as$u20$beegate_wire..sbe..layout..Message$*
+  .text._ZN99_$LT$beegate_wire..sbe..stream..PushStreamRequest$u20$as$u20$beegate_wire..sbe..layout..Message*
   .text._mi_deferred_free*
   .text._mi_os_purge_ex*
   .text._mi_prim_decommit*
@@ -239,372 +258,359 @@ OVERWRITE_SECTIONS { .text : {
   .text.opendir*
 )
 *.actix_http.*(
-  .text._ZN10actix_http6header3map9HeaderMap12co*
-  .text._ZN4core3ptr78drop_in_place$LT$core..cel*
-  .text._ZN4core3ptr80drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr87drop_in_place$LT$alloc..co*
+  .text._ZN10actix_http6header3map9HeaderMap12contai*
+  .text._ZN4core3ptr78drop_in_place$LT$core..cell..R*
+  .text._ZN4core3ptr80drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr87drop_in_place$LT$alloc..collec*
 )
 *.actix_web.*(
   .text._ZN5bytes5bytes11static_drop*
 )
 *.beegate.*(
-  .text._ZN121_$LT$actix..address..envelope..Syn*
-  .text._ZN14beegate_actors5start8start_on28_$u7*
-  .text._ZN4core3ptr154drop_in_place$LT$actix..a*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*
+  .text._ZN14beegate_actors5start8start_on28_$u7b$$u*
+  .text._ZN4core3ptr154drop_in_place$LT$actix..addre*
 )
 *.beegate_actors.*(
-  .text._ZN10serde_json5value3ser81_$LT$impl$u20*
+  .text._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text._ZN10serde_json5value8to_value*
-  .text._ZN11beegate_net9messaging9Messenger7req*
-  .text._ZN14beegate_actors10job_stream8messages*
-  .text._ZN14beegate_actors13request_table25Requ*
-  .text._ZN14beegate_actors6leader5reply9interpr*
-  .text._ZN14beegate_actors6leader9partition9Par*
+  .text._ZN14beegate_actors10dispatcher10Dispatcher8*
+  .text._ZN14beegate_actors10job_stream8messages7enc*
+  .text._ZN14beegate_actors13request_table25RequestT*
+  .text._ZN14beegate_actors6leader5reply9interpret*
+  .text._ZN14beegate_actors6leader9partition9Partiti*
   .text._ZN14beegate_actors6quotas6Quotas5admit*
   .text._ZN14beegate_actors6ticket6Ticket4give*
-  .text._ZN14beegate_actors7gateway13SessionHand*
-  .text._ZN14beegate_actors8delivery11JobDeliver*
-  .text._ZN14beegate_actors8loop_lag7LoopLag4loo*
-  .text._ZN14beegate_actors9admission6Budget5cla*
-  .text._ZN14beegate_actors9submitter9Submitter6*
-  .text._ZN15beegate_metrics4text10Exposition6sa*
-  .text._ZN15beegate_routing11round_robin10Round*
-  .text._ZN15futures_channel4mpsc24UnboundedSend*
-  .text._ZN15futures_channel4mpsc26UnboundedRece*
-  .text._ZN4core3ptr100drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr101drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr113drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr121drop_in_place$LT$core..op*
-  .text._ZN4core3ptr141drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr143drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr145drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr158drop_in_place$LT$actix..c*
-  .text._ZN4core3ptr178drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr231drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr293drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr52drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr52drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr54drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr55drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr57drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr58drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr62drop_in_place$LT$beegate_f*
-  .text._ZN4core3ptr62drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr66drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr81drop_in_place$LT$actix..ad*
-  .text._ZN4core3ptr84drop_in_place$LT$actix..co*
-  .text._ZN4core3ptr89drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr90drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr92drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr94drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr98drop_in_place$LT$beegate_a*
-  .text._ZN52_$LT$F$u20$as$u20$beegate_net..hand*
-  .text._ZN5alloc11collections5btree3map5entry30*
-  .text._ZN5alloc11collections5btree4node29Balan*
-  .text._ZN5alloc11collections5btree6remove259_$*
-  .text._ZN5bytes5bytes12static_clone*
-  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT*
-  .text._ZN89_$LT$serde_json..value..ser..Serial*
-  .text._ZN8smallvec17SmallVec$LT$A$GT$21reserve*
-  .text._ZN96_$LT$alloc..collections..btree..map*
+  .text._ZN14beegate_actors7gateway13SessionHandle5q*
+  .text._ZN14beegate_actors8delivery11JobDelivery6se*
+  .text._ZN14beegate_actors8loop_lag7LoopLag4look28_*
+  .text._ZN14beegate_actors9admission6Budget5claim*
+  .text._ZN14beegate_actors9submitter9Submitter6tick*
+  .text._ZN14beegate_actors9submitter9Submitter9subm*
+  .text._ZN15beegate_metrics4text10Exposition6sample*
+  .text._ZN15beegate_routing11round_robin10RoundRobi*
+  .text._ZN15futures_channel4mpsc24UnboundedSender$L*
+  .text._ZN15futures_channel4mpsc26UnboundedReceiver*
+  .text._ZN4core3ptr100drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr101drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr113drop_in_place$LT$beegate_acto*
+  .text._ZN4core3ptr121drop_in_place$LT$core..option*
+  .text._ZN4core3ptr143drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr145drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr158drop_in_place$LT$actix..conte*
+  .text._ZN4core3ptr293drop_in_place$LT$beegate_acto*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr52drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr52drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr54drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr55drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr57drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr58drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr62drop_in_place$LT$beegate_fleet*
+  .text._ZN4core3ptr62drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr66drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr81drop_in_place$LT$actix..addres*
+  .text._ZN4core3ptr81drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr84drop_in_place$LT$actix..contex*
+  .text._ZN4core3ptr89drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr90drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr92drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr98drop_in_place$LT$beegate_actor*
+  .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
+  .text._ZN58_$LT$$LP$$RP$$u20$as$u20$beegate_actors*
+  .text._ZN5alloc11collections5btree3map5entry30Occu*
+  .text._ZN5alloc11collections5btree4node29Balancing*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
+  .text._ZN89_$LT$serde_json..value..ser..SerializeM*
+  .text._ZN8smallvec17SmallVec$LT$A$GT$21reserve_one*
+  .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_api.*(
-  .text._RNvMNtCsgEmfK2I1SDS_4core4timeNtB2_8Dur*
-  .text._ZN100_$LT$beegate_api..proxies..opening*
-  .text._ZN106_$LT$beegate_api..limits..frame_gu*
-  .text._ZN108_$LT$beegate_api..limits..frame_gu*
-  .text._ZN10actix_http12http_message11HttpMessa*
-  .text._ZN10actix_http2h17payload13PayloadSende*
-  .text._ZN115_$LT$beegate_api..http..v2..proces*
-  .text._ZN11beegate_api4call5newer5Newer10prope*
-  .text._ZN11beegate_api4call5newer5Newer11busin*
+  .text._RNvMNtCsgEmfK2I1SDS_4core4timeNtB2_8Duratio*
+  .text._ZN100_$LT$beegate_api..proxies..opening..Ea*
+  .text._ZN106_$LT$beegate_api..limits..frame_guard.*
+  .text._ZN108_$LT$beegate_api..limits..frame_guard.*
+  .text._ZN10actix_http12http_message11HttpMessage7c*
+  .text._ZN10actix_http2h17payload13PayloadSender8fe*
+  .text._ZN10actix_http2h17payload13PayloadSender9fe*
+  .text._ZN115_$LT$beegate_api..http..v2..process_in*
+  .text._ZN11beegate_api4call5newer5Newer10propertie*
+  .text._ZN11beegate_api4call5newer5Newer11business_*
   .text._ZN11beegate_api4call5newer5Newer4flag*
   .text._ZN11beegate_api4call5newer5Newer4list*
   .text._ZN11beegate_api4call5newer5Newer4onto*
-  .text._ZN11beegate_api4call6caller6Caller6tena*
+  .text._ZN11beegate_api4call6caller6Caller6tenant*
   .text._ZN11beegate_api4call6caller8is_blank*
-  .text._ZN11beegate_api4call7execute10execute_a*
-  .text._ZN11beegate_api4call9user_task8UserTask*
-  .text._ZN11beegate_api4grpc10connection10Conne*
+  .text._ZN11beegate_api4call7execute10execute_as28_*
+  .text._ZN11beegate_api4call9user_task8UserTask2of*
+  .text._ZN11beegate_api4grpc10connection10Connectio*
   .text._ZN11beegate_api4grpc4rpcs5Input7request*
   .text._ZN11beegate_api4grpc4rpcs5empty*
-  .text._ZN11beegate_api4grpc6driver11speak_http*
-  .text._ZN11beegate_api4grpc6driver5serve28_$u7*
-  .text._ZN11beegate_api4grpc6server8Acceptor5ad*
-  .text._ZN11beegate_api4grpc7convert16process_i*
+  .text._ZN11beegate_api4grpc6driver11speak_http228_*
+  .text._ZN11beegate_api4grpc6driver5serve28_$u7b$$u*
+  .text._ZN11beegate_api4grpc6server8Acceptor5admit2*
+  .text._ZN11beegate_api4grpc7convert16process_insta*
   .text._ZN11beegate_api4grpc7convert4read*
   .text._ZN11beegate_api4grpc7convert7command*
-  .text._ZN11beegate_api4grpc7convert8document9v*
-  .text._ZN11beegate_api4grpc7convert9activated1*
-  .text._ZN11beegate_api4grpc7convert9activated5*
+  .text._ZN11beegate_api4grpc7convert8document9varia*
+  .text._ZN11beegate_api4grpc7convert9activated14wri*
+  .text._ZN11beegate_api4grpc7convert9activated5writ*
   .text._ZN11beegate_api4grpc7framing6framed*
-  .text._ZN11beegate_api4grpc8response8Response4*
-  .text._ZN11beegate_api4http10connection8LastWo*
-  .text._ZN11beegate_api4http13serve_guarded28_$*
-  .text._ZN11beegate_api4http2v217process_instan*
-  .text._ZN11beegate_api4http4body7collect28_$u7*
+  .text._ZN11beegate_api4grpc8response8Response4send*
+  .text._ZN11beegate_api4http10connection8LastWord4s*
+  .text._ZN11beegate_api4http13serve_guarded28_$u7b$*
+  .text._ZN11beegate_api4http2v217process_instances6*
+  .text._ZN11beegate_api4http2v217process_instances7*
+  .text._ZN11beegate_api4http4body7collect28_$u7b$$u*
   .text._ZN11beegate_api4http4json4read8document*
   .text._ZN11beegate_api4http4json4read8unescape*
   .text._ZN11beegate_api4http4json5write4text*
-  .text._ZN11beegate_api4http4json5write6Object3*
-  .text._ZN11beegate_api4http4json5write6Object5*
-  .text._ZN11beegate_api4http4json5write6Object7*
-  .text._ZN11beegate_api4http4json6cursor6Cursor*
+  .text._ZN11beegate_api4http4json5write6Object5text*
+  .text._ZN11beegate_api4http4json6cursor6Cursor4tak*
+  .text._ZN11beegate_api4http4json6cursor6Cursor4wal*
   .text._ZN11beegate_api4http5input5Input4with*
-  .text._ZN11beegate_api4http5input5Input7unkeye*
-  .text._ZN11beegate_api4http5media8answered28_$*
-  .text._ZN11beegate_api4http6accept5serve28_$u7*
-  .text._ZN11beegate_api4http6accept5sniff28_$u7*
-  .text._ZN11beegate_api4http6router6Router11wit*
-  .text._ZN11beegate_api4http6router6Router5plac*
-  .text._ZN11beegate_api4http6router6Router8matc*
+  .text._ZN11beegate_api4http5input5Input7unkeyed*
+  .text._ZN11beegate_api4http5media8answered28_$u7b$*
+  .text._ZN11beegate_api4http6accept5serve28_$u7b$$u*
+  .text._ZN11beegate_api4http6accept5sniff28_$u7b$$u*
+  .text._ZN11beegate_api4http6router6Router11with_me*
+  .text._ZN11beegate_api4http6router6Router5place*
+  .text._ZN11beegate_api4http6router6Router8matching*
   .text._ZN11beegate_api4http7library7version*
-  .text._ZN11beegate_api4http7problem10Violation*
-  .text._ZN11beegate_api4http8dispatch4Call3run2*
-  .text._ZN11beegate_api4http8dispatch4Call7comm*
-  .text._ZN11beegate_api4http8dispatch5serve28_$*
-  .text._ZN11beegate_api4http8frontend8Frontend4*
-  .text._ZN11beegate_api5admin15gateway_metrics1*
-  .text._ZN11beegate_api5admin15gateway_metrics6*
+  .text._ZN11beegate_api4http7problem10Violations11e*
+  .text._ZN11beegate_api4http7problem10Violations19o*
+  .text._ZN11beegate_api4http7problem10Violations5ch*
+  .text._ZN11beegate_api4http8dispatch4Call3run28_$u*
+  .text._ZN11beegate_api4http8dispatch4Call7command2*
+  .text._ZN11beegate_api4http8dispatch5serve28_$u7b$*
+  .text._ZN11beegate_api4http8frontend8Frontend4read*
+  .text._ZN11beegate_api5admin15gateway_metrics10par*
+  .text._ZN11beegate_api5admin15gateway_metrics6expo*
   .text._ZN11beegate_api5admin6health5shown*
-  .text._ZN11beegate_api5admin6health7Delayed9co*
-  .text._ZN11beegate_api5admin7leaders12by_parti*
+  .text._ZN11beegate_api5admin6health7Delayed9compon*
+  .text._ZN11beegate_api5admin7leaders12by_partition*
   .text._ZN11beegate_api5admin7leaders3add*
-  .text._ZN11beegate_api6limits5flood6Bucket4tak*
-  .text._ZN11beegate_api7proxies7opening4more28_*
-  .text._ZN11beegate_api7proxies7opening4open28_*
-  .text._ZN11beegate_api9lifecycle9Lifecycle6dra*
-  .text._ZN130_$LT$beegate_api..http..accept..Ac*
-  .text._ZN14beegate_actors7gateway13SessionHand*
+  .text._ZN11beegate_api6limits5flood6Bucket4take*
+  .text._ZN11beegate_api7proxies7opening4more28_$u7b*
+  .text._ZN11beegate_api7proxies7opening4open28_$u7b*
+  .text._ZN11beegate_api9lifecycle9Lifecycle6drains2*
+  .text._ZN12futures_util6stream17futures_unordered4*
+  .text._ZN130_$LT$beegate_api..http..accept..Accept*
+  .text._ZN14beegate_actors7gateway13SessionHandle14*
   .text._ZN15beegate_journal5entry5About7Process*
-  .text._ZN15beegate_metrics4text10Exposition6sa*
-  .text._ZN2h25codec12framed_write16Encoder$LT$B*
-  .text._ZN2h25codec12framed_write24FramedWrite$*
-  .text._ZN2h25proto10connection22DynConnection$*
-  .text._ZN2h25proto10connection27Connection$LT$*
-  .text._ZN2h25proto7streams10prioritize10Priori*
-  .text._ZN2h25proto7streams4send4Send12send_hea*
-  .text._ZN2h25proto7streams7streams18StreamRef$*
-  .text._ZN2h25proto7streams7streams19DynStreams*
-  .text._ZN2h25proto7streams7streams7Actions33re*
-  .text._ZN2h26server21SendResponse$LT$B$GT$13se*
-  .text._ZN3std3sys12thread_local6native4lazy20S*
+  .text._ZN15beegate_metrics4text10Exposition6sample*
+  .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*
+  .text._ZN2h25codec12framed_write24FramedWrite$LT$T*
+  .text._ZN2h25proto10connection22DynConnection$LT$B*
+  .text._ZN2h25proto10connection27Connection$LT$T$C$*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*
+  .text._ZN2h25proto7streams4send4Send12send_headers*
+  .text._ZN2h25proto7streams7streams18StreamRef$LT$B*
+  .text._ZN2h25proto7streams7streams19DynStreams$LT$*
+  .text._ZN2h25proto7streams7streams7Actions33reset_*
+  .text._ZN2h26server21SendResponse$LT$B$GT$13send_r*
+  .text._ZN3std3sys12thread_local6native4lazy20Stora*
   .text._ZN4core3ops8function6FnOnce9call_once*
-  .text._ZN4core3ptr100drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr103drop_in_place$LT$h2..prot*
-  .text._ZN4core3ptr104drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr106drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr108drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr109drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr109drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr111drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr113drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr119drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr1213drop_in_place$LT$beegate*
-  .text._ZN4core3ptr121drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr122drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr1266drop_in_place$LT$tokio_u*
-  .text._ZN4core3ptr131drop_in_place$LT$h2..code*
-  .text._ZN4core3ptr135drop_in_place$LT$core..op*
-  .text._ZN4core3ptr139drop_in_place$LT$core..re*
-  .text._ZN4core3ptr140drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr140drop_in_place$LT$h2..serv*
-  .text._ZN4core3ptr148drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr164drop_in_place$LT$h2..serv*
-  .text._ZN4core3ptr178drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr179drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr187drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr189drop_in_place$LT$actix_ut*
-  .text._ZN4core3ptr189drop_in_place$LT$futures_*
-  .text._ZN4core3ptr193drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr198drop_in_place$LT$futures_*
-  .text._ZN4core3ptr219drop_in_place$LT$actix_we*
-  .text._ZN4core3ptr239drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr242drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr270drop_in_place$LT$h2..code*
-  .text._ZN4core3ptr2734drop_in_place$LT$actix_r*
-  .text._ZN4core3ptr278drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr282drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr294drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr300drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr302drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr305drop_in_place$LT$actix_we*
-  .text._ZN4core3ptr348drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr41drop_in_place$LT$http..req*
-  .text._ZN4core3ptr42drop_in_place$LT$h2..share*
-  .text._ZN4core3ptr42drop_in_place$LT$std..io..*
-  .text._ZN4core3ptr46drop_in_place$LT$h2..hpack*
-  .text._ZN4core3ptr48drop_in_place$LT$beegate_e*
-  .text._ZN4core3ptr48drop_in_place$LT$h2..hpack*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr49drop_in_place$LT$http..hea*
-  .text._ZN4core3ptr52drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr542drop_in_place$LT$$LP$$RF$*
-  .text._ZN4core3ptr54drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr56drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr56drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr57drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr57drop_in_place$LT$beegate_p*
-  .text._ZN4core3ptr57drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr57drop_in_place$LT$h2..codec*
-  .text._ZN4core3ptr59drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr61drop_in_place$LT$beegate_p*
-  .text._ZN4core3ptr62drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr63drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr70drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr739drop_in_place$LT$actix_ht*
-  .text._ZN4core3ptr73drop_in_place$LT$tokio..sy*
-  .text._ZN4core3ptr74drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr760drop_in_place$LT$actix_ht*
-  .text._ZN4core3ptr76drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr78drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr80drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr80drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr821drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr82drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr82drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr83drop_in_place$LT$h2..proto*
-  .text._ZN4core3ptr84drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr85drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr86drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr86drop_in_place$LT$h2..proto*
-  .text._ZN4core3ptr87drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr87drop_in_place$LT$h2..proto*
-  .text._ZN4core3ptr90drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr915drop_in_place$LT$$LT$beeg*
-  .text._ZN4core3ptr91drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr92drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr93drop_in_place$LT$core..pin*
-  .text._ZN4core3ptr96drop_in_place$LT$$u5b$http*
-  .text._ZN4core3ptr99drop_in_place$LT$beegate_a*
+  .text._ZN4core3ptr100drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr103drop_in_place$LT$h2..proto..s*
+  .text._ZN4core3ptr104drop_in_place$LT$beegate_acto*
+  .text._ZN4core3ptr106drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr108drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr109drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr109drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr111drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr113drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr119drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr1213drop_in_place$LT$beegate_api*
+  .text._ZN4core3ptr121drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr122drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr1266drop_in_place$LT$tokio_util.*
+  .text._ZN4core3ptr131drop_in_place$LT$h2..codec..f*
+  .text._ZN4core3ptr135drop_in_place$LT$core..option*
+  .text._ZN4core3ptr139drop_in_place$LT$core..result*
+  .text._ZN4core3ptr140drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr140drop_in_place$LT$h2..server..*
+  .text._ZN4core3ptr148drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr150drop_in_place$LT$futures_util*
+  .text._ZN4core3ptr156drop_in_place$LT$futures_util*
+  .text._ZN4core3ptr164drop_in_place$LT$h2..server..*
+  .text._ZN4core3ptr175drop_in_place$LT$futures_util*
+  .text._ZN4core3ptr178drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr179drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr187drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr189drop_in_place$LT$actix_utils.*
+  .text._ZN4core3ptr189drop_in_place$LT$futures_chan*
+  .text._ZN4core3ptr193drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr198drop_in_place$LT$futures_util*
+  .text._ZN4core3ptr219drop_in_place$LT$actix_web..e*
+  .text._ZN4core3ptr232drop_in_place$LT$$LT$futures_*
+  .text._ZN4core3ptr239drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr242drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr270drop_in_place$LT$h2..codec..f*
+  .text._ZN4core3ptr2734drop_in_place$LT$actix_rt..a*
+  .text._ZN4core3ptr278drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr282drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr294drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr300drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr302drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr305drop_in_place$LT$actix_web..h*
+  .text._ZN4core3ptr348drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr41drop_in_place$LT$http..request*
+  .text._ZN4core3ptr42drop_in_place$LT$h2..share..Re*
+  .text._ZN4core3ptr42drop_in_place$LT$std..io..erro*
+  .text._ZN4core3ptr46drop_in_place$LT$h2..hpack..he*
+  .text._ZN4core3ptr48drop_in_place$LT$beegate_error*
+  .text._ZN4core3ptr48drop_in_place$LT$h2..hpack..en*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr49drop_in_place$LT$http..header.*
+  .text._ZN4core3ptr52drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr542drop_in_place$LT$$LP$$RF$mut$*
+  .text._ZN4core3ptr54drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr56drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr56drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr57drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr57drop_in_place$LT$beegate_proto*
+  .text._ZN4core3ptr57drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr57drop_in_place$LT$h2..codec..fr*
+  .text._ZN4core3ptr59drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr61drop_in_place$LT$beegate_proto*
+  .text._ZN4core3ptr62drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr63drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr739drop_in_place$LT$actix_http..*
+  .text._ZN4core3ptr73drop_in_place$LT$tokio..sync..*
+  .text._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr760drop_in_place$LT$actix_http..*
+  .text._ZN4core3ptr76drop_in_place$LT$alloc..vec..d*
+  .text._ZN4core3ptr78drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr80drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr80drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr821drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr82drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr82drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr83drop_in_place$LT$h2..proto..co*
+  .text._ZN4core3ptr84drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr85drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr86drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr86drop_in_place$LT$h2..proto..st*
+  .text._ZN4core3ptr87drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr87drop_in_place$LT$h2..proto..st*
+  .text._ZN4core3ptr90drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr915drop_in_place$LT$$LT$beegate_*
+  .text._ZN4core3ptr91drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr92drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr93drop_in_place$LT$core..pin..Pi*
+  .text._ZN4core3ptr96drop_in_place$LT$$u5b$http..he*
+  .text._ZN4core3ptr99drop_in_place$LT$beegate_api..*
   .text._ZN4core6option15Option$LT$T$GT$3map*
   .text._ZN4http6header3map15hash_elem_using*
-  .text._ZN4http6header3map18HeaderMap$LT$T$GT$1*
-  .text._ZN4http6header4name14StandardHeader6as_*
+  .text._ZN4http6header3map18HeaderMap$LT$T$GT$11try*
+  .text._ZN4http6header3map18HeaderMap$LT$T$GT$15try*
+  .text._ZN4http6header3map18HeaderMap$LT$T$GT$17try*
+  .text._ZN4http6header4name14StandardHeader6as_str*
   .text._ZN4slab13Slab$LT$T$GT$9insert_at*
-  .text._ZN5alloc11collections5btree6remove259_$*
-  .text._ZN5alloc11collections9vec_deque21VecDeq*
-  .text._ZN5alloc3vec16in_place_collect18from_it*
-  .text._ZN5bytes5bytes12static_clone*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$L*
+  .text._ZN5alloc3vec16in_place_collect18from_iter_i*
   .text._ZN5prost8encoding6string5merge*
   .text._ZN5prost8encoding6varint13decode_varint*
   .text._ZN5prost8encoding6varint13encode_varint*
-  .text._ZN5prost8encoding6varint19decode_varint*
-  .text._ZN5tokio7runtime4task3raw15try_read_out*
-  .text._ZN5tokio7runtime4task3raw21drop_join_ha*
+  .text._ZN5prost8encoding6varint19decode_varint_sli*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
   .text._ZN5tokio7runtime4task3raw7dealloc*
-  .text._ZN5tokio7runtime4task4core17Core$LT$T$C*
-  .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT*
-  .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20*
-  .text._ZN78_$LT$beegate_proto..gateway..Broker*
-  .text._ZN86_$LT$serde_json..value..ser..Serial*
-  .text._ZN87_$LT$beegate_journal..call..During$*
-  .text._ZN87_$LT$core..future..poll_fn..PollFn$*
-  .text._ZN89_$LT$core..option..Option$LT$T$GT$$*
-  .text._ZN96_$LT$alloc..collections..btree..map*
-  .text._ZN96_$LT$beegate_proto..gateway..Create*
-  .text._ZN97_$LT$beegate_api..http..socket..Tim*
-  .text._ZN98_$LT$$RF$mut$u20$serde_json..de..De*
-  .text._ZN98_$LT$beegate_api..proxies..opening.*
-  .text._ZN99_$LT$beegate_api..http..socket..Tim*
+  .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
+  .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
+  .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$*
+  .text._ZN78_$LT$beegate_proto..gateway..BrokerInfo*
+  .text._ZN86_$LT$serde_json..value..ser..SerializeM*
+  .text._ZN87_$LT$beegate_journal..call..During$LT$F*
+  .text._ZN87_$LT$core..future..poll_fn..PollFn$LT$F*
+  .text._ZN89_$LT$core..option..Option$LT$T$GT$$u20$*
+  .text._ZN96_$LT$alloc..collections..btree..map..BT*
+  .text._ZN96_$LT$beegate_proto..gateway..CreateProc*
+  .text._ZN97_$LT$beegate_api..http..socket..Timeout*
+  .text._ZN98_$LT$$RF$mut$u20$serde_json..de..Deseri*
+  .text._ZN98_$LT$beegate_api..proxies..opening..Ear*
+  .text._ZN99_$LT$beegate_api..http..socket..Timeout*
 )
 *.beegate_auth.*(
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5bytes5bytes12static_clone*
-)
-*.beegate_broker.*(
-  .text._ZN5bytes5bytes12static_clone*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
 )
 *.beegate_config.*(
-  .text._ZN9hashbrown3raw13RawTableInner17find_i*
-)
-*.beegate_engine.*(
-  .text._ZN5bytes5bytes12static_clone*
+  .text._ZN9hashbrown3raw13RawTableInner17find_inser*
 )
 *.beegate_feel.*(
-  .text._ZN12beegate_wire7msgpack6reader6Reader3*
+  .text._ZN12beegate_wire7msgpack6reader6Reader3str*
 )
 *.beegate_journal.*(
   .text._ZN15beegate_journal4call4Call6finish*
-  .text._ZN15beegate_metrics4text10Exposition6sa*
-  .text._ZN4core3ptr107drop_in_place$LT$core..op*
-  .text._ZN4core3ptr48drop_in_place$LT$beegate_j*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_j*
-  .text._ZN4core3ptr50drop_in_place$LT$beegate_j*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_j*
+  .text._ZN15beegate_metrics4text10Exposition6sample*
+  .text._ZN4core3ptr107drop_in_place$LT$core..option*
+  .text._ZN4core3ptr48drop_in_place$LT$beegate_journ*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_journ*
+  .text._ZN4core3ptr50drop_in_place$LT$beegate_journ*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_journ*
 )
 *.beegate_metrics.*(
-  .text._ZN15beegate_metrics4text10Exposition6sa*
-  .text._ZN3std4sync4once4Once15call_once_force2*
-  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT*
-  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Di*
-  .text._ZN4core3ptr121drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr180drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr85drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr97drop_in_place$LT$alloc..ve*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc11collections5btree3map5entry28*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
-  .text._ZN91_$LT$beegate_metrics..requests..Req*
-  .text._ZN96_$LT$alloc..collections..btree..map*
-)
-*.beegate_net.*(
-  .text._ZN11beegate_net4peer4Peer3run28_$u7b$$u*
-  .text._ZN4core3ptr434drop_in_place$LT$$LP$beeg*
-  .text._ZN5alloc11collections5btree3map25BTreeM*
-  .text._ZN5alloc11collections5btree6remove259_$*
-  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3po*
-  .text._ZN5tokio4sync4mpsc7bounded17Receiver$LT*
-  .text._ZN5tokio4sync7oneshot15Sender$LT$T$GT$4*
-)
-*.beegate_otlp.*(
-  .text._ZN5bytes5bytes12static_clone*
+  .text._ZN15beegate_metrics4text10Exposition6sample*
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
+  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
+  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
+  .text._ZN4core3ptr121drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr180drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr85drop_in_place$LT$alloc..vec..i*
+  .text._ZN4core3ptr97drop_in_place$LT$alloc..vec..V*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text._ZN91_$LT$beegate_metrics..requests..Request*
+  .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_routing.*(
-  .text._ZN15beegate_routing11job_streams7window*
-  .text._ZN15beegate_routing9long_poll4pass66_$L*
-  .text._ZN15beegate_routing9long_poll5queue5Que*
-  .text._ZN15beegate_routing9long_poll9scheduler*
-  .text._ZN4core3ptr103drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr300drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr48drop_in_place$LT$beegate_e*
-  .text._ZN4core3ptr52drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr61drop_in_place$LT$beegate_r*
-  .text._ZN4core3ptr81drop_in_place$LT$alloc..ve*
+  .text._ZN15beegate_routing11job_streams7windows65_*
+  .text._ZN15beegate_routing9long_poll4pass66_$LT$im*
+  .text._ZN15beegate_routing9long_poll5queue5Queue9k*
+  .text._ZN15beegate_routing9long_poll9scheduler9Lon*
+  .text._ZN4core3ptr103drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr300drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr48drop_in_place$LT$beegate_error*
+  .text._ZN4core3ptr52drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr61drop_in_place$LT$beegate_routi*
+  .text._ZN4core3ptr81drop_in_place$LT$alloc..vec..V*
   .text._ZN4core4hash11BuildHasher8hash_one*
-  .text._ZN5alloc11collections5btree3map25BTreeM*
-  .text._ZN5alloc11collections5btree3map5entry28*
-  .text._ZN5alloc11collections5btree4node29Balan*
-  .text._ZN5alloc11collections5btree6remove259_$*
-  .text._ZN5alloc11collections5btree6search142_$*
-  .text._ZN5alloc11collections5btree6search91_$L*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
-  .text._ZN63_$LT$A$u20$as$u20$core..slice..cmp.*
-  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$G*
-  .text._ZN72_$LT$beegate_model..jobs..StreamJob*
-)
-*.beegate_tools.*(
-  .text._ZN5bytes5bytes12static_clone*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*
+  .text._ZN5alloc11collections5btree4node29Balancing*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc11collections5btree6search142_$LT$i*
+  .text._ZN5alloc11collections5btree6search91_$LT$im*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text._ZN63_$LT$A$u20$as$u20$core..slice..cmp..Sli*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
+  .text._ZN72_$LT$beegate_model..jobs..StreamJobs$u2*
 )
 *.beegate_wire.*(
   .text._ZN12beegate_wire3sbe6layout4Body3var*
   .text._ZN12beegate_wire3sbe6layout4Body4text*
-  .text._ZN12beegate_wire7msgpack4json10duplicat*
-  .text._ZN12beegate_wire7msgpack4json6output9ma*
-  .text._ZN12beegate_wire7msgpack4json7to_json5p*
-  .text._ZN12beegate_wire7msgpack4json7to_json8A*
-  .text._ZN12beegate_wire7msgpack4json9from_json*
-  .text._ZN12beegate_wire7msgpack6reader6Reader3*
-  .text._ZN12beegate_wire7msgpack6reader6Reader6*
-  .text._ZN12beegate_wire7msgpack6reader6Reader7*
-  .text._ZN12beegate_wire7msgpack6writer8put_uin*
-  .text._ZN4core3ptr128drop_in_place$LT$core..op*
-  .text._ZN4core3ptr93drop_in_place$LT$core..opt*
-  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$a*
+  .text._ZN12beegate_wire7msgpack4json6output9make_r*
+  .text._ZN12beegate_wire7msgpack4json7to_json5print*
+  .text._ZN12beegate_wire7msgpack4json7to_json8AnyVa*
+  .text._ZN12beegate_wire7msgpack4json9from_json10pu*
+  .text._ZN12beegate_wire7msgpack4json9from_json7con*
+  .text._ZN12beegate_wire7msgpack6reader6Reader3int*
+  .text._ZN12beegate_wire7msgpack6reader6Reader3str*
+  .text._ZN12beegate_wire7msgpack6reader6Reader6int1*
+  .text._ZN12beegate_wire7msgpack6reader6Reader7name*
+  .text._ZN12beegate_wire7msgpack6writer8put_uint*
+  .text._ZN4core3ptr128drop_in_place$LT$core..option*
+  .text._ZN4core3ptr93drop_in_place$LT$core..option.*
+  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*
 )
 *.bytes.*(
   .text._ZN5bytes5bytes11static_drop*
@@ -615,308 +621,322 @@ OVERWRITE_SECTIONS { .text : {
   .text.trunc*
 )
 *.core.*(
-  .text._RINvNtNtCsgEmfK2I1SDS_4core3fmt5float32*
-  .text._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9F*
+  .text._RINvNtNtCsgEmfK2I1SDS_4core3fmt5float32floa*
+  .text._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Forma*
 )
 *.h2.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text._ZN2h25frame4head4Head6encode*
-  .text._ZN2h25frame7headers11HeaderBlock13into_*
+  .text._ZN2h25frame7headers11HeaderBlock13into_enco*
   .text._ZN2h25frame7headers11HeaderBlock4load*
-  .text._ZN2h25frame7headers11HeaderBlock4load28*
-  .text._ZN2h25frame7headers24calculate_headerma*
+  .text._ZN2h25frame7headers11HeaderBlock4load28_$u7*
+  .text._ZN2h25frame7headers24calculate_headermap_si*
   .text._ZN2h25hpack5table5Table12index_vacant*
   .text._ZN2h25hpack5table5Table8converge*
   .text._ZN2h25hpack6header6Header3len*
-  .text._ZN2h25hpack7decoder12StringMarker7consu*
+  .text._ZN2h25hpack7decoder12StringMarker7consume*
   .text._ZN2h25hpack7decoder4take*
   .text._ZN2h25hpack7decoder5Table3get*
-  .text._ZN2h25hpack7decoder7Decoder14decode_lit*
-  .text._ZN2h25hpack7decoder7Decoder17try_decode*
+  .text._ZN2h25hpack7decoder7Decoder14decode_literal*
+  .text._ZN2h25hpack7decoder7Decoder17try_decode_str*
   .text._ZN2h25hpack7encoder10encode_str*
-  .text._ZN2h25proto4peer3Dyn20convert_poll_mess*
-  .text._ZN2h25proto7streams4recv4Recv16release_*
-  .text._ZN2h25proto7streams4recv4Recv17clear_re*
-  .text._ZN2h25proto7streams4recv4Recv25consume_*
-  .text._ZN2h25proto7streams5state5State10recv_c*
-  .text._ZN2h25proto7streams5store14Queue$LT$N$G*
-  .text._ZN2h25proto7streams6buffer5Deque9pop_fr*
-  .text._ZN2h25proto7streams6buffer5Deque9push_b*
-  .text._ZN2h25proto7streams7streams12maybe_canc*
-  .text._ZN4core3ptr113drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr310drop_in_place$LT$core..op*
-  .text._ZN4core3ptr35drop_in_place$LT$http..uri*
-  .text._ZN4core3ptr46drop_in_place$LT$h2..hpack*
-  .text._ZN4core3ptr47drop_in_place$LT$h2..frame*
-  .text._ZN4core3ptr49drop_in_place$LT$http..hea*
-  .text._ZN4core3ptr53drop_in_place$LT$h2..proto*
-  .text._ZN4core3ptr55drop_in_place$LT$h2..proto*
-  .text._ZN4core3ptr57drop_in_place$LT$h2..proto*
-  .text._ZN4core3ptr69drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr72drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr73drop_in_place$LT$slab..Sla*
-  .text._ZN4core3ptr88drop_in_place$LT$http..hea*
-  .text._ZN4core3ptr94drop_in_place$LT$std..sync*
-  .text._ZN4core3ptr96drop_in_place$LT$$u5b$http*
+  .text._ZN2h25proto4peer3Dyn20convert_poll_message*
+  .text._ZN2h25proto7streams4recv4Recv16release_capa*
+  .text._ZN2h25proto7streams4recv4Recv17clear_recv_b*
+  .text._ZN2h25proto7streams4recv4Recv25consume_conn*
+  .text._ZN2h25proto7streams5state5State10recv_close*
+  .text._ZN2h25proto7streams5store14Queue$LT$N$GT$3p*
+  .text._ZN2h25proto7streams5store14Queue$LT$N$GT$4p*
+  .text._ZN2h25proto7streams6buffer5Deque9pop_front*
+  .text._ZN2h25proto7streams6buffer5Deque9push_back*
+  .text._ZN2h25proto7streams7streams12maybe_cancel*
+  .text._ZN4core3ptr113drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr310drop_in_place$LT$core..option*
+  .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
+  .text._ZN4core3ptr46drop_in_place$LT$h2..hpack..he*
+  .text._ZN4core3ptr47drop_in_place$LT$h2..frame..he*
+  .text._ZN4core3ptr49drop_in_place$LT$http..header.*
+  .text._ZN4core3ptr53drop_in_place$LT$h2..proto..st*
+  .text._ZN4core3ptr55drop_in_place$LT$h2..proto..st*
+  .text._ZN4core3ptr57drop_in_place$LT$h2..proto..st*
+  .text._ZN4core3ptr69drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr72drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr73drop_in_place$LT$slab..Slab$LT*
+  .text._ZN4core3ptr88drop_in_place$LT$http..header.*
+  .text._ZN4core3ptr94drop_in_place$LT$std..sync..po*
+  .text._ZN4core3ptr96drop_in_place$LT$$u5b$http..he*
   .text._ZN4core4hash11BuildHasher8hash_one*
-  .text._ZN4http3uri4path12PathAndQuery17from_ma*
+  .text._ZN4http3uri4path12PathAndQuery17from_maybe_*
   .text._ZN4http6header3map15hash_elem_using*
-  .text._ZN4http6header3map18HeaderMap$LT$T$GT$1*
-  .text._ZN4http6header4name14StandardHeader6as_*
+  .text._ZN4http6header3map18HeaderMap$LT$T$GT$11try*
+  .text._ZN4http6header3map18HeaderMap$LT$T$GT$12con*
+  .text._ZN4http6header4name14StandardHeader6as_str*
   .text._ZN4slab13Slab$LT$T$GT$9insert_at*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5bytes5bytes11static_drop*
-  .text._ZN73_$LT$h2..hpack..header..Header$LT$T*
-  .text._ZN8indexmap5inner17Core$LT$K$C$V$GT$10p*
-  .text._ZN9hashbrown3raw13RawTableInner17find_i*
+  .text._ZN73_$LT$h2..hpack..header..Header$LT$T$GT$*
+  .text._ZN8indexmap5inner17Core$LT$K$C$V$GT$10push_*
+  .text._ZN9hashbrown3raw13RawTableInner17find_inser*
 )
 *.http.*(
-  .text._ZN4http6header4name14StandardHeader6as_*
+  .text._ZN4http6header4name14StandardHeader6as_str*
 )
 *.hyper.*(
-  .text._ZN4http6header4name14StandardHeader6as_*
-  .text._ZN5bytes5bytes12static_clone*
-)
-*.hyper_util.*(
-  .text._ZN5bytes5bytes12static_clone*
+  .text._ZN4http6header4name14StandardHeader6as_str*
 )
 *.jiff.*(
-  .text._ZN4jiff3fmt8temporal7printer11SpanPrint*
+  .text._ZN4jiff3fmt8temporal7printer11SpanPrinter28*
 )
 *.memchr.*(
-  .text._ZN6memchr4arch6x86_644avx26memchr3Two8f*
-  .text._ZN6memchr4arch6x86_646memchr11memchr2_r*
+  .text._ZN6memchr4arch6x86_644avx26memchr3Two8find_*
+  .text._ZN6memchr4arch6x86_646memchr11memchr2_raw9f*
 )
 *.rusqlite.*(
-  .text._ZN9hashbrown3raw13RawTableInner17find_i*
+  .text._ZN9hashbrown3raw13RawTableInner17find_inser*
 )
 *.serde_json.*(
-  .text._ZN10serde_json4read9SliceRead14skip_to_*
-  .text._ZN4core3ptr45drop_in_place$LT$serde_jso*
+  .text._ZN10serde_json4read9SliceRead14skip_to_esca*
+  .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
 )
 *.tokio.*(
+  .text._ZN5tokio4sync15batch_semaphore9Semaphore5cl*
   .text._ZN5tokio4sync6notify13notify_locked*
-  .text._ZN5tokio7runtime9scheduler5defer5Defer5*
+  .text._ZN5tokio7runtime9scheduler5defer5Defer5defe*
 )
 *.tokio_util.*(
-  .text._ZN10tokio_util4sync18cancellation_token*
-  .text._ZN4core3ptr141drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr75drop_in_place$LT$tokio_uti*
+  .text._ZN10tokio_util4sync18cancellation_token9tre*
+  .text._ZN4core3ptr141drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr75drop_in_place$LT$tokio_util..s*
 )
 *.tonic_reflection.*(
-  .text._ZN5bytes5bytes12static_clone*
-  .text._ZN5prost8encoding6varint19decode_varint*
+  .text._ZN5prost8encoding6varint19decode_varint_sli*
 )
 *.tracing.*(
   .text._ZN7tracing4span4Span3log*
 )
 *.tracing_core.*(
-  .text._ZN12tracing_core10subscriber10Subscribe*
+  .text._ZN12tracing_core10subscriber10Subscriber12c*
 )
 /* both */
 *(
-  .text._RNvMNtCsjrHSEGnQ3l9_3std4timeNtB2_7Inst*
-  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6*
-  .text._RNvMs0_NtNtNtNtCsjrHSEGnQ3l9_3std3sys4s*
-  .text._RNvMs16_NtCsjrHSEGnQ3l9_3std4pathNtB6_4*
-  .text._RNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecNt*
-  .text._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecIN*
-  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNt*
-  .text._RNvMs8_NtCsjrHSEGnQ3l9_3std4pathNtB5_10*
-  .text._RNvMs9_NtNtCsgEmfK2I1SDS_4core3net6pars*
-  .text._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9F*
-  .text._RNvMsr_NtCsjrHSEGnQ3l9_3std4pathNtB5_7P*
-  .text._RNvMsu_NtNtCsgEmfK2I1SDS_4core3str7patt*
+  .text._RNvMNtCsjrHSEGnQ3l9_3std4timeNtB2_7Instant7elapsed*
+  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6String15from_utf8_lossy*
+  .text._RNvMs0_NtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync4once5futexNtB5_4Once4call*
+  .text._RNvMs16_NtCsjrHSEGnQ3l9_3std4pathNtB6_4Path12__starts_with*
+  .text._RNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner10deallocateCsduwmD7cSIQq_5gimli*
+  .text._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVecINtNtB7_3vec3VechEE8grow_oneCsjrHSEGnQ3l9_3std*
+  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner15try_allocate_inCsduwmD7cSIQq_5gimli*
+  .text._RNvMs8_NtCsjrHSEGnQ3l9_3std4pathNtB5_10Components7as_path*
+  .text._RNvMs9_NtNtCsgEmfK2I1SDS_4core3net6parserNtNtB7_11socket_addr10SocketAddr11parse_ascii*
+  .text._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Formatter12pad_integral*
+  .text._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Formatter3pad*
+  .text._RNvMsr_NtCsjrHSEGnQ3l9_3std4pathNtB5_7PathBuf3pop*
+  .text._RNvMsu_NtNtCsgEmfK2I1SDS_4core3str7patternNtB5_11StrSearcher3new*
   .text._RNvNtCsgEmfK2I1SDS_4core3fmt5write*
-  .text._RNvNtCsjrHSEGnQ3l9_3std2rt19lang_start_*
-  .text._RNvNtCslNYArtu3iFV_5alloc4sync32arcinne*
-  .text._RNvNtNtCsgEmfK2I1SDS_4core3str8converts*
-  .text._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr*
-  .text._RNvNtNtCsjrHSEGnQ3l9_3std3sys2fs8metada*
-  .text._RNvNtNtCsjrHSEGnQ3l9_3std6thread9functi*
-  .text._RNvNtNtNtCsgEmfK2I1SDS_4core3num7dec2fl*
-  .text._RNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thre*
-  .text._RNvNvNtCsjrHSEGnQ3l9_3std2fs14read_to_s*
+  .text._RNvNtCsjrHSEGnQ3l9_3std2rt19lang_start_internal*
+  .text._RNvNtCslNYArtu3iFV_5alloc4sync32arcinner_layout_for_value_layout*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core3str8converts9from_utf8*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr7memrchr*
+  .text._RNvNtNtCsjrHSEGnQ3l9_3std3sys2fs8metadata*
+  .text._RNvNtNtCsjrHSEGnQ3l9_3std6thread9functions21available_parallelism*
+  .text._RNvNtNtNtCsgEmfK2I1SDS_4core3num7dec2flt5parse12parse_number*
+  .text._RNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thread_local11destructors10linux_like8register*
+  .text._RNvNvNtCsjrHSEGnQ3l9_3std2fs14read_to_string5inner*
   .text._RNvNvNtCsjrHSEGnQ3l9_3std2fs4read5inner*
-  .text._RNvNvNtCslNYArtu3iFV_5alloc3fmt6format1*
-  .text._RNvXNtNtNtCsgEmfK2I1SDS_4core3fmt3num3i*
-  .text._RNvXs1_NtCslNYArtu3iFV_5alloc7raw_vecIN*
-  .text._RNvXs2_NtNtCsgEmfK2I1SDS_4core3num7dec2*
-  .text._RNvXs2_NtNtCsgEmfK2I1SDS_4core3str5loss*
-  .text._RNvXs3_NtNtNtCsgEmfK2I1SDS_4core3fmt3nu*
-  .text._RNvXs4_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net11soc*
-  .text._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net7ip_a*
-  .text._RNvXs7_NtCsjrHSEGnQ3l9_3std2fsRNtB5_4Fi*
-  .text._RNvXs9_NtNtNtCsgEmfK2I1SDS_4core3fmt3nu*
-  .text._RNvXsd_NtNtNtCsgEmfK2I1SDS_4core3fmt3nu*
-  .text._RNvXse_NtNtNtCsgEmfK2I1SDS_4core3fmt3nu*
-  .text._RNvXsi_NtCsjrHSEGnQ3l9_3std4pathNtB5_10*
-  .text._RNvXsj_NtCsjrHSEGnQ3l9_3std4pathNtB5_10*
-  .text._RNvXss_NtNtCsjrHSEGnQ3l9_3std2io5stdioN*
-  .text._ZN108_$LT$jiff..fmt..strtime..BrokenDow*
-  .text._ZN10actix_http2h15timer10TimerState12se*
-  .text._ZN10actix_http6header3map9HeaderMap5cle*
-  .text._ZN10actix_http6header3map9HeaderMap6app*
-  .text._ZN10actix_http6header3map9HeaderMap6ins*
-  .text._ZN10actix_http9responses4head17BoxedRes*
-  .text._ZN10tokio_util4sync18cancellation_token*
-  .text._ZN112_$LT$tokio_util..sync..cancellatio*
-  .text._ZN114_$LT$actix_http..responses..respon*
-  .text._ZN117_$LT$tokio_util..sync..cancellatio*
-  .text._ZN119_$LT$actix_web..app_service..AppRo*
-  .text._ZN11beegate_api5admin10monitoring10Moni*
+  .text._RNvNvNtCslNYArtu3iFV_5alloc3fmt6format12format_inner*
+  .text._RNvXNtNtNtCsgEmfK2I1SDS_4core3fmt3num3imphNtB6_7Display3fmt*
+  .text._RNvXs1_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVechENtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop4dropCsd*
+  .text._RNvXs2_NtNtCsgEmfK2I1SDS_4core3num7dec2fltdNtNtNtB9_3str6traits7FromStr8from_str*
+  .text._RNvXs2_NtNtCsgEmfK2I1SDS_4core3str5lossyNtB5_10Utf8ChunksNtNtNtNtB9_4iter6traits8iterator8Iterator4*
+  .text._RNvXs3_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3imptNtB9_7Display3fmt*
+  .text._RNvXs4_NtCslNYArtu3iFV_5alloc6stringNtB5_6StringNtNtCsgEmfK2I1SDS_4core5clone5Clone5clone*
+  .text._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net11socket_addrNtB5_12SocketAddrV4NtNtB9_3fmt7Display3fmt*
+  .text._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net7ip_addrNtB5_8Ipv4AddrNtNtB9_3fmt7Display3fmt*
+  .text._RNvXs7_NtCsjrHSEGnQ3l9_3std2fsRNtB5_4FileNtNtB7_2io4Read14read_to_string*
+  .text._RNvXs9_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3implNtB9_7Display3fmt*
+  .text._RNvXsd_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3impyNtB9_7Display3fmt*
+  .text._RNvXse_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3impxNtB9_7Display3fmt*
+  .text._RNvXsi_NtCsjrHSEGnQ3l9_3std4pathNtB5_10ComponentsNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits8iterator8I*
+  .text._RNvXsj_NtCsjrHSEGnQ3l9_3std4pathNtB5_10ComponentsNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits12double_en*
+  .text._RNvXss_NtNtCsjrHSEGnQ3l9_3std2io5stdioNtB5_10StderrLockNtB7_5Write9write_all*
+  .text._ZN108_$LT$jiff..fmt..strtime..BrokenDownTime$u20$as$u20$core..convert..From$LT$jiff..timestamp..Tim*
+  .text._ZN10actix_http2h15timer10TimerState12set_and_init*
+  .text._ZN10actix_http6header3map9HeaderMap5clear*
+  .text._ZN10actix_http6header3map9HeaderMap6append*
+  .text._ZN10actix_http6header3map9HeaderMap6insert*
+  .text._ZN10actix_http9responses4head17BoxedResponseHead3new*
+  .text._ZN10tokio_util4sync18cancellation_token17CancellationToken12is_cancelled*
+  .text._ZN112_$LT$tokio_util..sync..cancellation_token..WaitForCancellationFuture$u20$as$u20$core..future..*
+  .text._ZN114_$LT$actix_http..responses..response..Response$LT$$LP$$RP$$GT$$u20$as$u20$actix_http..h1..enco*
+  .text._ZN117_$LT$tokio_util..sync..cancellation_token..WaitForCancellationFutureOwned$u20$as$u20$core..fut*
+  .text._ZN119_$LT$actix_web..app_service..AppRouting$u20$as$u20$actix_service..Service$LT$actix_web..servic*
+  .text._ZN11beegate_api5admin10monitoring10Monitoring7respond*
   .text._ZN11beegate_api5admin7answers4path*
   .text._ZN11beegate_api5pages5Pages7refusal*
-  .text._ZN11beegate_net10keep_alive9KeepAlive3d*
-  .text._ZN11beegate_net10membership10Membership*
-  .text._ZN11beegate_net10membership6driver6Driv*
+  .text._ZN11beegate_net10keep_alive9KeepAlive3due*
+  .text._ZN11beegate_net10membership6driver6Driver4emit*
+  .text._ZN11beegate_net10membership6driver6Driver4note*
+  .text._ZN11beegate_net10membership6driver6Driver4wait*
+  .text._ZN11beegate_net10membership6driver6Driver8snapshot*
+  .text._ZN11beegate_net4peer4Peer6let_go*
+  .text._ZN11beegate_net4peer7Pending6settle*
   .text._ZN11beegate_net5reply7outcome*
   .text._ZN11beegate_net7sockets6system4tune*
   .text._ZN11beegate_net8handlers8Handlers3get*
   .text._ZN11beegate_net8handlers9Responder4send*
-  .text._ZN11parking_lot7condvar7Condvar15notify*
-  .text._ZN11parking_lot7condvar7Condvar19wait_u*
-  .text._ZN11parking_lot9raw_mutex8RawMutex11unl*
-  .text._ZN12actix_router6quoter6Quoter17requote*
+  .text._ZN11beegate_net9messaging9Messenger7enqueue*
+  .text._ZN11parking_lot7condvar7Condvar15notify_one_slow*
+  .text._ZN11parking_lot7condvar7Condvar19wait_until_internal*
+  .text._ZN11parking_lot9raw_mutex8RawMutex11unlock_slow*
+  .text._ZN12actix_router6quoter6Quoter17requote_str_lossy*
   .text._ZN12actix_router6quoter6Quoter3new*
   .text._ZN12actix_router6quoter6Quoter7requote*
-  .text._ZN12actix_router8resource11ResourceDef5*
-  .text._ZN12beegate_wire4kryo6reader6Reader10co*
-  .text._ZN12beegate_wire4kryo6reader6Reader11fi*
-  .text._ZN12beegate_wire4kryo6reader6Reader6str*
-  .text._ZN12beegate_wire4kryo6reader6Reader7chu*
-  .text._ZN12beegate_wire4kryo6writer6Writer12be*
-  .text._ZN12beegate_wire4kryo6writer6Writer4fil*
-  .text._ZN12beegate_wire4kryo6writer6Writer5flu*
-  .text._ZN12beegate_wire4kryo6writer6Writer6str*
-  .text._ZN12beegate_wire4kryo6writer6Writer6var*
-  .text._ZN12beegate_wire4kryo6writer6Writer8zig*
-  .text._ZN12beegate_wire4swim11RequestKind14dec*
-  .text._ZN12beegate_wire4swim11RequestKind15dec*
+  .text._ZN12actix_router8resource11ResourceDef5parse*
+  .text._ZN12beegate_wire4kryo6reader6Reader10collection*
+  .text._ZN12beegate_wire4kryo6reader6Reader11field_names*
+  .text._ZN12beegate_wire4kryo6reader6Reader6string*
+  .text._ZN12beegate_wire4kryo6reader6Reader7chunked*
+  .text._ZN12beegate_wire4kryo6writer6Writer12begin_object*
+  .text._ZN12beegate_wire4kryo6writer6Writer4fill*
+  .text._ZN12beegate_wire4kryo6writer6Writer5flush*
+  .text._ZN12beegate_wire4kryo6writer6Writer6string*
+  .text._ZN12beegate_wire4kryo6writer6Writer6varint*
+  .text._ZN12beegate_wire4kryo6writer6Writer8zigzag64*
+  .text._ZN12beegate_wire4swim11RequestKind14decode_request*
+  .text._ZN12beegate_wire4swim11RequestKind15decode_response*
   .text._ZN12beegate_wire4swim7Request6encode*
   .text._ZN12beegate_wire4swim8Response6encode*
-  .text._ZN12beegate_wire5frame6decode12FrameDec*
-  .text._ZN12beegate_wire5frame6encode12FrameEnc*
-  .text._ZN133_$LT$actix_web..app_service..AppRo*
+  .text._ZN12beegate_wire5frame6decode12FrameDecoder6decode*
+  .text._ZN12beegate_wire5frame6encode12FrameEncoder3new*
+  .text._ZN12beegate_wire5frame6encode12FrameEncoder7request*
+  .text._ZN133_$LT$actix_web..app_service..AppRoutingFactory$u20$as$u20$actix_service..ServiceFactory$LT$act*
   .text._ZN13beegate_fleet4pace4Pace8announce*
   .text._ZN13beegate_fleet4view5Fleet7replace*
   .text._ZN13beegate_model7release7Release2of*
   .text._ZN14beegate_actors4cell8Registry5cells*
-  .text._ZN14beegate_actors4cell8Registry8regist*
-  .text._ZN14beegate_actors6leader3mux3Mux7recei*
-  .text._ZN14beegate_actors6leader6health11Healt*
-  .text._ZN14beegate_actors6shared6Shared8regist*
-  .text._ZN14beegate_actors7spawner7Spawner12for*
+  .text._ZN14beegate_actors4cell8Registry8register*
+  .text._ZN14beegate_actors6leader3mux3Mux7receive*
+  .text._ZN14beegate_actors6leader6health11HealthCheck8received*
+  .text._ZN14beegate_actors6shared6Shared8register*
+  .text._ZN14beegate_actors7spawner7Spawner12for_operator*
   .text._ZN14beegate_actors7spawner9of_thread*
-  .text._ZN14beegate_gossip16broker_directory10p*
-  .text._ZN14beegate_gossip16broker_directory11m*
-  .text._ZN14beegate_gossip16broker_directory15B*
-  .text._ZN14beegate_gossip4swim4Swim12poll_time*
+  .text._ZN14beegate_config4text6decode*
+  .text._ZN14beegate_gossip16broker_directory10partitions10Partitions5views*
+  .text._ZN14beegate_gossip16broker_directory11member_view*
+  .text._ZN14beegate_gossip16broker_directory15BrokerDirectory11broker_view*
+  .text._ZN14beegate_gossip4swim4Swim12poll_timeout*
   .text._ZN14beegate_gossip4swim4Swim6handle*
   .text._ZN14beegate_gossip6groups6Groups6forget*
+  .text._ZN156_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..handler..Handler$LT$beegate_actors..*
   .text._ZN15beegate_journal6render8iso_time*
-  .text._ZN15beegate_logging6levels6Levels9effec*
-  .text._ZN15beegate_metrics8requests14RequestMe*
-  .text._ZN15beegate_metrics9messaging5Asked5end*
-  .text._ZN15beegate_metrics9messaging7Traffic3r*
-  .text._ZN15beegate_routing11job_streams65_$LT$*
-  .text._ZN15beegate_routing11job_streams7broker*
+  .text._ZN15beegate_logging6levels6Levels9effective*
+  .text._ZN15beegate_metrics8requests14RequestMetrics9partition*
+  .text._ZN15beegate_metrics9messaging5Asked5ended*
+  .text._ZN15beegate_metrics9messaging7Traffic3row*
+  .text._ZN15beegate_routing11job_streams7brokers65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text._ZN15beegate_routing8versions7subject*
-  .text._ZN15beegate_routing9long_poll9scheduler*
-  .text._ZN164_$LT$beegate_actors..job_stream..J*
-  .text._ZN166_$LT$beegate_actors..job_stream..J*
-  .text._ZN223_$LT$actix_http..h1..codec..Codec$*
-  .text._ZN291_$LT$actix_http..requests..request*
-  .text._ZN38_$LT$u64$u20$as$u20$itoa..Unsigned$*
+  .text._ZN164_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
+  .text._ZN166_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
+  .text._ZN223_$LT$actix_http..h1..codec..Codec$u20$as$u20$tokio_util..codec..encoder..Encoder$LT$actix_http*
+  .text._ZN291_$LT$actix_http..requests..request..Request$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$dyn$u20$*
+  .text._ZN38_$LT$u64$u20$as$u20$itoa..Unsigned$GT$3fmt*
   .text._ZN3mio3net3tcp6stream9TcpStream7connect*
-  .text._ZN3std3sys9backtrace28__rust_begin_shor*
-  .text._ZN49_$LT$log..Level$u20$as$u20$core..fm*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*
+  .text._ZN49_$LT$log..Level$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$12strip_prefix*
   .text._ZN4http3uri3Uri11from_shared*
-  .text._ZN4http3uri4path12PathAndQuery11from_sh*
-  .text._ZN4http6header4name10HeaderName10from_b*
-  .text._ZN4http6header4name14StandardHeader10fr*
+  .text._ZN4http3uri4path12PathAndQuery11from_shared*
+  .text._ZN4http6header4name10HeaderName10from_bytes*
+  .text._ZN4http6header4name14StandardHeader10from_bytes*
   .text._ZN4http6method6Method10from_bytes*
-  .text._ZN4http6status10StatusCode16canonical_r*
-  .text._ZN4jiff3fmt7strtime7printer18Formatter$*
-  .text._ZN4jiff3fmt7strtime9Extension11parse_wi*
-  .text._ZN52_$LT$beegate_logging..Logger$u20$as*
-  .text._ZN59_$LT$actix_http..date..Date$u20$as$*
-  .text._ZN5alloc11collections9vec_deque21VecDeq*
+  .text._ZN4http6status10StatusCode16canonical_reason*
+  .text._ZN4jiff3fmt7strtime7printer18Formatter$LT$L$GT$6format*
+  .text._ZN4jiff3fmt7strtime9Extension11parse_width*
+  .text._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$3log*
+  .text._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$5flush*
+  .text._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$7enabled*
+  .text._ZN59_$LT$actix_http..date..Date$u20$as$u20$core..fmt..Write$GT$9write_str*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*
   .text._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_sl*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8g*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*
   .text._ZN5bytes5bytes20promotable_even_drop*
   .text._ZN5bytes5bytes21promotable_even_clone*
   .text._ZN5bytes9bytes_mut13shared_v_drop*
   .text._ZN5bytes9bytes_mut14shared_v_clone*
-  .text._ZN5bytes9bytes_mut8BytesMut13reserve_in*
-  .text._ZN5bytes9bytes_mut8BytesMut17advance_un*
+  .text._ZN5bytes9bytes_mut8BytesMut13reserve_inner*
+  .text._ZN5bytes9bytes_mut8BytesMut17advance_unchecked*
   .text._ZN5bytes9bytes_mut8BytesMut8split_to*
-  .text._ZN5tokio3net3tcp6stream9TcpStream8into_*
-  .text._ZN5tokio3net3tcp8listener11TcpListener1*
-  .text._ZN5tokio4sync4task12atomic_waker11Atomi*
-  .text._ZN5tokio4sync5watch10big_notify9BigNoti*
-  .text._ZN5tokio4sync6notify11NotifyGuard14noti*
+  .text._ZN5tokio3net3tcp6stream9TcpStream8into_std*
+  .text._ZN5tokio3net3tcp8listener11TcpListener11poll_accept*
+  .text._ZN5tokio4sync4task12atomic_waker11AtomicWaker15register_by_ref*
+  .text._ZN5tokio4sync5watch10big_notify9BigNotify14notify_waiters*
+  .text._ZN5tokio4sync6notify11NotifyGuard14notify_waiters*
   .text._ZN5tokio4task5local6Shared8schedule*
   .text._ZN5tokio4task5local8LocalSet4tick*
   .text._ZN5tokio4time5sleep5Sleep5reset*
   .text._ZN5tokio4time5sleep5sleep*
   .text._ZN5tokio4time7timeout10poll_delay*
-  .text._ZN5tokio4time8interval8Interval9poll_ti*
+  .text._ZN5tokio4time8interval8Interval9poll_tick*
   .text._ZN5tokio6signal8RxFuture9poll_recv*
-  .text._ZN5tokio7runtime2io12registration12Regi*
-  .text._ZN5tokio7runtime2io16registration_set15*
+  .text._ZN5tokio7runtime2io12registration12Registration10poll_ready*
+  .text._ZN5tokio7runtime2io16registration_set15RegistrationSet8allocate*
   .text._ZN5tokio7runtime4task5waker10drop_waker*
-  .text._ZN5tokio7runtime4task5waker11clone_wake*
-  .text._ZN5tokio7runtime4task5waker11wake_by_re*
-  .text._ZN5tokio7runtime4task5waker11wake_by_va*
-  .text._ZN5tokio7runtime4task7harness15can_read*
-  .text._ZN5tokio7runtime4time5entry1_91_$LT$imp*
-  .text._ZN5tokio7runtime7metrics5batch12Metrics*
-  .text._ZN5tokio7runtime8blocking4pool7Spawner1*
-  .text._ZN5tokio7runtime9scheduler14current_thr*
-  .text._ZN5tokio7runtime9scheduler6Handle7curre*
-  .text._ZN63_$LT$A$u20$as$u20$core..slice..cmp.*
-  .text._ZN63_$LT$httpdate..date..HttpDate$u20$a*
-  .text._ZN66_$LT$jiff..fmt..strtime..Display$u2*
-  .text._ZN67_$LT$beegate_model..ids..BrokerId$u*
-  .text._ZN69_$LT$beegate_wire..address..Address*
-  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN70_$LT$beegate_model..ids..PartitionI*
-  .text._ZN72_$LT$alloc..sync..Weak$LT$T$C$A$GT$*
-  .text._ZN73_$LT$T$u20$as$u20$core..array..equa*
-  .text._ZN73_$LT$actix_web..request..HttpReques*
-  .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20*
-  .text._ZN74_$LT$tokio..time..sleep..Sleep$u20$*
-  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$*
-  .text._ZN77_$LT$beegate_wire..address..Address*
-  .text._ZN77_$LT$tokio..task..coop..RestoreOnPe*
-  .text._ZN79_$LT$tokio..sync..batch_semaphore..*
+  .text._ZN5tokio7runtime4task5waker11clone_waker*
+  .text._ZN5tokio7runtime4task5waker11wake_by_ref*
+  .text._ZN5tokio7runtime4task5waker11wake_by_val*
+  .text._ZN5tokio7runtime4task7harness15can_read_output*
+  .text._ZN5tokio7runtime4time5entry1_91_$LT$impl$u20$core..ops..drop..Drop$u20$for$u20$tokio..runtime..time*
+  .text._ZN5tokio7runtime7metrics5batch12MetricsBatch30end_processing_scheduled_tasks*
+  .text._ZN5tokio7runtime8blocking4pool7Spawner10spawn_task*
+  .text._ZN5tokio7runtime9scheduler14current_thread134_$LT$impl$u20$tokio..runtime..task..Schedule$u20$for$u*
+  .text._ZN5tokio7runtime9scheduler14current_thread4Core9next_task*
+  .text._ZN5tokio7runtime9scheduler14current_thread7Context10park_yield*
+  .text._ZN5tokio7runtime9scheduler14current_thread7Context4park*
+  .text._ZN5tokio7runtime9scheduler14current_thread7Context8run_task*
+  .text._ZN5tokio7runtime9scheduler6Handle7current*
+  .text._ZN63_$LT$A$u20$as$u20$core..slice..cmp..SlicePartialEq$LT$B$GT$$GT$17equal_same_length*
+  .text._ZN63_$LT$httpdate..date..HttpDate$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN66_$LT$jiff..fmt..strtime..Display$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN67_$LT$beegate_model..ids..BrokerId$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN69_$LT$beegate_wire..address..Address$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN70_$LT$beegate_model..ids..PartitionId$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN72_$LT$alloc..sync..Weak$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN73_$LT$T$u20$as$u20$core..array..equality..SpecArrayEq$LT$Other$C$_$GT$$GT$7spec_eq*
+  .text._ZN73_$LT$actix_web..request..HttpRequest$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$u20$bytes..buf..buf_mut..BufMut$GT$9put_slice*
+  .text._ZN74_$LT$tokio..time..sleep..Sleep$u20$as$u20$core..future..future..Future$GT$4poll*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN77_$LT$beegate_wire..address..Address$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
+  .text._ZN77_$LT$tokio..task..coop..RestoreOnPending$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN79_$LT$tokio..sync..batch_semaphore..Acquire$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN7beegate9bootstrap3run*
-  .text._ZN7socket26socket6Socket17set_tcp_keepa*
-  .text._ZN81_$LT$actix_rt..arbiter..ArbiterRunn*
-  .text._ZN81_$LT$beegate_net..stream..Reading$u*
-  .text._ZN81_$LT$beegate_net..stream..Stream$u2*
-  .text._ZN82_$LT$actix_http..requests..head..Re*
-  .text._ZN83_$LT$beegate_net..stream..Writing$u*
-  .text._ZN84_$LT$actix_http..h1..codec..Codec$u*
-  .text._ZN84_$LT$tokio..task..coop..with_budget*
-  .text._ZN86_$LT$tokio..sync..batch_semaphore..*
-  .text._ZN88_$LT$actix_http..responses..head..B*
-  .text._ZN88_$LT$tokio..runtime..io..registrati*
-  .text._ZN8actix_rt6system12SystemRunner13run_w*
+  .text._ZN7socket26socket6Socket17set_tcp_keepalive*
+  .text._ZN80_$LT$tokio..sync..notify..NotifyWaitersList$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN81_$LT$actix_rt..arbiter..ArbiterRunner$u20$as$u20$core..future..future..Future$GT$4poll*
+  .text._ZN81_$LT$beegate_net..stream..Reading$u20$as$u20$tokio..io..async_read..AsyncRead$GT$9poll_read*
+  .text._ZN81_$LT$beegate_net..stream..Stream$u20$as$u20$beegate_net..transport..Transport$GT$11into_halves*
+  .text._ZN82_$LT$actix_http..requests..head..RequestHead$u20$as$u20$core..default..Default$GT$7default*
+  .text._ZN83_$LT$beegate_net..stream..Writing$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$10poll_flush*
+  .text._ZN83_$LT$beegate_net..stream..Writing$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$10poll_write*
+  .text._ZN84_$LT$actix_http..h1..codec..Codec$u20$as$u20$tokio_util..codec..decoder..Decoder$GT$6decode*
+  .text._ZN84_$LT$tokio..task..coop..with_budget..ResetGuard$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN86_$LT$tokio..sync..batch_semaphore..Acquire$u20$as$u20$core..future..future..Future$GT$4poll*
+  .text._ZN88_$LT$actix_http..responses..head..BoxedResponseHead$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN88_$LT$tokio..runtime..io..registration..Registration$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN8actix_rt6system12SystemRunner13run_with_code*
   .text._ZN8actix_rt6system12SystemRunner3run*
   .text._ZN8arc_swap4debt4list9LocalNode4with*
-  .text._ZN8httparse4simd7runtime18match_uri_vec*
-  .text._ZN92_$LT$tokio..runtime..io..scheduled_*
-  .text._ZN93_$LT$httpdate..date..HttpDate$u20$a*
-  .text._ZN93_$LT$tokio..runtime..scheduler..cur*
-  .text._ZN94_$LT$tokio_util..sync..cancellation*
-  .text._ZN97_$LT$tokio_util..sync..cancellation*
-  .text._ZN9actix_web11app_service19AppInitServi*
+  .text._ZN8httparse4simd7runtime18match_uri_vectored*
+  .text._ZN92_$LT$tokio..runtime..io..scheduled_io..Readiness$u20$as$u20$core..future..future..Future$GT$4po*
+  .text._ZN93_$LT$httpdate..date..HttpDate$u20$as$u20$core..convert..From$LT$std..time..SystemTime$GT$$GT$4f*
+  .text._ZN93_$LT$tokio..runtime..scheduler..current_thread..Handle$u20$as$u20$tokio..util..wake..Wake$GT$4w*
+  .text._ZN94_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..clone..Clone$GT$5*
+  .text._ZN97_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..ops..drop..Drop$G*
+  .text._ZN9actix_web11app_service19AppInitServiceState3new*
   .text._ZN9actix_web4rmap11ResourceMap6finish*
-  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*
   .text.__cxa_thread_atexit_impl*
   .text.__errno_location*
   .text.__mi_stat_counter_increase*
@@ -1016,7 +1036,7 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_realloc_aligned*
   .text.mi_theap_malloc_aligned*
   .text.mi_theap_malloc_zero_aligned_at_generic*
-  .text.mi_theap_malloc_zero_aligned_at_overallo*
+  .text.mi_theap_malloc_zero_aligned_at_overalloc*
   .text.mi_theap_umalloc*
   .text.mi_zalloc_aligned*
   .text.open*
@@ -1031,677 +1051,693 @@ OVERWRITE_SECTIONS { .text : {
   .text.write*
 )
 *.actix_http.*(
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._ZN10actix_http4date11DateService3new*
-  .text._ZN10actix_http4date11DateService3new28_*
-  .text._ZN3std3sys12thread_local6native4lazy20S*
-  .text._ZN4core3ptr100drop_in_place$LT$smallvec*
-  .text._ZN4core3ptr35drop_in_place$LT$http..uri*
-  .text._ZN4core3ptr55drop_in_place$LT$actix_htt*
-  .text._ZN4core3ptr70drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr78drop_in_place$LT$actix_htt*
-  .text._ZN4core3ptr93drop_in_place$LT$core..pin*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$12tri*
+  .text._ZN10actix_http4date11DateService3new28_$u7b*
+  .text._ZN3std3sys12thread_local6native4lazy20Stora*
+  .text._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
+  .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
+  .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr78drop_in_place$LT$actix_http..r*
+  .text._ZN4core3ptr93drop_in_place$LT$core..pin..Pi*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
   .text._ZN5bytes5bytes11static_drop*
   .text._ZN5tokio4task5local7Context5spawn*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN60_$LT$http..method..Inner$u20$as$u20*
-  .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$*
-  .text._ZN9hashbrown3raw13RawTableInner22fallib*
+  .text._ZN60_$LT$http..method..Inner$u20$as$u20$cor*
+  .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
+  .text._ZN9hashbrown3raw13RawTableInner22fallible_w*
 )
 *.actix_router.*(
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.actix_rt.*(
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN4core3ops8function6FnOnce40call_once$*
-  .text._ZN4core3ptr254drop_in_place$LT$tokio..r*
-  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3po*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text._ZN4core3ptr254drop_in_place$LT$tokio..runti*
+  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
   .text._ZN5tokio4task5local7Context5spawn*
-  .text._ZN5tokio4task5local8LocalSet9run_until2*
+  .text._ZN5tokio4task5local8LocalSet9run_until28_$u*
   .text._ZN5tokio7runtime4task3raw4poll*
-  .text._ZN5tokio7runtime4task7harness20Harness$*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
 )
 *.actix_web.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._ZN115_$LT$actix_web..route..Route$u20$a*
-  .text._ZN133_$LT$actix_web..app_service..AppRo*
-  .text._ZN4core3ptr177drop_in_place$LT$$LT$acti*
-  .text._ZN4core3ptr195drop_in_place$LT$$LT$acti*
-  .text._ZN4core3ptr332drop_in_place$LT$core..pi*
-  .text._ZN4core3ptr55drop_in_place$LT$actix_htt*
-  .text._ZN4core3ptr627drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr782drop_in_place$LT$core..it*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._ZN115_$LT$actix_web..route..Route$u20$as$u2*
+  .text._ZN133_$LT$actix_web..app_service..AppRoutin*
+  .text._ZN4core3ptr177drop_in_place$LT$$LT$actix_we*
+  .text._ZN4core3ptr195drop_in_place$LT$$LT$actix_we*
+  .text._ZN4core3ptr332drop_in_place$LT$core..pin..P*
+  .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
+  .text._ZN4core3ptr627drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr782drop_in_place$LT$core..iter..*
 )
 *.alloc.*(
-  .text._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_ve*
-  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNt*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecINt*
+  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_1*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN3std2rt10lang_start28_$u7b$$u7b$closu*
-  .text._ZN3std3sys9backtrace28__rust_begin_shor*
-  .text._ZN4core3ptr204drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr258drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr70drop_in_place$LT$core..opt*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
-  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3po*
-  .text._ZN5tokio4task5local8LocalSet9run_until2*
-  .text._ZN5tokio7runtime4task3raw15try_read_out*
-  .text._ZN5tokio7runtime4task3raw21drop_join_ha*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN3std2rt10lang_start28_$u7b$$u7b$closure$u*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_ba*
+  .text._ZN4core3ptr204drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr258drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
+  .text._ZN5tokio4task5local8LocalSet9run_until28_$u*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
   .text._ZN7beegate4main*
-  .text._ZN7beegate9bootstrap5serve28_$u7b$$u7b$*
-  .text._ZN7beegate9bootstrap6reload4text28_$u7b*
-  .text._ZN7beegate9bootstrap6reload5start28_$u7*
-  .text._ZN7beegate9bootstrap7Signals4next28_$u7*
+  .text._ZN7beegate9bootstrap5serve28_$u7b$$u7b$clos*
+  .text._ZN7beegate9bootstrap6reload4text28_$u7b$$u7*
+  .text._ZN7beegate9bootstrap6reload5start28_$u7b$$u*
+  .text._ZN7beegate9bootstrap7Signals4next28_$u7b$$u*
 )
 *.beegate_actors.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN102_$LT$core..iter..adapters..map..Ma*
-  .text._ZN104_$LT$actix..fut..future..map..Map$*
-  .text._ZN104_$LT$actix..fut..stream..finish..F*
-  .text._ZN108_$LT$alloc..collections..btree..ma*
-  .text._ZN10serde_core3ser10Serializer11collect*
-  .text._ZN114_$LT$alloc..collections..btree..se*
-  .text._ZN11beegate_net10connection21FramedRead*
-  .text._ZN11beegate_net10membership6driver6Driv*
-  .text._ZN11beegate_net4dial49_$LT$impl$u20$bee*
-  .text._ZN11beegate_net6listen10serve_peer28_$u*
-  .text._ZN11beegate_net6listen16serve_connectio*
-  .text._ZN11beegate_net6listen8Listener5serve28*
-  .text._ZN11beegate_net7resolve8Resolver7resolv*
-  .text._ZN121_$LT$actix..address..envelope..Syn*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..H*
-  .text._ZN14beegate_actors10activation13JobActi*
-  .text._ZN14beegate_actors10dispatcher10Dispatc*
-  .text._ZN14beegate_actors10job_stream14JobStre*
-  .text._ZN14beegate_actors10job_stream5shown60_*
-  .text._ZN14beegate_actors10job_stream7brokers6*
-  .text._ZN14beegate_actors11idempotency5sweep28*
-  .text._ZN14beegate_actors5fleet10FleetActor4lo*
-  .text._ZN14beegate_actors6leader10connection10*
-  .text._ZN14beegate_actors6leader10connection14*
-  .text._ZN14beegate_actors6leader16LeaderConnec*
-  .text._ZN14beegate_actors6leader6health11Healt*
-  .text._ZN14beegate_actors6leader6timers58_$LT$*
-  .text._ZN14beegate_actors6leader7dialing58_$LT*
-  .text._ZN14beegate_actors7mailbox16Mailbox$LT$*
-  .text._ZN14beegate_actors8topology4join5serve2*
-  .text._ZN14beegate_actors8topology6groups52_$L*
-  .text._ZN14beegate_actors8topology8Topology7re*
-  .text._ZN14beegate_actors9supervise5start28_$u*
-  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Di*
-  .text._ZN4core3ops8function5FnMut8call_mut*
-  .text._ZN4core3ops8function6FnOnce40call_once$*
-  .text._ZN4core3ptr102drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr103drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr103drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr105drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr107drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr109drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr112drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr119drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr120drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr122drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr122drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr125drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr135drop_in_place$LT$tokio..n*
-  .text._ZN4core3ptr139drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr141drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr142drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr144drop_in_place$LT$actix..a*
-  .text._ZN4core3ptr149drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr162drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr170drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr196drop_in_place$LT$$LT$allo*
-  .text._ZN4core3ptr197drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr227drop_in_place$LT$actix..f*
-  .text._ZN4core3ptr230drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr251drop_in_place$LT$$LP$toki*
-  .text._ZN4core3ptr259drop_in_place$LT$$LP$toki*
-  .text._ZN4core3ptr261drop_in_place$LT$smallvec*
-  .text._ZN4core3ptr262drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr270drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr370drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr391drop_in_place$LT$actix..f*
-  .text._ZN4core3ptr45drop_in_place$LT$serde_jso*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr55drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr56drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr57drop_in_place$LT$$u5b$beeg*
-  .text._ZN4core3ptr612drop_in_place$LT$$LP$toki*
-  .text._ZN4core3ptr61drop_in_place$LT$$u5b$beeg*
-  .text._ZN4core3ptr70drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr71drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr72drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr76drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr78drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr81drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr81drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr81drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr83drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr86drop_in_place$LT$actix..ut*
-  .text._ZN4core3ptr87drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr91drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr94drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr98drop_in_place$LT$alloc..co*
-  .text._ZN4core3ptr99drop_in_place$LT$alloc..ve*
-  .text._ZN4core5slice4sort6shared9smallsort25in*
-  .text._ZN5actix12context_impl21ContextParts$LT*
-  .text._ZN5actix12context_impl23ContextFut$LT$A*
-  .text._ZN5actix7address5queue14Queue$LT$T$GT$8*
-  .text._ZN5actix7address7channel24AddressReceiv*
-  .text._ZN5alloc11collections5btree3map25BTreeM*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc11collections5btree3map5entry22*
-  .text._ZN5alloc11collections5btree3set21BTreeS*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*
+  .text._ZN104_$LT$actix..fut..future..map..Map$LT$F*
+  .text._ZN104_$LT$actix..fut..stream..finish..Finis*
+  .text._ZN108_$LT$alloc..collections..btree..map..I*
+  .text._ZN10serde_core3ser10Serializer11collect_seq*
+  .text._ZN114_$LT$alloc..collections..btree..set..D*
+  .text._ZN11beegate_net10connection21FramedReader$L*
+  .text._ZN11beegate_net10membership6driver6Driver3r*
+  .text._ZN11beegate_net4dial49_$LT$impl$u20$beegate*
+  .text._ZN11beegate_net6listen10serve_peer28_$u7b$$*
+  .text._ZN11beegate_net6listen16serve_connection28_*
+  .text._ZN11beegate_net6listen8Listener5serve28_$u7*
+  .text._ZN11beegate_net7resolve8Resolver7resolve28_*
+  .text._ZN11beegate_net9messaging9Messenger7request*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
+  .text._ZN14beegate_actors10activation13JobActivati*
+  .text._ZN14beegate_actors10job_stream14JobStreamAc*
+  .text._ZN14beegate_actors10job_stream5shown60_$LT$*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*
+  .text._ZN14beegate_actors11idempotency5sweep28_$u7*
+  .text._ZN14beegate_actors5fleet10FleetActor4look*
+  .text._ZN14beegate_actors6leader10connection10spaw*
+  .text._ZN14beegate_actors6leader10connection14Open*
+  .text._ZN14beegate_actors6leader16LeaderConnection*
+  .text._ZN14beegate_actors6leader6health11HealthChe*
+  .text._ZN14beegate_actors6leader6timers58_$LT$impl*
+  .text._ZN14beegate_actors6leader7dialing58_$LT$imp*
+  .text._ZN14beegate_actors7mailbox16Mailbox$LT$A$GT*
+  .text._ZN14beegate_actors8topology4join5serve28_$u*
+  .text._ZN14beegate_actors8topology6groups52_$LT$im*
+  .text._ZN14beegate_actors9supervise5start28_$u7b$$*
+  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text._ZN4core3ptr102drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr103drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr105drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr107drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr109drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr112drop_in_place$LT$beegate_net.*
+  .text._ZN4core3ptr119drop_in_place$LT$beegate_net.*
+  .text._ZN4core3ptr120drop_in_place$LT$beegate_net.*
+  .text._ZN4core3ptr122drop_in_place$LT$beegate_net.*
+  .text._ZN4core3ptr122drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr125drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr135drop_in_place$LT$tokio..net..*
+  .text._ZN4core3ptr139drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr141drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr141drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr142drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr144drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr149drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr162drop_in_place$LT$beegate_net.*
+  .text._ZN4core3ptr170drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr178drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr196drop_in_place$LT$$LT$alloc..c*
+  .text._ZN4core3ptr197drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr227drop_in_place$LT$actix..fut..*
+  .text._ZN4core3ptr230drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr231drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr251drop_in_place$LT$$LP$tokio..s*
+  .text._ZN4core3ptr259drop_in_place$LT$$LP$tokio_ut*
+  .text._ZN4core3ptr261drop_in_place$LT$smallvec..Dr*
+  .text._ZN4core3ptr262drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr270drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr370drop_in_place$LT$beegate_net.*
+  .text._ZN4core3ptr391drop_in_place$LT$actix..fut..*
+  .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr55drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr56drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
+  .text._ZN4core3ptr612drop_in_place$LT$$LP$tokio..s*
+  .text._ZN4core3ptr61drop_in_place$LT$$u5b$beegate_*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr71drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr76drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr78drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr81drop_in_place$LT$alloc..vec..i*
+  .text._ZN4core3ptr81drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr81drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr83drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr86drop_in_place$LT$actix..utils.*
+  .text._ZN4core3ptr87drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr91drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr98drop_in_place$LT$alloc..collec*
+  .text._ZN4core3ptr99drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*
+  .text._ZN5actix12context_impl21ContextParts$LT$A$G*
+  .text._ZN5actix12context_impl23ContextFut$LT$A$C$C*
+  .text._ZN5actix7address5queue14Queue$LT$T$GT$8pop_*
+  .text._ZN5actix7address7channel24AddressReceiver$L*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree3map5entry22Entr*
+  .text._ZN5alloc11collections5btree3set21BTreeSet$L*
   .text._ZN5alloc3str17join_generic_copy*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN5bytes5bytes11static_drop*
-  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3po*
-  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10f*
-  .text._ZN5tokio4sync4mpsc9unbounded24Unbounded*
+  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
+  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
+  .text._ZN5tokio4sync4mpsc9unbounded24UnboundedSend*
   .text._ZN5tokio4task5local11spawn_local*
   .text._ZN5tokio4task5local7Context5spawn*
-  .text._ZN5tokio4task8join_set16JoinSet$LT$T$GT*
+  .text._ZN5tokio4task8join_set16JoinSet$LT$T$GT$9jo*
   .text._ZN5tokio4util4wake12drop_arc_raw*
   .text._ZN5tokio4util4wake13clone_arc_raw*
   .text._ZN5tokio4util4wake19wake_by_ref_arc_raw*
-  .text._ZN5tokio7runtime2io12registration12Regi*
-  .text._ZN5tokio7runtime4task3raw15try_read_out*
-  .text._ZN5tokio7runtime4task3raw17drop_abort_h*
-  .text._ZN5tokio7runtime4task3raw21drop_join_ha*
+  .text._ZN5tokio7runtime2io12registration12Registra*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*
+  .text._ZN5tokio7runtime4task3raw17drop_abort_handl*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task4core17Core$LT$T$C*
-  .text._ZN5tokio7runtime4task4list19OwnedTasks$*
-  .text._ZN5tokio7runtime4task7harness20Harness$*
-  .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$G*
-  .text._ZN73_$LT$beegate_actors..fleet..FleetAc*
-  .text._ZN80_$LT$beegate_fleet..announcement..A*
-  .text._ZN87_$LT$tokio..time..timeout..Timeout$*
-  .text._ZN8actix_rt7arbiter13ArbiterHandle8spaw*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u*
+  .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
+  .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
+  .text._ZN73_$LT$beegate_actors..fleet..FleetActor$*
+  .text._ZN80_$LT$beegate_fleet..announcement..Annou*
+  .text._ZN87_$LT$tokio..time..timeout..Timeout$LT$T*
+  .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*
   .text._ZN8arc_swap4debt4list9LocalNode4with*
-  .text._ZN8chacha203rng91_$LT$impl$u20$rand_cor*
+  .text._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text._ZN8chacha208backends4avx29rng_inner*
-  .text._ZN93_$LT$actix..context_impl..ContextFu*
-  .text._ZN93_$LT$actix..utils..TimerFunc$LT$A$G*
-  .text._ZN94_$LT$tokio..io..util..write_all..Wr*
-  .text._ZN94_$LT$tokio..util..idle_notified_set*
-  .text._ZN95_$LT$beegate_actors..supervise..Sup*
-  .text._ZN96_$LT$tokio..io..util..read_buf..Rea*
+  .text._ZN93_$LT$actix..context_impl..ContextFut$LT*
+  .text._ZN93_$LT$actix..utils..TimerFunc$LT$A$GT$$u*
+  .text._ZN94_$LT$tokio..io..util..write_all..WriteA*
+  .text._ZN94_$LT$tokio..util..idle_notified_set..Li*
+  .text._ZN95_$LT$beegate_actors..supervise..Supervi*
+  .text._ZN96_$LT$tokio..io..util..read_buf..ReadBuf*
 )
 *.beegate_api.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patt*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._ZN103_$LT$tokio_util..task..task_tracke*
-  .text._ZN107_$LT$actix_service..boxed..Factory*
-  .text._ZN107_$LT$actix_service..map_err..MapEr*
-  .text._ZN108_$LT$actix_service..map_err..MapEr*
-  .text._ZN10actix_http10extensions10Extensions6*
-  .text._ZN10actix_http2h110dispatcher40InnerDis*
-  .text._ZN10actix_http6config22GracefulShutdown*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._ZN103_$LT$tokio_util..task..task_tracker..T*
+  .text._ZN107_$LT$actix_service..boxed..FactoryWrap*
+  .text._ZN107_$LT$actix_service..map_err..MapErr$LT*
+  .text._ZN108_$LT$actix_service..map_err..MapErrFut*
+  .text._ZN10actix_http10extensions10Extensions6inse*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*
+  .text._ZN10actix_http6config22GracefulShutdownSign*
   .text._ZN10actix_http6header3map9HeaderMap3get*
-  .text._ZN10serde_core3ser12SerializeMap15seria*
+  .text._ZN10serde_core3ser12SerializeMap15serialize*
   .text._ZN10serde_json3ser18format_escaped_str*
-  .text._ZN10serde_json5value3ser81_$LT$impl$u20*
+  .text._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text._ZN10serde_json5value8to_value*
-  .text._ZN10tokio_util4util8poll_buf13poll_read*
-  .text._ZN112_$LT$actix_http..h1..dispatcher..D*
-  .text._ZN115_$LT$actix_service..and_then..AndT*
-  .text._ZN115_$LT$core..iter..adapters..filter_*
-  .text._ZN11beegate_api4grpc6server13serve_guar*
-  .text._ZN11beegate_api5admin10monitoring10Moni*
-  .text._ZN11beegate_api5admin10monitoring14serv*
-  .text._ZN11beegate_api5admin10monitoring52_$LT*
-  .text._ZN11beegate_api5admin6health6Health6rep*
-  .text._ZN11beegate_api5admin6health6Health9com*
-  .text._ZN11beegate_api5admin6listen4open28_$u7*
-  .text._ZN11beegate_api5admin6listen5serve28_$u*
+  .text._ZN10tokio_util4util8poll_buf13poll_read_buf*
+  .text._ZN112_$LT$actix_http..h1..dispatcher..Dispa*
+  .text._ZN115_$LT$actix_service..and_then..AndThenS*
+  .text._ZN115_$LT$core..iter..adapters..filter_map.*
+  .text._ZN11beegate_api4grpc6server13serve_guarded2*
+  .text._ZN11beegate_api5admin10monitoring10Monitori*
+  .text._ZN11beegate_api5admin10monitoring14serve_in*
+  .text._ZN11beegate_api5admin10monitoring52_$LT$imp*
+  .text._ZN11beegate_api5admin6health6Health6report*
+  .text._ZN11beegate_api5admin6health6Health9compone*
+  .text._ZN11beegate_api5admin6listen4open28_$u7b$$u*
+  .text._ZN11beegate_api5admin6listen5serve28_$u7b$$*
   .text._ZN11beegate_api5admin7answers8actuator*
-  .text._ZN11beegate_api5admin7process11cpu_seco*
-  .text._ZN11beegate_api5admin7process13machine_*
-  .text._ZN11beegate_api5admin7process14resident*
-  .text._ZN11beegate_api5admin7process18memory_l*
+  .text._ZN11beegate_api5admin7process11cpu_seconds*
+  .text._ZN11beegate_api5admin7process13machine_tick*
+  .text._ZN11beegate_api5admin7process14resident_byt*
+  .text._ZN11beegate_api5admin7process18memory_limit*
   .text._ZN11beegate_api5admin7process9kilobytes*
   .text._ZN11beegate_api6server6Accept4pass*
-  .text._ZN11beegate_api6server6Accept4pass28_$u*
-  .text._ZN11beegate_api6server6Server5start28_$*
-  .text._ZN121_$LT$actix_http..service..HttpServ*
-  .text._ZN123_$LT$serde_json..map..Map$LT$alloc*
-  .text._ZN14beegate_actors7spawner5Place5spawn2*
-  .text._ZN212_$LT$actix_http..service..HttpServ*
-  .text._ZN336_$LT$actix_web..app_service..AppIn*
-  .text._ZN36_$LT$T$u20$as$u20$core..any..Any$GT*
-  .text._ZN371_$LT$actix_web..app..App$LT$T$GT$$*
+  .text._ZN11beegate_api6server6Accept4pass28_$u7b$$*
+  .text._ZN11beegate_api6server6Server5start28_$u7b$*
+  .text._ZN121_$LT$actix_http..service..HttpServiceH*
+  .text._ZN123_$LT$serde_json..map..Map$LT$alloc..st*
+  .text._ZN14beegate_actors7spawner5Place5spawn28_$u*
+  .text._ZN212_$LT$actix_http..service..HttpService$*
+  .text._ZN336_$LT$actix_web..app_service..AppInit$L*
+  .text._ZN336_$LT$actix_web..app_service..AppInitSe*
+  .text._ZN36_$LT$T$u20$as$u20$core..any..Any$GT$7ty*
+  .text._ZN371_$LT$actix_web..app..App$LT$T$GT$$u20$*
   .text._ZN4core3mem4drop*
-  .text._ZN4core3ptr1002drop_in_place$LT$$LT$act*
-  .text._ZN4core3ptr113drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr1283drop_in_place$LT$$LT$act*
-  .text._ZN4core3ptr131drop_in_place$LT$$u5b$cor*
-  .text._ZN4core3ptr1358drop_in_place$LT$$LP$bee*
-  .text._ZN4core3ptr154drop_in_place$LT$actix_ut*
-  .text._ZN4core3ptr157drop_in_place$LT$actix_ut*
-  .text._ZN4core3ptr161drop_in_place$LT$core..pi*
-  .text._ZN4core3ptr165drop_in_place$LT$tokio_ut*
-  .text._ZN4core3ptr1780drop_in_place$LT$actix_s*
-  .text._ZN4core3ptr194drop_in_place$LT$actix_ut*
-  .text._ZN4core3ptr2221drop_in_place$LT$beegate*
-  .text._ZN4core3ptr223drop_in_place$LT$$LT$hype*
-  .text._ZN4core3ptr224drop_in_place$LT$actix_we*
-  .text._ZN4core3ptr2274drop_in_place$LT$tokio_u*
-  .text._ZN4core3ptr231drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr236drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr241drop_in_place$LT$core..it*
-  .text._ZN4core3ptr245drop_in_place$LT$actix_ht*
-  .text._ZN4core3ptr277drop_in_place$LT$futures_*
-  .text._ZN4core3ptr313drop_in_place$LT$actix_we*
-  .text._ZN4core3ptr35drop_in_place$LT$http..uri*
-  .text._ZN4core3ptr45drop_in_place$LT$serde_jso*
-  .text._ZN4core3ptr460drop_in_place$LT$$LT$acti*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr53drop_in_place$LT$actix_htt*
-  .text._ZN4core3ptr55drop_in_place$LT$actix_htt*
-  .text._ZN4core3ptr55drop_in_place$LT$tokio..ne*
-  .text._ZN4core3ptr666drop_in_place$LT$actix_ht*
-  .text._ZN4core3ptr67drop_in_place$LT$tokio..ru*
-  .text._ZN4core3ptr83drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr849drop_in_place$LT$actix_ht*
-  .text._ZN4core3ptr88drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr89drop_in_place$LT$tokio_uti*
-  .text._ZN4core3ptr96drop_in_place$LT$actix_htt*
-  .text._ZN4core3ptr98drop_in_place$LT$tokio..sy*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$12tri*
-  .text._ZN4core4iter6traits8iterator8Iterator8t*
-  .text._ZN4core5slice4sort6shared9smallsort25in*
-  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core*
-  .text._ZN5alloc11collections5btree3map25BTreeM*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc11collections5btree3map5entry28*
+  .text._ZN4core3ptr1002drop_in_place$LT$$LT$actix_s*
+  .text._ZN4core3ptr113drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr1283drop_in_place$LT$$LT$actix_h*
+  .text._ZN4core3ptr131drop_in_place$LT$$u5b$core..r*
+  .text._ZN4core3ptr1358drop_in_place$LT$$LP$beegate*
+  .text._ZN4core3ptr154drop_in_place$LT$actix_utils.*
+  .text._ZN4core3ptr157drop_in_place$LT$actix_utils.*
+  .text._ZN4core3ptr161drop_in_place$LT$core..pin..P*
+  .text._ZN4core3ptr165drop_in_place$LT$tokio_util..*
+  .text._ZN4core3ptr1780drop_in_place$LT$actix_servi*
+  .text._ZN4core3ptr194drop_in_place$LT$actix_utils.*
+  .text._ZN4core3ptr2221drop_in_place$LT$beegate_api*
+  .text._ZN4core3ptr223drop_in_place$LT$$LT$hyper_ru*
+  .text._ZN4core3ptr224drop_in_place$LT$actix_web..e*
+  .text._ZN4core3ptr2274drop_in_place$LT$tokio_util.*
+  .text._ZN4core3ptr231drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr236drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr241drop_in_place$LT$core..iter..*
+  .text._ZN4core3ptr245drop_in_place$LT$actix_http..*
+  .text._ZN4core3ptr277drop_in_place$LT$futures_util*
+  .text._ZN4core3ptr313drop_in_place$LT$actix_web..h*
+  .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
+  .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
+  .text._ZN4core3ptr460drop_in_place$LT$$LT$actix_we*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr53drop_in_place$LT$actix_http..h*
+  .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
+  .text._ZN4core3ptr55drop_in_place$LT$tokio..net..t*
+  .text._ZN4core3ptr666drop_in_place$LT$actix_http..*
+  .text._ZN4core3ptr67drop_in_place$LT$tokio..runtim*
+  .text._ZN4core3ptr83drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr849drop_in_place$LT$actix_http..*
+  .text._ZN4core3ptr88drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr89drop_in_place$LT$tokio_util..s*
+  .text._ZN4core3ptr96drop_in_place$LT$actix_http..m*
+  .text._ZN4core3ptr98drop_in_place$LT$tokio..sync..*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
+  .text._ZN4core4iter6traits8iterator8Iterator8try_f*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*
+  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$6resize*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN5bytes5bytes11static_drop*
   .text._ZN5tokio4sync4mpsc4chan7channel*
-  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3po*
-  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10f*
-  .text._ZN5tokio4sync4mpsc9unbounded24Unbounded*
-  .text._ZN5tokio4sync4mpsc9unbounded26Unbounded*
-  .text._ZN5tokio4sync9semaphore9Semaphore13acqu*
+  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
+  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
+  .text._ZN5tokio4sync4mpsc9unbounded24UnboundedSend*
+  .text._ZN5tokio4sync4mpsc9unbounded26UnboundedRece*
+  .text._ZN5tokio4sync9semaphore9Semaphore13acquire_*
   .text._ZN5tokio4task5local11spawn_local*
   .text._ZN5tokio4task5local7Context5spawn*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$*
-  .text._ZN72_$LT$core..pin..Pin$LT$P$GT$$u20$as*
-  .text._ZN8actix_rt7arbiter13ArbiterHandle8spaw*
-  .text._ZN91_$LT$serde_json..ser..Compound$LT$W*
-  .text._ZN92_$LT$tokio_util..either..Either$LT$*
-  .text._ZN94_$LT$tokio_util..either..Either$LT$*
-  .text._ZN99_$LT$actix_service..boxed..ServiceW*
-  .text._ZN99_$LT$alloc..collections..btree..map*
-  .text._ZN9actix_web7handler15handler_service28*
-  .text._ZN9actix_web8response7builder19HttpResp*
-  .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN72_$LT$core..pin..Pin$LT$P$GT$$u20$as$u20*
+  .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*
+  .text._ZN92_$LT$tokio_util..either..Either$LT$L$C$*
+  .text._ZN94_$LT$tokio_util..either..Either$LT$L$C$*
+  .text._ZN99_$LT$actix_service..boxed..ServiceWrapp*
+  .text._ZN99_$LT$alloc..collections..btree..map..BT*
+  .text._ZN9actix_web7handler15handler_service28_$u7*
+  .text._ZN9actix_web8response7builder19HttpResponse*
+  .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
 *.beegate_auth.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text._ZN5bytes5bytes11static_drop*
 )
 *.beegate_bpmn.*(
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_broker.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text._ZN5bytes5bytes11static_drop*
-  .text._ZN73_$LT$beegate_wire..swim..member..Me*
+  .text._ZN73_$LT$beegate_wire..swim..member..Member*
 )
 *.beegate_config.*(
-  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patt*
-  .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNt*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6trait*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..H*
+  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
+  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
+  .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
   .text._ZN14beegate_config4text4read*
   .text._ZN4core3ops8function6FnOnce9call_once*
+  .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
+  .text._ZN63_$LT$A$u20$as$u20$core..slice..cmp..Sli*
+  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
 )
 *.beegate_dmn.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_engine.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._ZN5bytes5bytes11static_drop*
 )
 *.beegate_error.*(
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_feel.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
 )
 *.beegate_fleet.*(
-  .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_ne*
-  .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNt*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6trait*
-  .text._ZN13beegate_fleet4view11FleetMember5sha*
-  .text._ZN13beegate_fleet4view5Fleet7replace28_*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_f*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_f*
-  .text._ZN4core3ptr62drop_in_place$LT$beegate_f*
-  .text._ZN4core3ptr73drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr75drop_in_place$LT$alloc..sy*
-  .text._ZN4core3ptr76drop_in_place$LT$alloc..ve*
-  .text._ZN4core5tuple72_$LT$impl$u20$core..cmp.*
+  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
+  .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_new_un*
+  .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
+  .text._ZN13beegate_fleet4view11FleetMember5shape*
+  .text._ZN13beegate_fleet4view5Fleet7replace28_$u7b*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_fleet*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_fleet*
+  .text._ZN4core3ptr62drop_in_place$LT$beegate_fleet*
+  .text._ZN4core3ptr73drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr75drop_in_place$LT$alloc..sync..*
+  .text._ZN4core3ptr76drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core5tuple72_$LT$impl$u20$core..cmp..Par*
   .text._ZN5alloc4sync12Arc$LT$T$GT$3new*
-  .text._ZN80_$LT$beegate_fleet..announcement..A*
-  .text._ZN82_$LT$beegate_fleet..announcement..A*
+  .text._ZN80_$LT$beegate_fleet..announcement..Annou*
+  .text._ZN82_$LT$beegate_fleet..announcement..Annou*
 )
 *.beegate_gossip.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN14beegate_gossip4swim4Swim10send_prob*
-  .text._ZN14beegate_gossip4swim4Swim14publish_e*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN14beegate_gossip4swim4Swim10send_probe*
+  .text._ZN14beegate_gossip4swim4Swim14publish_event*
   .text._ZN14beegate_gossip4swim4Swim4hear*
   .text._ZN14beegate_gossip4swim4Swim4send*
   .text._ZN14beegate_gossip4swim4Swim8hear_all*
-  .text._ZN14beegate_gossip8detector11Outstandin*
-  .text._ZN4core3ptr55drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr72drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr88drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr91drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr97drop_in_place$LT$alloc..co*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc11collections5btree6remove259_$*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
-  .text._ZN73_$LT$beegate_wire..swim..member..Me*
-  .text._ZN96_$LT$alloc..collections..btree..map*
+  .text._ZN14beegate_gossip4swim4Swim9probe_due*
+  .text._ZN14beegate_gossip7targets12ContactPoint11q*
+  .text._ZN14beegate_gossip7targets7Targets13next_in*
+  .text._ZN14beegate_gossip8detector11Outstanding5cl*
+  .text._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr88drop_in_place$LT$alloc..vec..i*
+  .text._ZN4core3ptr91drop_in_place$LT$alloc..vec..i*
+  .text._ZN4core3ptr97drop_in_place$LT$alloc..collec*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text._ZN73_$LT$beegate_wire..swim..member..Member*
+  .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_journal.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
 )
 *.beegate_logging.*(
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..H*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
   .text._ZN15beegate_logging6Logger5write*
-  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Di*
-  .text._ZN4core3str7pattern14TwoWaySearcher9nex*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
+  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
+  .text._ZN4core3str7pattern14TwoWaySearcher9next_ba*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN8arc_swap4debt4list9LocalNode4with*
 )
 *.beegate_metrics.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
 )
 *.beegate_model.*(
-  .text._ZN4core3str4iter22SplitInternal$LT$P$GT*
+  .text._ZN4core3str4iter22SplitInternal$LT$P$GT$4ne*
 )
 *.beegate_net.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN11beegate_net10connection21FramedRead*
-  .text._ZN11beegate_net10connection21FramedWrit*
-  .text._ZN11beegate_net10membership6driver5Reac*
-  .text._ZN11beegate_net4dial49_$LT$impl$u20$bee*
-  .text._ZN11beegate_net7resolve8Resolver7resolv*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..H*
-  .text._ZN4core3ptr127drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr135drop_in_place$LT$tokio..n*
-  .text._ZN4core3ptr146drop_in_place$LT$core..re*
-  .text._ZN4core3ptr162drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr170drop_in_place$LT$tokio..t*
-  .text._ZN4core3ptr250drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr259drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr277drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr48drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr55drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr57drop_in_place$LT$$u5b$beeg*
-  .text._ZN4core3ptr70drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr76drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr83drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr85drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr90drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr93drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr94drop_in_place$LT$beegate_n*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN11beegate_net10connection21FramedReader$L*
+  .text._ZN11beegate_net10connection21FramedWriter$L*
+  .text._ZN11beegate_net10membership6driver5Reach3as*
+  .text._ZN11beegate_net4dial49_$LT$impl$u20$beegate*
+  .text._ZN11beegate_net4peer4Peer3run28_$u7b$$u7b$c*
+  .text._ZN11beegate_net7resolve8Resolver7resolve28_*
+  .text._ZN4core3ptr127drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr135drop_in_place$LT$tokio..net..*
+  .text._ZN4core3ptr146drop_in_place$LT$core..result*
+  .text._ZN4core3ptr162drop_in_place$LT$beegate_net.*
+  .text._ZN4core3ptr170drop_in_place$LT$tokio..time.*
+  .text._ZN4core3ptr250drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr259drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr277drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr434drop_in_place$LT$$LP$beegate_*
+  .text._ZN4core3ptr48drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr76drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr83drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr85drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr90drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr93drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*
   .text._ZN4core4hash11BuildHasher8hash_one*
-  .text._ZN52_$LT$F$u20$as$u20$beegate_net..hand*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
-  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10f*
+  .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
+  .text._ZN5tokio4sync7oneshot15Sender$LT$T$GT$4send*
   .text._ZN5tokio4task5spawn5spawn*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$*
-  .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$G*
-  .text._ZN73_$LT$beegate_wire..swim..member..Me*
-  .text._ZN96_$LT$alloc..collections..btree..map*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
+  .text._ZN73_$LT$beegate_wire..swim..member..Member*
+  .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_otlp.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6trait*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text._ZN5bytes5bytes11static_drop*
 )
 *.beegate_routing.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
 )
 *.beegate_runtime.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_tls.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_tools.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6trait*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text._ZN5bytes5bytes11static_drop*
 )
 *.beegate_wire.*(
-  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patt*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._ZN106_$LT$core..iter..adapters..Generic*
-  .text._ZN12beegate_wire4kryo6reader6Reader7fla*
-  .text._ZN12beegate_wire4kryo6writer6Writer7fla*
-  .text._ZN12beegate_wire4swim6decode12read_addr*
-  .text._ZN12beegate_wire4swim6decode13string_ob*
+  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._ZN106_$LT$core..iter..adapters..GenericShun*
+  .text._ZN12beegate_wire4kryo6reader6Reader7flagged*
+  .text._ZN12beegate_wire4kryo6writer6Writer7flagged*
+  .text._ZN12beegate_wire4swim6decode12read_address*
+  .text._ZN12beegate_wire4swim6decode13string_object*
   .text._ZN12beegate_wire4swim6decode6member*
-  .text._ZN12beegate_wire4swim6decode7Decoder13m*
-  .text._ZN12beegate_wire4swim6decode7Decoder6me*
+  .text._ZN12beegate_wire4swim6decode7Decoder13membe*
+  .text._ZN12beegate_wire4swim6decode7Decoder6member*
   .text._ZN12beegate_wire4swim6decode7members*
-  .text._ZN12beegate_wire4swim6encode12write_mem*
+  .text._ZN12beegate_wire4swim6encode12write_member*
   .text._ZN12beegate_wire4swim6encode6member*
   .text._ZN12beegate_wire4swim6encode7members*
-  .text._ZN12beegate_wire5frame6encode12FrameEnc*
+  .text._ZN12beegate_wire5frame6encode12FrameEncoder*
   .text._ZN12beegate_wire6varint8read_u64*
-  .text._ZN12beegate_wire7msgpack6writer14put_st*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_w*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc4sync22Arc$LT$$u5b$T$u5d$$GT$15*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
+  .text._ZN12beegate_wire7msgpack6writer14put_str_he*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_wire.*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc4sync22Arc$LT$$u5b$T$u5d$$GT$15copy*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN5bytes5bytes11static_drop*
-  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
 )
 *.beegate_xml.*(
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
 )
 *.bytes.*(
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN5bytes5bytes11shared_drop*
   .text._ZN5bytes5bytes17shallow_clone_vec*
 )
 *.clap_builder.*(
-  .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNt*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.core.*(
-  .text._RNCINvMNtNtCsgEmfK2I1SDS_4core3net6pars*
-  .text._RNvMNtNtCsgEmfK2I1SDS_4core3net6parserN*
-  .text._RNvNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB7_*
-  .text._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtRNtNtN*
+  .text._RNCINvMNtNtCsgEmfK2I1SDS_4core3net6parserNt*
+  .text._RNvMNtNtCsgEmfK2I1SDS_4core3net6parserNtB2_*
+  .text._RNvNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB7_9For*
+  .text._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtRNtNtNtB8_*
 )
 *.h2.*(
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
 )
 *.http.*(
-  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patt*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
+  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
   .text._ZN5bytes5bytes11static_drop*
   .text._ZN5bytes5bytes12static_clone*
 )
 *.httparse.*(
   .text._ZN8httparse13parse_version*
   .text._ZN8httparse25parse_headers_iter_uninit*
-  .text._ZN8httparse4simd4avx218match_uri_vector*
-  .text._ZN8httparse4simd4avx227match_header_val*
-  .text._ZN8httparse7Request36parse_with_config_*
+  .text._ZN8httparse4simd4avx218match_uri_vectored*
+  .text._ZN8httparse4simd4avx227match_header_value_v*
+  .text._ZN8httparse7Request36parse_with_config_and_*
 )
 *.hyper.*(
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text._ZN5bytes5bytes11static_drop*
 )
 *.hyper_util.*(
   .text._ZN5bytes5bytes11static_drop*
 )
 *.jiff.*(
-  .text._ZN4jiff3fmt6buffer14BorrowedBuffer14wri*
-  .text._ZN4jiff3fmt6buffer14BorrowedWriter14wri*
-  .text._ZN4jiff3fmt7strtime7printer18Formatter$*
-  .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT*
-  .text._ZN92_$LT$core..result..Result$LT$T$C$E$*
+  .text._ZN4jiff3fmt6buffer14BorrowedBuffer14write_f*
+  .text._ZN4jiff3fmt6buffer14BorrowedWriter14write_i*
+  .text._ZN4jiff3fmt7strtime7printer18Formatter$LT$L*
+  .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
+  .text._ZN92_$LT$core..result..Result$LT$T$C$E$GT$$*
 )
 *.mio.*(
   .text._ZN3mio3sys4unix5waker5Waker4wake*
 )
 *.oid_registry.*(
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
 )
 *.parking_lot.*(
-  .text._ZN16parking_lot_core11parking_lot16lock*
+  .text._ZN16parking_lot_core11parking_lot16lock_buc*
 )
 *.regex_syntax.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
 )
 *.rusqlite.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.rustls.*(
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.rustls_native_certs.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
 )
 *.sd_notify.*(
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.std.*(
-  .text._RINvMNtCsgEmfK2I1SDS_4core3stre12trim_m*
-  .text._RINvNtCsjrHSEGnQ3l9_3std2io19default_re*
-  .text._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_ve*
-  .text._RINvNvNtCsjrHSEGnQ3l9_3std2io19default_*
-  .text._RNCNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys6thr*
-  .text._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys3pal4*
-  .text._RNvMs3_NtNtNtNtCsjrHSEGnQ3l9_3std3sys3n*
-  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNt*
-  .text._RNvMs8_NtCsjrHSEGnQ3l9_3std4pathNtB5_10*
-  .text._RNvMsi_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4*
-  .text._RNvNtCsjrHSEGnQ3l9_3std2fs24buffer_capa*
-  .text._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix*
-  .text._RNvNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6t*
-  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patt*
-  .text._RNvXs1Y_NtCsjrHSEGnQ3l9_3std4pathNtB6_9*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvYNCNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys6*
+  .text._RINvMNtCsgEmfK2I1SDS_4core3stre12trim_match*
+  .text._RINvNtCsjrHSEGnQ3l9_3std2io19default_read_t*
+  .text._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecINt*
+  .text._RINvNvNtCsjrHSEGnQ3l9_3std2io19default_read*
+  .text._RNCNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys6thread4*
+  .text._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys3pal4unix*
+  .text._RNvMs3_NtNtNtNtCsjrHSEGnQ3l9_3std3sys3net10*
+  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_1*
+  .text._RNvMs8_NtCsjrHSEGnQ3l9_3std4pathNtB5_10Comp*
+  .text._RNvMsi_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix*
+  .text._RNvNtCsjrHSEGnQ3l9_3std2fs24buffer_capacity*
+  .text._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix9try*
+  .text._RNvNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6threa*
+  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
+  .text._RNvXs1Y_NtCsjrHSEGnQ3l9_3std4pathNtB6_9Comp*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvYNCNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys6thre*
 )
 *.tokio.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN4core3ops8function6FnOnce40call_once$*
-  .text._ZN4core3ptr129drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr67drop_in_place$LT$tokio..ru*
-  .text._ZN4core3ptr70drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr97drop_in_place$LT$tokio..io*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5tokio2io12poll_evented20PollEvented$*
-  .text._ZN5tokio3net3tcp6stream9TcpStream14poll*
-  .text._ZN5tokio3net3tcp6stream9TcpStream15poll*
-  .text._ZN5tokio4sync15batch_semaphore9Semaphor*
-  .text._ZN5tokio4sync6notify15NotifiedProject13*
-  .text._ZN5tokio4sync6notify6Notify20notify_wit*
-  .text._ZN5tokio4time8interval20internal_interv*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text._ZN4core3ptr129drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr67drop_in_place$LT$tokio..runtim*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr97drop_in_place$LT$tokio..io..po*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5tokio2io12poll_evented20PollEvented$LT$E*
+  .text._ZN5tokio3net3tcp6stream9TcpStream14poll_rea*
+  .text._ZN5tokio3net3tcp6stream9TcpStream15poll_wri*
+  .text._ZN5tokio4sync15batch_semaphore9Semaphore18a*
+  .text._ZN5tokio4sync6notify15NotifiedProject13drop*
+  .text._ZN5tokio4sync6notify15NotifiedProject13poll*
+  .text._ZN5tokio4sync6notify6Notify20notify_with_st*
+  .text._ZN5tokio4time8interval20internal_interval_a*
   .text._ZN5tokio4util4wake12drop_arc_raw*
   .text._ZN5tokio4util4wake12wake_arc_raw*
   .text._ZN5tokio4util4wake13clone_arc_raw*
-  .text._ZN5tokio6signal11make_future28_$u7b$$u7*
-  .text._ZN5tokio7runtime2io12scheduled_io11Sche*
+  .text._ZN5tokio6signal11make_future28_$u7b$$u7b$cl*
+  .text._ZN5tokio7runtime2io12scheduled_io11Schedule*
   .text._ZN5tokio7runtime2io6driver6Driver4turn*
-  .text._ZN5tokio7runtime2io6driver6Handle17dere*
-  .text._ZN5tokio7runtime4task7harness14set_join*
-  .text._ZN5tokio7runtime4time54_$LT$impl$u20$to*
-  .text._ZN5tokio7runtime4time5wheel5Wheel6remov*
-  .text._ZN5tokio7runtime4time6Driver13park_inte*
-  .text._ZN5tokio7runtime6driver6Driver12park_ti*
+  .text._ZN5tokio7runtime2io6driver6Handle17deregist*
+  .text._ZN5tokio7runtime4task7harness14set_join_wak*
+  .text._ZN5tokio7runtime4time54_$LT$impl$u20$tokio.*
+  .text._ZN5tokio7runtime4time5wheel5Wheel6remove*
+  .text._ZN5tokio7runtime4time6Driver13park_internal*
+  .text._ZN5tokio7runtime6driver6Driver12park_timeou*
   .text._ZN5tokio7runtime6driver6Driver4park*
   .text._ZN5tokio7runtime6driver8IoHandle6unpark*
   .text._ZN5tokio7runtime6signal6Driver7process*
-  .text._ZN5tokio7runtime9scheduler14current_thr*
+  .text._ZN5tokio7runtime9scheduler14current_thread7*
 )
 *.tonic.*(
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
-  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core*
+  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
+  .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
 )
 *.tonic_reflection.*(
   .text._ZN5bytes5bytes11static_drop*
@@ -1710,183 +1746,229 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4uuid3fmt13format_simple*
 )
 *.x509_parser.*(
-  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6rand*
+  .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
 )
 /* start and rest */
 *(
-  .text._RINvMs5_NtNtCsjrHSEGnQ3l9_3std2io5error*
-  .text._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_ve*
-  .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh11star*
-  .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh9ends_*
-  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc7*
-  .text._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync*
-  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6thr*
-  .text._RNvMs_NtCslNYArtu3iFV_5alloc3vecINtB4_3*
-  .text._RNvMs_NtNtCsjrHSEGnQ3l9_3std6thread9spa*
-  .text._RNvMs_NtNtCslNYArtu3iFV_5alloc3ffi5c_st*
-  .text._RNvMsa_NtNtNtCsgEmfK2I1SDS_4core3fmt3nu*
+  .text._RINvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB6_5Error3newReEBa_*
+  .text._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecINtB8_11RawVecInnerpE7reserve21do_reserve_and_handleNtNtBa_*
+  .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh11starts_withCs4X4t9plMPHF_9addr2line*
+  .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh9ends_withCs4X4t9plMPHF_9addr2line*
+  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc7contextNtB2_7Context3new*
+  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6thread4unixNtB5_6Thread3new*
+  .text._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVecTNtNtNtCsjrHSEGnQ3l9_3std3ffi6os_str8OsStringBN_E*
+  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner11finish_growCsduwmD7cSIQq_5gimli*
+  .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner14grow_amortizedCsduwmD7cSIQq_5gimli*
+  .text._RNvMs_NtCslNYArtu3iFV_5alloc3vecINtB4_3VechE7reserveCs4X4t9plMPHF_9addr2line*
+  .text._RNvMs_NtNtCsjrHSEGnQ3l9_3std6thread9spawnhookNtB4_15ChildSpawnHooks3run*
+  .text._RNvMs_NtNtCslNYArtu3iFV_5alloc3ffi5c_strNtB4_7CString19__from_vec_unchecked*
+  .text._RNvMsa_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3impm4__fmt*
   .text._RNvNtCsjrHSEGnQ3l9_3std3env4__var*
   .text._RNvNtCsjrHSEGnQ3l9_3std3env7__var_os*
   .text._RNvNtCsjrHSEGnQ3l9_3std3env7args_os*
   .text._RNvNtCsjrHSEGnQ3l9_3std3env7vars_os*
-  .text._RNvNtCsjrHSEGnQ3l9_3std9panicking8set_h*
-  .text._RNvNtNtCs6d7GoaNTBIz_10std_detect6detec*
-  .text._RNvNtNtCsgEmfK2I1SDS_4core3str5count23c*
-  .text._RNvNtNtCsjrHSEGnQ3l9_3std6thread9spawnh*
-  .text._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys6random5*
-  .text._RNvNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys4arg*
-  .text._RNvXNtNtCsgEmfK2I1SDS_4core3fmt3numoNtB*
-  .text._RNvXNtNtCsjrHSEGnQ3l9_3std6thread9spawn*
-  .text._RNvXNtNtNtCsjrHSEGnQ3l9_3std6thread6thr*
-  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3net6pars*
-  .text._RNvXs1b_NtCsjrHSEGnQ3l9_3std4pathNtB6_7*
-  .text._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtReNtB6*
-  .text._RNvXs3_NtCsgEmfK2I1SDS_4core4bstrNtB5_7*
-  .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3net11soc*
-  .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3net6pars*
-  .text._RNvXs4_NtNtCsjrHSEGnQ3l9_3std3net11sock*
-  .text._RNvXsu_NtNtCsgEmfK2I1SDS_4core3fmt3numm*
-  .text._ZN102_$LT$core..iter..adapters..map..Ma*
-  .text._ZN104_$LT$core..iter..adapters..cloned.*
-  .text._ZN104_$LT$core..iter..adapters..copied.*
-  .text._ZN104_$LT$toml_parser..parser..event..R*
-  .text._ZN106_$LT$clap_builder..util..flat_map.*
-  .text._ZN106_$LT$core..iter..adapters..Generic*
-  .text._ZN106_$LT$core..iter..adapters..chain..*
-  .text._ZN107_$LT$beegate_config..base_path..Ba*
-  .text._ZN108_$LT$alloc..collections..btree..ma*
-  .text._ZN108_$LT$toml_parser..parser..event..V*
-  .text._ZN109_$LT$clap_builder..util..flat_map.*
-  .text._ZN10actix_http10extensions10Extensions6*
-  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$*
-  .text._ZN116_$LT$alloc..collections..btree..ma*
-  .text._ZN118_$LT$alloc..vec..Vec$LT$toml_parse*
-  .text._ZN118_$LT$clap_builder..parser..matches*
+  .text._RNvNtCsjrHSEGnQ3l9_3std9panicking8set_hook*
+  .text._RNvNtNtCs6d7GoaNTBIz_10std_detect6detect5cache21detect_and_initialize*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core3str5count23char_count_general_case*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr14memchr_aligned*
+  .text._RNvNtNtCsjrHSEGnQ3l9_3std6thread9spawnhook15run_spawn_hooks*
+  .text._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys6random5linux19hashmap_random_keys*
+  .text._RNvNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys4args4unix3imp15ARGV_INIT_ARRAY12init_wrapper*
+  .text._RNvXNtNtCsgEmfK2I1SDS_4core3fmt3numoNtB4_7Display3fmt*
+  .text._RNvXNtNtCsjrHSEGnQ3l9_3std6thread9spawnhookNtB2_10SpawnHooksNtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop*
+  .text._RNvXNtNtNtCsjrHSEGnQ3l9_3std6thread6thread18thread_name_stringNtB2_16ThreadNameStringINtNtCsgEmfK2I*
+  .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3net6parserNtNtB7_7ip_addr6IpAddrNtNtNtB9_3str6traits7FromStr8from_st*
+  .text._RNvXs1b_NtCsjrHSEGnQ3l9_3std4pathNtB6_7DisplayNtNtCsgEmfK2I1SDS_4core3fmt7Display3fmt*
+  .text._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtReNtB6_7Display3fmtCsgY6Mt91CT9J_14rustc_demangle*
+  .text._RNvXs3_NtCsgEmfK2I1SDS_4core4bstrNtB5_7ByteStrNtNtB7_3fmt7Display3fmt*
+  .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3net11socket_addrNtB5_10SocketAddrNtNtB9_3fmt7Display3fmt*
+  .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3net6parserNtNtB7_7ip_addr8Ipv6AddrNtNtNtB9_3str6traits7FromStr8from_*
+  .text._RNvXs4_NtNtCsjrHSEGnQ3l9_3std3net11socket_addrTRetENtB5_13ToSocketAddrs15to_socket_addrs*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*
+  .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
+  .text._ZN104_$LT$core..iter..adapters..copied..Copied$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
+  .text._ZN104_$LT$toml_parser..parser..event..RecursionGuard$u20$as$u20$toml_parser..parser..event..EventRe*
+  .text._ZN106_$LT$clap_builder..util..flat_map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator..*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*
+  .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*
+  .text._ZN107_$LT$beegate_config..base_path..BasePath$u20$as$u20$core..convert..TryFrom$LT$alloc..string..S*
+  .text._ZN108_$LT$alloc..collections..btree..map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator*
+  .text._ZN108_$LT$toml_parser..parser..event..ValidateWhitespace$u20$as$u20$toml_parser..parser..event..Eve*
+  .text._ZN109_$LT$clap_builder..util..flat_map..IterMut$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterato*
+  .text._ZN10actix_http10extensions10Extensions6extend*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*
+  .text._ZN116_$LT$alloc..collections..btree..map..IntoIter$LT$K$C$V$C$A$GT$$u20$as$u20$core..iter..traits..*
+  .text._ZN118_$LT$alloc..vec..Vec$LT$toml_parser..parser..event..Event$GT$$u20$as$u20$toml_parser..parser..*
+  .text._ZN118_$LT$clap_builder..parser..matches..arg_matches..Values$LT$T$GT$$u20$as$u20$core..iter..traits*
   .text._ZN11beegate_api4call6caller6Caller3new*
-  .text._ZN11beegate_api4call6caller6Caller7unkn*
-  .text._ZN11beegate_api4call6caller6Caller9anon*
-  .text._ZN11beegate_api4grpc3xds7service3Xds5st*
-  .text._ZN11beegate_api4grpc6server13serve_guar*
+  .text._ZN11beegate_api4call6caller6Caller7unknown*
+  .text._ZN11beegate_api4call6caller6Caller9anonymous*
+  .text._ZN11beegate_api4grpc3xds7service3Xds5start*
+  .text._ZN11beegate_api4grpc6server13serve_guarded*
   .text._ZN11beegate_api4http13serve_guarded*
-  .text._ZN11beegate_api5admin10monitoring14serv*
+  .text._ZN11beegate_api5admin10monitoring14serve_in_force*
   .text._ZN11beegate_api5admin11serve_admin*
   .text._ZN11beegate_api6server6Server6handle*
   .text._ZN11beegate_net10membership6driver4read*
-  .text._ZN11beegate_net10membership6driver5Reac*
-  .text._ZN11beegate_net10membership9Candidate3n*
-  .text._ZN11beegate_net10membership9Candidate8r*
+  .text._ZN11beegate_net10membership6driver5Reach4tell*
+  .text._ZN11beegate_net10membership6driver6Driver3new*
+  .text._ZN11beegate_net10membership9Candidate3new*
+  .text._ZN11beegate_net10membership9Candidate8register*
   .text._ZN11beegate_net8endpoint8Endpoint3new*
   .text._ZN11beegate_tls5check*
   .text._ZN11beegate_tls6server9ServerTls4load*
-  .text._ZN11beegate_tls7cluster10ClusterTls4loa*
-  .text._ZN11parking_lot9raw_mutex8RawMutex9lock*
+  .text._ZN11beegate_tls7cluster10ClusterTls4load*
+  .text._ZN11parking_lot9raw_mutex8RawMutex9lock_slow*
   .text._ZN11toml_parser5lexer5Lexer8into_vec*
-  .text._ZN11toml_parser6parser8document14parse_*
+  .text._ZN11toml_parser6parser8document14parse_document*
   .text._ZN11toml_parser6source3Raw10decode_key*
-  .text._ZN11toml_parser6source3Raw13decode_scal*
+  .text._ZN11toml_parser6source3Raw13decode_scalar*
   .text._ZN11toml_parser6source6Source3lex*
-  .text._ZN121_$LT$clap_builder..builder..comman*
-  .text._ZN126_$LT$clap_builder..builder..value_*
-  .text._ZN12beegate_auth13authenticator13Authen*
-  .text._ZN12beegate_wire11broker_info10BrokerIn*
-  .text._ZN12beegate_wire4swim8datagram8Datagram*
+  .text._ZN121_$LT$clap_builder..builder..command..Command$u20$as$u20$core..ops..index..Index$LT$$RF$clap_bu*
+  .text._ZN126_$LT$clap_builder..builder..value_parser..BoolValueParser$u20$as$u20$clap_builder..builder..va*
+  .text._ZN129_$LT$clap_builder..builder..value_parser..PathBufValueParser$u20$as$u20$clap_builder..builder.*
+  .text._ZN12beegate_auth13authenticator13Authenticator5start*
+  .text._ZN12beegate_wire11broker_info10BrokerInfo13from_property*
+  .text._ZN12beegate_wire11broker_info10BrokerInfo6decode*
+  .text._ZN12beegate_wire4swim8datagram8Datagram6decode*
+  .text._ZN12beegate_wire4swim8datagram8Datagram6encode*
   .text._ZN12beegate_wire6events13encode_topics*
-  .text._ZN12beegate_wire6record4auth8AuthInfo9a*
-  .text._ZN12clap_builder4util8flat_map20FlatMap*
-  .text._ZN12clap_builder4util9any_value8AnyValu*
-  .text._ZN12clap_builder6parser5error12MatchesE*
-  .text._ZN12clap_builder6parser7matches11arg_ma*
-  .text._ZN12clap_builder6parser7matches11matche*
-  .text._ZN12clap_builder7builder12value_parser1*
-  .text._ZN12clap_builder7builder3arg3Arg11value*
-  .text._ZN12clap_builder7builder3arg3Arg12value*
-  .text._ZN12clap_builder7builder3arg3Arg19get_p*
+  .text._ZN12beegate_wire6record4auth8AuthInfo9anonymous*
+  .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$12remove_entry*
+  .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$16extend_unchecked*
+  .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$16insert_unchecked*
+  .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$3get*
+  .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$6insert*
+  .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$6remove*
+  .text._ZN12clap_builder4util9any_value8AnyValue13downcast_into*
+  .text._ZN12clap_builder4util9any_value8AnyValue3new*
+  .text._ZN12clap_builder6parser5error12MatchesError6unwrap*
+  .text._ZN12clap_builder6parser7matches11arg_matches10ArgMatches10remove_one*
+  .text._ZN12clap_builder6parser7matches11arg_matches10ArgMatches11remove_many*
+  .text._ZN12clap_builder6parser7matches11arg_matches10ArgMatches14try_remove_one*
+  .text._ZN12clap_builder6parser7matches11arg_matches10ArgMatches15try_remove_many*
+  .text._ZN12clap_builder6parser7matches11arg_matches20unwrap_downcast_into*
+  .text._ZN12clap_builder6parser7matches11matched_arg10MatchedArg13infer_type_id*
+  .text._ZN12clap_builder6parser7matches11matched_arg10MatchedArg17into_vals_flatten*
+  .text._ZN12clap_builder6parser7matches11matched_arg10MatchedArg8num_vals*
+  .text._ZN12clap_builder7builder12value_parser11ValueParser15possible_values*
+  .text._ZN12clap_builder7builder12value_parser11ValueParser3new*
+  .text._ZN12clap_builder7builder12value_parser11ValueParser7type_id*
+  .text._ZN12clap_builder7builder3arg3Arg11value_names*
+  .text._ZN12clap_builder7builder3arg3Arg12value_parser*
+  .text._ZN12clap_builder7builder3arg3Arg19get_possible_values*
   .text._ZN12clap_builder7builder3arg3Arg3new*
-  .text._ZN12clap_builder7builder3arg3Arg8requir*
-  .text._ZN12clap_builder7builder3str91_$LT$impl*
-  .text._ZN12clap_builder7builder6os_str5OsStr12*
-  .text._ZN12clap_builder7builder7command7Comman*
-  .text._ZN12clap_builder7builder9arg_group8ArgG*
+  .text._ZN12clap_builder7builder3arg3Arg8requires*
+  .text._ZN12clap_builder7builder3str91_$LT$impl$u20$core..cmp..PartialEq$u20$for$u20$clap_builder..builder.*
+  .text._ZN12clap_builder7builder6os_str5OsStr12to_os_string*
+  .text._ZN12clap_builder7builder7command7Command10after_help*
+  .text._ZN12clap_builder7builder7command7Command10long_about*
+  .text._ZN12clap_builder7builder7command7Command11_build_self*
+  .text._ZN12clap_builder7builder7command7Command12arg_internal*
+  .text._ZN12clap_builder7builder7command7Command19subcommand_internal*
+  .text._ZN12clap_builder7builder7command7Command27is_disable_version_flag_set*
+  .text._ZN12clap_builder7builder7command7Command3arg*
+  .text._ZN12clap_builder7builder7command7Command3new9new_inner*
+  .text._ZN12clap_builder7builder7command7Command5about*
+  .text._ZN12clap_builder7builder7command7Command9_do_parse*
+  .text._ZN12clap_builder7builder9arg_group8ArgGroup3arg*
+  .text._ZN12clap_builder7builder9arg_group8ArgGroup4args*
   .text._ZN12clap_builder7mkeymap7MKeyMap4push*
-  .text._ZN136_$LT$$LT$toml..value..Value$u20$as*
+  .text._ZN136_$LT$$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserialize$GT$..deserialize..ValueVisi*
   .text._ZN13beegate_fleet4view5Fleet7guarded*
-  .text._ZN13toml_datetime2de15DatetimeOrTable3n*
-  .text._ZN13toml_datetime2de8VisitMap13next_key*
-  .text._ZN142_$LT$alloc..vec..Vec$LT$T$C$A1$GT$*
-  .text._ZN14beegate_actors10activation5start*
-  .text._ZN14beegate_actors10activation9give_bac*
+  .text._ZN13toml_datetime2de15DatetimeOrTable3new*
+  .text._ZN13toml_datetime2de8VisitMap13next_key_seed*
+  .text._ZN142_$LT$alloc..vec..Vec$LT$T$C$A1$GT$$u20$as$u20$alloc..vec..spec_extend..SpecExtend$LT$T$C$alloc*
+  .text._ZN14beegate_actors10activation6shards6Shards5start*
+  .text._ZN14beegate_actors10activation9give_back8GiveBack3new*
   .text._ZN14beegate_actors10dispatcher5start*
   .text._ZN14beegate_actors10job_stream5start*
   .text._ZN14beegate_actors10management5start*
-  .text._ZN14beegate_actors11idempotency11Idempo*
-  .text._ZN14beegate_actors11idempotency5peers5P*
+  .text._ZN14beegate_actors11idempotency11Idempotency8register*
+  .text._ZN14beegate_actors11idempotency5peers5Peers3new*
   .text._ZN14beegate_actors11idempotency5start*
   .text._ZN14beegate_actors4jobs4Jobs8register*
   .text._ZN14beegate_actors4jobs5start*
-  .text._ZN14beegate_actors5fleet4door9FleetDoor*
+  .text._ZN14beegate_actors5fleet4door9FleetDoor5serve*
   .text._ZN14beegate_actors5fleet5start*
   .text._ZN14beegate_actors5paths5Paths8register*
   .text._ZN14beegate_actors5start4over*
   .text._ZN14beegate_actors5start5share*
-  .text._ZN14beegate_actors6shared6Shared12on_la*
+  .text._ZN14beegate_actors6shared6Shared12on_late_jobs*
   .text._ZN14beegate_actors6shared6Shared3new*
-  .text._ZN14beegate_actors7gateway7Gateway10una*
-  .text._ZN14beegate_actors7spawner7Spawner5star*
-  .text._ZN14beegate_actors8topology4join13Membe*
+  .text._ZN14beegate_actors7gateway7Gateway10unanswered*
+  .text._ZN14beegate_actors7spawner7Spawner5start*
+  .text._ZN14beegate_actors8topology4join13MemberOptions10configured*
   .text._ZN14beegate_actors8topology4join5serve*
   .text._ZN14beegate_actors8topology5start*
   .text._ZN14beegate_actors8watchdog5start*
-  .text._ZN14beegate_actors9admission6Budget12wi*
+  .text._ZN14beegate_actors9admission6Budget12with_reserve*
   .text._ZN14beegate_actors9admission6Budget3new*
-  .text._ZN14beegate_actors9admission9Admission3*
-  .text._ZN14beegate_actors9submitter9Submitter3*
-  .text._ZN14beegate_config1_78_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_79_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_80_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_81_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_83_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_84_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_85_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_86_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_87_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_88_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_89_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_90_$LT$impl$u20$ser*
-  .text._ZN14beegate_config1_92_$LT$impl$u20$ser*
+  .text._ZN14beegate_actors9admission9Admission3new*
+  .text._ZN14beegate_actors9submitter9Submitter3new*
+  .text._ZN14beegate_config1_78_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Grpc$GT*
+  .text._ZN14beegate_config1_78_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Keys$GT*
+  .text._ZN14beegate_config1_78_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Rest$GT*
+  .text._ZN14beegate_config1_79_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Abuse$G*
+  .text._ZN14beegate_config1_79_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Admin$G*
+  .text._ZN14beegate_config1_79_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Drain$G*
+  .text._ZN14beegate_config1_80_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Broker$*
+  .text._ZN14beegate_config1_80_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Config$*
+  .text._ZN14beegate_config1_80_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Limits$*
+  .text._ZN14beegate_config1_80_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Reload$*
+  .text._ZN14beegate_config1_81_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Cluster*
+  .text._ZN14beegate_config1_81_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Proxies*
+  .text._ZN14beegate_config1_81_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Threads*
+  .text._ZN14beegate_config1_83_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Documen*
+  .text._ZN14beegate_config1_84_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Extensi*
+  .text._ZN14beegate_config1_84_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Members*
+  .text._ZN14beegate_config1_84_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Monitor*
+  .text._ZN14beegate_config1_84_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..PingPol*
+  .text._ZN14beegate_config1_85_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Idempot*
+  .text._ZN14beegate_config1_85_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..LongPol*
+  .text._ZN14beegate_config1_86_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..MultiTe*
+  .text._ZN14beegate_config1_87_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Compati*
+  .text._ZN14beegate_config1_87_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Documen*
+  .text._ZN14beegate_config1_87_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..ProxyPr*
+  .text._ZN14beegate_config1_88_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Authent*
+  .text._ZN14beegate_config1_89_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Forward*
+  .text._ZN14beegate_config1_90_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Identit*
+  .text._ZN14beegate_config1_92_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Authent*
   .text._ZN14beegate_config3cli9Arguments4load*
   .text._ZN14beegate_config3cli9Arguments4path*
-  .text._ZN14beegate_config3tls1_88_$LT$impl$u20*
-  .text._ZN14beegate_config3tls1_89_$LT$impl$u20*
-  .text._ZN14beegate_config3tls1_97_$LT$impl$u20*
-  .text._ZN14beegate_config4logs1_83_$LT$impl$u2*
-  .text._ZN14beegate_config4logs1_87_$LT$impl$u2*
-  .text._ZN14beegate_config4logs1_88_$LT$impl$u2*
-  .text._ZN14beegate_config4logs1_89_$LT$impl$u2*
-  .text._ZN14beegate_config5admin39_$LT$impl$u20*
-  .text._ZN14beegate_config5check40_$LT$impl$u20*
-  .text._ZN14beegate_config5fleet1_86_$LT$impl$u*
-  .text._ZN14beegate_config5fleet1_98_$LT$impl$u*
-  .text._ZN14beegate_config5value4size11deserial*
+  .text._ZN14beegate_config3tls1_88_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..tls*
+  .text._ZN14beegate_config3tls1_89_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..tls*
+  .text._ZN14beegate_config3tls1_97_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..tls*
+  .text._ZN14beegate_config4logs1_83_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..lo*
+  .text._ZN14beegate_config4logs1_87_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..lo*
+  .text._ZN14beegate_config4logs1_88_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..lo*
+  .text._ZN14beegate_config4logs1_89_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..lo*
+  .text._ZN14beegate_config5admin39_$LT$impl$u20$beegate_config..Admin$GT$8is_local*
+  .text._ZN14beegate_config5check40_$LT$impl$u20$beegate_config..Config$GT$8validate*
+  .text._ZN14beegate_config5fleet1_86_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..f*
+  .text._ZN14beegate_config5fleet1_98_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..f*
+  .text._ZN14beegate_config5value4size11deserialize*
   .text._ZN14beegate_config5value4size5parse*
-  .text._ZN14beegate_config5value8duration11dese*
+  .text._ZN14beegate_config5value8duration11deserialize*
   .text._ZN14beegate_config5value8duration5parse*
-  .text._ZN14beegate_config6guards40_$LT$impl$u2*
+  .text._ZN14beegate_config6guards40_$LT$impl$u20$beegate_config..Config$GT$19open_to_the_network*
   .text._ZN14beegate_config6layers6Layers4load*
-  .text._ZN14beegate_config6quotas1_87_$LT$impl$*
-  .text._ZN14beegate_config6quotas1_88_$LT$impl$*
-  .text._ZN14beegate_config6quotas6Quotas10of_cl*
-  .text._ZN14beegate_config6quotas6Quotas10of_te*
-  .text._ZN14beegate_config7proxies41_$LT$impl$u*
-  .text._ZN14beegate_config7tracing1_90_$LT$impl*
+  .text._ZN14beegate_config6quotas1_87_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..*
+  .text._ZN14beegate_config6quotas1_88_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..*
+  .text._ZN14beegate_config6quotas6Quotas10of_clients*
+  .text._ZN14beegate_config6quotas6Quotas10of_tenants*
+  .text._ZN14beegate_config7proxies41_$LT$impl$u20$beegate_config..Proxies$GT$8networks*
+  .text._ZN14beegate_config7tracing1_90_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config.*
   .text._ZN14beegate_config8in_force7InForce3new*
-  .text._ZN14beegate_config9base_path1_93_$LT$im*
+  .text._ZN14beegate_config9base_path1_93_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_confi*
+  .text._ZN14beegate_gossip16broker_directory15BrokerDirectory5apply*
   .text._ZN14beegate_gossip4swim4Swim3new*
-  .text._ZN14beegate_gossip6groups6Groups12poll_*
+  .text._ZN14beegate_gossip6groups6Groups12poll_timeout*
   .text._ZN14beegate_gossip6groups6Groups5apply*
-  .text._ZN14beegate_gossip6groups6Groups9config*
-  .text._ZN155_$LT$beegate_actors..topology..Top*
-  .text._ZN157_$LT$$LT$alloc..vec..into_iter..In*
-  .text._ZN157_$LT$core..option..Option$LT$$RF$s*
+  .text._ZN14beegate_gossip6groups6Groups9configure*
+  .text._ZN155_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..handler..Handler$LT$beegate_actors..*
+  .text._ZN157_$LT$$LT$alloc..vec..into_iter..IntoIter$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$..dr*
+  .text._ZN157_$LT$core..option..Option$LT$$RF$str$GT$$u20$as$u20$clap_builder..builder..resettable..IntoRes*
   .text._ZN15beegate_journal7Journal3new*
   .text._ZN15beegate_journal7Journal9open_logs*
   .text._ZN15beegate_logging10configured*
@@ -1894,192 +1976,232 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_logging6levels5level*
   .text._ZN15beegate_logging6levels6Levels3set*
   .text._ZN15beegate_logging6levels6Levels4most*
-  .text._ZN15beegate_metrics4grpc11GrpcMetrics3n*
-  .text._ZN15beegate_metrics4http11HttpMetrics3n*
+  .text._ZN15beegate_metrics4grpc11GrpcMetrics3new*
+  .text._ZN15beegate_metrics4http11HttpMetrics3new*
   .text._ZN15beegate_metrics8Registry3add*
-  .text._ZN15beegate_routing5quota8accounts8Acco*
-  .text._ZN164_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN165_$LT$beegate_actors..activation..J*
-  .text._ZN169_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN16parking_lot_core11parking_lot10Thre*
-  .text._ZN16parking_lot_core11parking_lot16crea*
-  .text._ZN170_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN171_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN172_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN173_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN174_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN175_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN176_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN177_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN178_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN179_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN180_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN180_$LT$beegate_config..logs.._..$LT$*
-  .text._ZN181_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN181_$LT$beegate_config..logs.._..$LT$*
-  .text._ZN182_$LT$serde_core..de..impls..$LT$im*
-  .text._ZN183_$LT$beegate_config.._..$LT$impl$u*
-  .text._ZN184_$LT$beegate_config..fleet.._..$LT*
-  .text._ZN184_$LT$beegate_config..logs.._..$LT$*
-  .text._ZN184_$LT$beegate_config..tls.._..$LT$i*
-  .text._ZN185_$LT$beegate_config..logs.._..$LT$*
-  .text._ZN185_$LT$beegate_config..tls.._..$LT$i*
-  .text._ZN186_$LT$beegate_config..logs.._..$LT$*
-  .text._ZN186_$LT$beegate_config..quotas.._..$L*
-  .text._ZN187_$LT$beegate_config..quotas.._..$L*
-  .text._ZN188_$LT$beegate_config..tls.._..$LT$i*
-  .text._ZN190_$LT$beegate_config..tracing.._..$*
-  .text._ZN191_$LT$beegate_config..fleet.._..$LT*
-  .text._ZN193_$LT$beegate_config..tls.._..$LT$i*
-  .text._ZN196_$LT$beegate_config..fleet.._..$LT*
-  .text._ZN20signal_hook_registry23register_unch*
-  .text._ZN241_$LT$$LT$beegate_config.._..$LT$im*
-  .text._ZN3mio3net3tcp8listener11TcpListener4bi*
+  .text._ZN15beegate_routing5quota8accounts8Accounts15limits_anything*
+  .text._ZN15beegate_routing5quota8accounts8Accounts9set_terms*
+  .text._ZN15beegate_routing9long_poll9scheduler9LongPolls14set_partitions*
+  .text._ZN15beegate_routing9long_poll9scheduler9LongPolls15leaders_changed*
+  .text._ZN164_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..K*
+  .text._ZN165_$LT$beegate_actors..activation..JobActivation$u20$as$u20$actix..handler..Handler$LT$beegate_a*
+  .text._ZN169_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..G*
+  .text._ZN169_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..K*
+  .text._ZN169_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..R*
+  .text._ZN16parking_lot_core11parking_lot10ThreadData3new*
+  .text._ZN16parking_lot_core11parking_lot16create_hashtable*
+  .text._ZN170_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..A*
+  .text._ZN170_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..D*
+  .text._ZN170_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..P*
+  .text._ZN171_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..B*
+  .text._ZN171_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..C*
+  .text._ZN171_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..L*
+  .text._ZN171_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..R*
+  .text._ZN172_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..C*
+  .text._ZN172_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..P*
+  .text._ZN172_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..T*
+  .text._ZN173_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..D*
+  .text._ZN173_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..P*
+  .text._ZN174_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..D*
+  .text._ZN175_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..E*
+  .text._ZN175_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..F*
+  .text._ZN175_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..M*
+  .text._ZN175_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..P*
+  .text._ZN176_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..I*
+  .text._ZN176_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..L*
+  .text._ZN177_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..M*
+  .text._ZN178_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..A*
+  .text._ZN178_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..C*
+  .text._ZN178_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..D*
+  .text._ZN178_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..P*
+  .text._ZN179_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..A*
+  .text._ZN180_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..F*
+  .text._ZN180_$LT$beegate_config..logs.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_con*
+  .text._ZN181_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..I*
+  .text._ZN181_$LT$beegate_config..logs.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_con*
+  .text._ZN182_$LT$serde_core..de..impls..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$alloc..vec..V*
+  .text._ZN183_$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..A*
+  .text._ZN184_$LT$beegate_config..fleet.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_co*
+  .text._ZN184_$LT$beegate_config..logs.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_con*
+  .text._ZN184_$LT$beegate_config..tls.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_conf*
+  .text._ZN185_$LT$beegate_config..logs.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_con*
+  .text._ZN185_$LT$beegate_config..tls.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_conf*
+  .text._ZN186_$LT$beegate_config..logs.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_con*
+  .text._ZN186_$LT$beegate_config..quotas.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_c*
+  .text._ZN187_$LT$beegate_config..quotas.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_c*
+  .text._ZN188_$LT$beegate_config..tls.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_conf*
+  .text._ZN190_$LT$beegate_config..tracing.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_*
+  .text._ZN191_$LT$beegate_config..fleet.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_co*
+  .text._ZN193_$LT$beegate_config..tls.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_conf*
+  .text._ZN196_$LT$beegate_config..fleet.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_co*
+  .text._ZN20signal_hook_registry23register_unchecked_impl*
+  .text._ZN241_$LT$$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_confi*
+  .text._ZN3mio3net3tcp8listener11TcpListener4bind*
   .text._ZN3mio3net3udp9UdpSocket4bind*
-  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT*
-  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Di*
+  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10initialize*
+  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN4core3cmp21default_chaining_impl*
-  .text._ZN4core3ops8function5impls79_$LT$impl$u*
-  .text._ZN4core3ptr25swap_nonoverlapping_bytes2*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$11sta*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$12str*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$12tri*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$16tri*
+  .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*
+  .text._ZN4core3ptr25swap_nonoverlapping_bytes26swap_nonoverlapping_chunks*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$11starts_with*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12strip_prefix*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12strip_suffix*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_matches*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$16trim_end_matches*
   .text._ZN4core4iter8adapters11try_process*
   .text._ZN4core5error5Error5cause*
-  .text._ZN4core5slice4sort6shared5pivot11median*
-  .text._ZN4core5slice4sort6shared9smallsort11in*
-  .text._ZN4core5slice4sort6shared9smallsort12so*
-  .text._ZN4core5slice4sort6shared9smallsort18sm*
-  .text._ZN4core5slice4sort6shared9smallsort19bi*
-  .text._ZN4core5slice4sort6shared9smallsort31sm*
-  .text._ZN4core5slice4sort6stable14driftsort_ma*
-  .text._ZN4core5slice4sort6stable9quicksort9qui*
+  .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$15partition_point*
+  .text._ZN4core5slice4sort6shared5pivot11median3_rec*
+  .text._ZN4core5slice4sort6shared9smallsort11insert_tail*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*
+  .text._ZN4core5slice4sort6shared9smallsort12sort8_stable*
+  .text._ZN4core5slice4sort6shared9smallsort18small_sort_general*
+  .text._ZN4core5slice4sort6shared9smallsort19bidirectional_merge*
+  .text._ZN4core5slice4sort6shared9smallsort25insertion_sort_shift_left*
+  .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*
+  .text._ZN4core5slice4sort6stable14driftsort_main*
+  .text._ZN4core5slice4sort6stable5drift10create_run*
+  .text._ZN4core5slice4sort6stable5drift4sort*
+  .text._ZN4core5slice4sort6stable9quicksort9quicksort*
   .text._ZN4core5slice4sort8unstable7ipnsort*
-  .text._ZN4core5slice4sort8unstable9quicksort34*
-  .text._ZN4core5slice4sort8unstable9quicksort9p*
-  .text._ZN4core5slice4sort8unstable9quicksort9q*
-  .text._ZN4toml2de12deserializer12Deserializer5*
-  .text._ZN4toml2de12deserializer5table14TableMa*
+  .text._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*
+  .text._ZN4core5slice4sort8unstable9quicksort9partition*
+  .text._ZN4core5slice4sort8unstable9quicksort9quicksort*
+  .text._ZN4toml2de12deserializer12Deserializer5parse*
+  .text._ZN4toml2de12deserializer5table14TableMapAccess3new*
   .text._ZN4toml2de6parser7dearray7DeArray4push*
-  .text._ZN4toml2de6parser7detable184_$LT$impl$u*
-  .text._ZN4toml2de6parser7devalue7DeFloat6to_f6*
-  .text._ZN4toml2de6parser7devalue9DeInteger6to_*
+  .text._ZN4toml2de6parser7detable184_$LT$impl$u20$toml..map..Map$LT$serde_spanned..spanned..Spanned$LT$allo*
+  .text._ZN4toml2de6parser7devalue7DeFloat6to_f64*
+  .text._ZN4toml2de6parser7devalue9DeInteger6to_i64*
   .text._ZN4toml2de8from_str*
   .text._ZN4toml3map16Map$LT$K$C$V$GT$5entry*
-  .text._ZN53_$LT$T$u20$as$u20$core..slice..cmp.*
-  .text._ZN56_$LT$usize$u20$as$u20$core..iter..t*
-  .text._ZN5alloc11collections5btree3map25BTreeM*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN5alloc11collections5btree3map5entry28*
-  .text._ZN5alloc11collections5btree4node115Node*
-  .text._ZN5alloc11collections5btree4node117Node*
-  .text._ZN5alloc11collections5btree4node119Node*
-  .text._ZN5alloc11collections5btree4node121Node*
-  .text._ZN5alloc11collections5btree4node127Node*
-  .text._ZN5alloc11collections5btree4node12slice*
-  .text._ZN5alloc11collections5btree4node13move_*
-  .text._ZN5alloc11collections5btree4node171Hand*
-  .text._ZN5alloc11collections5btree4node208Hand*
-  .text._ZN5alloc11collections5btree4node210Hand*
-  .text._ZN5alloc11collections5btree4node214Hand*
-  .text._ZN5alloc11collections5btree6search142_$*
-  .text._ZN5alloc11collections5btree6search91_$L*
-  .text._ZN5alloc11collections5btree8navigate227*
-  .text._ZN5alloc11collections5btree8navigate235*
-  .text._ZN5alloc11collections5btree8navigate263*
-  .text._ZN5alloc11collections5btree8navigate39L*
-  .text._ZN5alloc11collections5btree8navigate75L*
-  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$10try_rem*
-  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_*
-  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_*
+  .text._ZN53_$LT$T$u20$as$u20$core..slice..cmp..SliceContains$GT$14slice_contains*
+  .text._ZN56_$LT$usize$u20$as$u20$core..iter..traits..accum..Sum$GT$3sum*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$12remove_entry*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$3get*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$5entry*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$7get_mut*
+  .text._ZN5alloc11collections5btree3map25IntoIter$LT$K$C$V$C$A$GT$10dying_next*
+  .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$12insert_entry*
+  .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$6insert*
+  .text._ZN5alloc11collections5btree4node115NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*
+  .text._ZN5alloc11collections5btree4node117NodeRef$LT$alloc..collections..btree..node..marker..Owned$C$K$C$*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*
+  .text._ZN5alloc11collections5btree4node121NodeRef$LT$alloc..collections..btree..node..marker..Owned$C$K$C$*
+  .text._ZN5alloc11collections5btree4node127NodeRef$LT$alloc..collections..btree..node..marker..Dying$C$K$C$*
+  .text._ZN5alloc11collections5btree4node12slice_insert*
+  .text._ZN5alloc11collections5btree4node13move_to_slice*
+  .text._ZN5alloc11collections5btree4node171Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node208Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node212Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*
+  .text._ZN5alloc11collections5btree6search91_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borro*
+  .text._ZN5alloc11collections5btree8navigate227_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*
+  .text._ZN5alloc11collections5btree8navigate235_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*
+  .text._ZN5alloc11collections5btree8navigate263_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*
+  .text._ZN5alloc11collections5btree8navigate39LazyLeafRange$LT$BorrowType$C$K$C$V$GT$10init_front*
+  .text._ZN5alloc11collections5btree8navigate75LazyLeafRange$LT$alloc..collections..btree..node..marker..Dyi*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$10try_remove*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$6remove*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$7reserve*
-  .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$13new_u*
-  .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$17try_n*
-  .text._ZN5alloc6borrow12Cow$LT$B$GT$10into_own*
+  .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$13new_uninit_in*
+  .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$17try_new_uninit_in*
+  .text._ZN5alloc6borrow12Cow$LT$B$GT$10into_owned*
   .text._ZN5tokio4task5local8LocalSet3new*
-  .text._ZN5tokio4util4rand2rt16RngSeedGenerator*
+  .text._ZN5tokio4util4rand2rt16RngSeedGenerator9next_seed*
   .text._ZN5tokio6signal4unix6signal*
   .text._ZN5tokio7runtime7builder7Builder5build*
-  .text._ZN5tokio7runtime7context7current50_$LT$*
-  .text._ZN5tokio7runtime7metrics6worker13Worker*
-  .text._ZN63_$LT$log..LevelFilter$u20$as$u20$co*
-  .text._ZN66_$LT$alloc..borrow..Cow$LT$B$GT$$u2*
-  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN67_$LT$beegate_model..ids..MemberId$u*
-  .text._ZN67_$LT$std..ffi..os_str..OsStr$u20$as*
-  .text._ZN67_$LT$toml..value..Value$u20$as$u20$*
-  .text._ZN71_$LT$mio..net..udp..UdpSocket$u20$a*
-  .text._ZN73_$LT$P$u20$as$u20$clap_builder..bui*
-  .text._ZN73_$LT$beegate_actors..fleet..FleetAc*
-  .text._ZN73_$LT$tokio..signal..unix..OsStorage*
-  .text._ZN74_$LT$beegate_actors..topology..Topo*
-  .text._ZN74_$LT$toml..value..MapDeserializer$u*
-  .text._ZN74_$LT$toml..value..SeqDeserializer$u*
-  .text._ZN75_$LT$F$u20$as$u20$clap_builder..bui*
-  .text._ZN75_$LT$serde_spanned..spanned..Spanne*
-  .text._ZN76_$LT$beegate_api..lifecycle..Lifecy*
-  .text._ZN77_$LT$beegate_config..cli..Arguments*
-  .text._ZN77_$LT$tokio..signal..registry..Event*
-  .text._ZN78_$LT$beegate_config..cli..Task$u20$*
-  .text._ZN78_$LT$toml_datetime..de..DatetimeOrT*
+  .text._ZN5tokio7runtime7context7current50_$LT$impl$u20$tokio..runtime..context..Context$GT$11set_current*
+  .text._ZN5tokio7runtime7metrics6worker13WorkerMetrics13set_thread_id*
+  .text._ZN63_$LT$log..LevelFilter$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
+  .text._ZN66_$LT$alloc..borrow..Cow$LT$B$GT$$u20$as$u20$core..clone..Clone$GT$5clone*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*
+  .text._ZN67_$LT$beegate_model..ids..MemberId$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN67_$LT$std..ffi..os_str..OsStr$u20$as$u20$clap_lex..ext..OsStrExt$GT$10split_once*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*
+  .text._ZN71_$LT$mio..net..udp..UdpSocket$u20$as$u20$mio..event..source..Source$GT$8register*
+  .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$10parse_ref_*
+  .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$15possible_values*
+  .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$7type_id*
+  .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$9clone_any*
+  .text._ZN73_$LT$beegate_actors..fleet..FleetActor$u20$as$u20$actix..actor..Actor$GT$7started*
+  .text._ZN73_$LT$tokio..signal..unix..OsStorage$u20$as$u20$core..default..Default$GT$7default*
+  .text._ZN74_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..actor..Actor$GT$7started*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$13next_key_seed*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*
+  .text._ZN74_$LT$toml..value..SeqDeserializer$u20$as$u20$serde_core..de..SeqAccess$GT$17next_element_seed*
+  .text._ZN75_$LT$F$u20$as$u20$clap_builder..builder..value_parser..TypedValueParser$GT$9parse_ref*
+  .text._ZN75_$LT$serde_spanned..spanned..Spanned$LT$T$GT$$u20$as$u20$core..cmp..Ord$GT$3cmp*
+  .text._ZN76_$LT$beegate_api..lifecycle..Lifecycle$u20$as$u20$core..default..Default$GT$7default*
+  .text._ZN77_$LT$beegate_config..cli..Arguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
+  .text._ZN77_$LT$tokio..signal..registry..EventInfo$u20$as$u20$core..default..Default$GT$7default*
+  .text._ZN78_$LT$beegate_config..cli..Task$u20$as$u20$clap_builder..derive..Subcommand$GT$19augment_subcomm*
+  .text._ZN78_$LT$toml_datetime..de..DatetimeOrTable$u20$as$u20$serde_core..de..Visitor$GT$9visit_str*
   .text._ZN7beegate9bootstrap12tell_systemd*
   .text._ZN7beegate9bootstrap4seed4Seed4read*
   .text._ZN7beegate9bootstrap6reload5start*
   .text._ZN7beegate9bootstrap7Signals3new*
   .text._ZN7beegate9bootstrap9Frontends5start*
-  .text._ZN7beegate9bootstrap9Frontends9addresse*
+  .text._ZN7beegate9bootstrap9Frontends9addresses*
   .text._ZN7beegate9bootstrap9Recorders5start*
-  .text._ZN80_$LT$serde_core..de..impls..StringV*
-  .text._ZN81_$LT$beegate_config..cli..JobsArgum*
-  .text._ZN82_$LT$beegate_config..cli..StartArgu*
-  .text._ZN82_$LT$clap_builder..mkeymap..KeyType*
-  .text._ZN83_$LT$actix_rt..system..SystemContro*
-  .text._ZN83_$LT$beegate_config..cli..DeployArg*
-  .text._ZN83_$LT$beegate_config..cli..EventsArg*
-  .text._ZN83_$LT$beegate_config..cli..HealthArg*
-  .text._ZN83_$LT$beegate_config..cli..StatusArg*
-  .text._ZN84_$LT$beegate_config..cli..GatewayAr*
-  .text._ZN84_$LT$beegate_config..cli..PublishAr*
-  .text._ZN84_$LT$beegate_config..cli..ResolveAr*
-  .text._ZN84_$LT$toml_parser..lexer..Lexer$u20$*
-  .text._ZN85_$LT$alloc..borrow..Cow$LT$str$GT$$*
-  .text._ZN85_$LT$toml..de..deserializer..Deseri*
-  .text._ZN86_$LT$alloc..vec..into_iter..IntoIte*
-  .text._ZN86_$LT$toml_parser..parser..event..Ev*
-  .text._ZN87_$LT$beegate_config..cli..Arguments*
-  .text._ZN89_$LT$alloc..string..String$u20$as$u*
-  .text._ZN8actix_rt6system16SystemController3ne*
+  .text._ZN80_$LT$serde_core..de..impls..StringVisitor$u20$as$u20$serde_core..de..Visitor$GT$9visit_str*
+  .text._ZN81_$LT$beegate_config..cli..JobsArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
+  .text._ZN82_$LT$beegate_config..cli..StartArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_arg*
+  .text._ZN82_$LT$clap_builder..mkeymap..KeyType$u20$as$u20$core..cmp..PartialEq$LT$str$GT$$GT$2eq*
+  .text._ZN83_$LT$actix_rt..system..SystemController$u20$as$u20$core..future..future..Future$GT$4poll*
+  .text._ZN83_$LT$beegate_config..cli..DeployArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_ar*
+  .text._ZN83_$LT$beegate_config..cli..EventsArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_ar*
+  .text._ZN83_$LT$beegate_config..cli..HealthArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_ar*
+  .text._ZN83_$LT$beegate_config..cli..StatusArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_ar*
+  .text._ZN84_$LT$beegate_config..cli..GatewayArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_a*
+  .text._ZN84_$LT$beegate_config..cli..PublishArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_a*
+  .text._ZN84_$LT$beegate_config..cli..ResolveArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_a*
+  .text._ZN84_$LT$toml_parser..lexer..Lexer$u20$as$u20$core..iter..traits..iterator..Iterator$GT$4next*
+  .text._ZN85_$LT$alloc..borrow..Cow$LT$str$GT$$u20$as$u20$toml_parser..decoder..StringBuilder$GT$5clear*
+  .text._ZN85_$LT$alloc..borrow..Cow$LT$str$GT$$u20$as$u20$toml_parser..decoder..StringBuilder$GT$8push_str*
+  .text._ZN85_$LT$toml..de..deserializer..Deserializer$u20$as$u20$serde_core..de..Deserializer$GT$15deserial*
+  .text._ZN86_$LT$alloc..vec..into_iter..IntoIter$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN86_$LT$toml_parser..parser..event..Event$u20$as$u20$toml_parser..source..SourceIndex$GT$3get*
+  .text._ZN87_$LT$beegate_config..cli..Arguments$u20$as$u20$clap_builder..derive..FromArgMatches$GT$20from_a*
+  .text._ZN89_$LT$alloc..string..String$u20$as$u20$core..iter..traits..collect..Extend$LT$char$GT$$GT$6exten*
+  .text._ZN8actix_rt6system16SystemController3new*
   .text._ZN8actix_rt6system6System11set_current*
   .text._ZN8actix_rt6system6System3new*
   .text._ZN8actix_rt6system6System7current*
-  .text._ZN8actix_rt7arbiter7Arbiter13in_new_sys*
+  .text._ZN8actix_rt7arbiter7Arbiter13in_new_system*
   .text._ZN8actix_rt7arbiter7Arbiter7try_new*
-  .text._ZN8arc_swap47ArcSwapAny$LT$alloc..sync.*
-  .text._ZN8chacha2010avx2_cpuid8init_get10init_*
+  .text._ZN8arc_swap47ArcSwapAny$LT$alloc..sync..Arc$LT$T$GT$$C$S$GT$12from_pointee*
+  .text._ZN8chacha2010avx2_cpuid8init_get10init_inner*
   .text._ZN8clap_lex9ParsedArg7to_long*
   .text._ZN8clap_lex9ParsedArg8to_short*
   .text._ZN8clap_lex9ParsedArg8to_value*
   .text._ZN8foldhash4seed10SharedSeed8from_u64*
-  .text._ZN8foldhash4seed6global10GlobalSeed9ini*
-  .text._ZN90_$LT$$RF$toml_parser..parser..event*
-  .text._ZN90_$LT$base64..engine..general_purpos*
-  .text._ZN91_$LT$tokio..runtime..context..curre*
-  .text._ZN91_$LT$toml..de..deserializer..array.*
-  .text._ZN91_$LT$toml..de..deserializer..table.*
-  .text._ZN94_$LT$tokio..runtime..scheduler..cur*
-  .text._ZN95_$LT$alloc..string..String$u20$as$u*
-  .text._ZN96_$LT$alloc..collections..btree..map*
-  .text._ZN97_$LT$beegate_wire..record..auth..Au*
-  .text._ZN97_$LT$serde_core..de..value..StringD*
-  .text._ZN97_$LT$toml..de..deserializer..array.*
-  .text._ZN97_$LT$toml..de..deserializer..table.*
-  .text._ZN97_$LT$toml..de..deserializer..value.*
-  .text._ZN99_$LT$alloc..collections..btree..map*
-  .text._ZN99_$LT$clap_builder..builder..styled_*
-  .text._ZN99_$LT$serde_core..de..value..CowStrD*
-  .text._ZN9getrandom8backends27linux_android_wi*
+  .text._ZN8foldhash4seed6global10GlobalSeed9init_slow*
+  .text._ZN90_$LT$$RF$toml_parser..parser..event..Event$u20$as$u20$toml_parser..source..SourceIndex$GT$3get*
+  .text._ZN90_$LT$base64..engine..general_purpose..GeneralPurpose$u20$as$u20$base64..engine..Engine$GT$15int*
+  .text._ZN91_$LT$tokio..runtime..context..current..SetCurrentGuard$u20$as$u20$core..ops..drop..Drop$GT$4dro*
+  .text._ZN91_$LT$toml..de..deserializer..array..ArraySeqAccess$u20$as$u20$serde_core..de..SeqAccess$GT$17ne*
+  .text._ZN91_$LT$toml..de..deserializer..table..TableMapAccess$u20$as$u20$serde_core..de..MapAccess$GT$13ne*
+  .text._ZN91_$LT$toml..de..deserializer..table..TableMapAccess$u20$as$u20$serde_core..de..MapAccess$GT$15ne*
+  .text._ZN94_$LT$tokio..runtime..scheduler..current_thread..CoreGuard$u20$as$u20$core..ops..drop..Drop$GT$4*
+  .text._ZN95_$LT$alloc..string..String$u20$as$u20$core..iter..traits..collect..FromIterator$LT$char$GT$$GT$*
+  .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*
+  .text._ZN97_$LT$beegate_wire..record..auth..AuthInfo$u20$as$u20$beegate_wire..record..property..Property$G*
+  .text._ZN97_$LT$serde_core..de..value..StringDeserializer$LT$E$GT$$u20$as$u20$serde_core..de..EnumAccess$G*
+  .text._ZN97_$LT$toml..de..deserializer..array..ArrayDeserializer$u20$as$u20$serde_core..de..Deserializer$G*
+  .text._ZN97_$LT$toml..de..deserializer..table..TableDeserializer$u20$as$u20$serde_core..de..Deserializer$G*
+  .text._ZN97_$LT$toml..de..deserializer..value..ValueDeserializer$u20$as$u20$serde_core..de..Deserializer$G*
+  .text._ZN99_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..ops..drop..Drop*
+  .text._ZN99_$LT$alloc..collections..btree..map..IntoIter$LT$K$C$V$C$A$GT$$u20$as$u20$core..ops..drop..Drop*
+  .text._ZN99_$LT$clap_builder..builder..styled_str..StyledStr$u20$as$u20$core..convert..From$LT$$RF$str$GT$*
+  .text._ZN99_$LT$serde_core..de..value..CowStrDeserializer$LT$E$GT$$u20$as$u20$serde_core..de..Deserializer*
+  .text._ZN9getrandom8backends27linux_android_with_fallback4init*
   .text._ZN9sd_notify6notify*
   .text.__libc_current_sigrtmax*
   .text.__mi_stat_adjust_decrease_mt*
@@ -2162,6 +2284,7 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_bbitmap_size*
   .text.mi_bbitmap_unsafe_setN*
   .text.mi_bchunk_xsetNC*
+  .text.mi_bitmap_chunkmap_try_clear.isra.0*
   .text.mi_bitmap_init*
   .text.mi_bitmap_size*
   .text.mi_bitmap_unsafe_setN*
@@ -2199,237 +2322,245 @@ OVERWRITE_SECTIONS { .text : {
   .text.time*
 )
 *.actix_http.*(
-  .text._ZN4core3ptr131drop_in_place$LT$hashbrow*
+  .text._ZN4core3ptr131drop_in_place$LT$hashbrown..r*
 )
 *.actix_rt.*(
-  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mp*
-  .text._ZN3std3sys12thread_local6native4lazy20S*
+  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
+  .text._ZN3std3sys12thread_local6native4lazy20Stora*
   .text._ZN3std4sync4mpmc15Sender$LT$T$GT$4send*
-  .text._ZN3std4sync4mpmc4list16Channel$LT$T$GT$*
-  .text._ZN4core3ptr114drop_in_place$LT$std..syn*
-  .text._ZN4core3ptr134drop_in_place$LT$core..re*
-  .text._ZN4core3ptr45drop_in_place$LT$actix_rt.*
-  .text._ZN4core3ptr53drop_in_place$LT$tokio..ru*
-  .text._ZN4core3ptr55drop_in_place$LT$tokio..ru*
-  .text._ZN4core3ptr72drop_in_place$LT$tokio..ru*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._ZN3std4sync4mpmc4list16Channel$LT$T$GT$4rec*
+  .text._ZN4core3ptr114drop_in_place$LT$std..sync..m*
+  .text._ZN4core3ptr134drop_in_place$LT$core..result*
+  .text._ZN4core3ptr45drop_in_place$LT$actix_rt..sys*
+  .text._ZN4core3ptr53drop_in_place$LT$tokio..runtim*
+  .text._ZN4core3ptr55drop_in_place$LT$tokio..runtim*
+  .text._ZN4core3ptr72drop_in_place$LT$tokio..runtim*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$14gro*
   .text._ZN5tokio4sync4mpsc4chan7channel*
-  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10f*
+  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
   .text._ZN5tokio7runtime4task3raw8schedule*
 )
 *.base64.*(
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
 )
 *.beegate.*(
-  .text._ZN14beegate_actors5start50_$LT$impl$u20*
-  .text._ZN14beegate_actors7spawner5Place5spawn2*
-  .text._ZN14beegate_actors8topology4join4join28*
+  .text._ZN14beegate_actors5start50_$LT$impl$u20$bee*
+  .text._ZN14beegate_actors7spawner5Place5spawn28_$u*
+  .text._ZN14beegate_actors8topology4join4join28_$u7*
   .text._ZN3log13__private_api3log*
-  .text._ZN4core3ptr129drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr136drop_in_place$LT$core..pi*
-  .text._ZN4core3ptr162drop_in_place$LT$std..syn*
-  .text._ZN4core3ptr187drop_in_place$LT$beegate_*
-  .text._ZN4core3ptr206drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr231drop_in_place$LT$tokio..r*
-  .text._ZN4core3ptr41drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr42drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr43drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr44drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr47drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr480drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr52drop_in_place$LT$clap_buil*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr54drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr60drop_in_place$LT$clap_buil*
-  .text._ZN4core3ptr73drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr75drop_in_place$LT$clap_buil*
-  .text._ZN4core3ptr79drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr81drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr83drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr85drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr86drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr97drop_in_place$LT$beegate_a*
-  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10f*
+  .text._ZN4core3ptr129drop_in_place$LT$beegate_acto*
+  .text._ZN4core3ptr136drop_in_place$LT$core..pin..P*
+  .text._ZN4core3ptr162drop_in_place$LT$std..sync..p*
+  .text._ZN4core3ptr187drop_in_place$LT$beegate_acto*
+  .text._ZN4core3ptr206drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr231drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr41drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr42drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr43drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr44drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr47drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr480drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr52drop_in_place$LT$clap_builder.*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr54drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr60drop_in_place$LT$clap_builder.*
+  .text._ZN4core3ptr73drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr75drop_in_place$LT$clap_builder.*
+  .text._ZN4core3ptr79drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr81drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr83drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr85drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr86drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr97drop_in_place$LT$beegate_actor*
+  .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
   .text._ZN5tokio4task5local11spawn_local*
   .text._ZN5tokio4task5local7Context5spawn*
-  .text._ZN61_$LT$beegate_config..Config$u20$as$*
-  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN69_$LT$beegate_config..tls..ServerTls*
-  .text._ZN7beegate9bootstrap9Frontends9addresse*
-  .text._ZN8actix_rt7arbiter13ArbiterHandle8spaw*
+  .text._ZN5tokio7runtime4task3raw7dealloc*
+  .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
+  .text._ZN7beegate9bootstrap9Frontends9addresses28_*
+  .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
 )
 *.beegate_actors.*(
-  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5*
-  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mp*
-  .text._ZN106_$LT$core..iter..adapters..Generic*
-  .text._ZN119_$LT$alloc..collections..btree..se*
-  .text._ZN14beegate_actors10activation5start28_*
-  .text._ZN14beegate_actors10job_stream5start28_*
+  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
+  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
+  .text._ZN106_$LT$core..iter..adapters..GenericShun*
+  .text._ZN119_$LT$alloc..collections..btree..set..B*
+  .text._ZN14beegate_actors10activation6shards6Shard*
+  .text._ZN14beegate_actors10dispatcher10Dispatcher1*
+  .text._ZN14beegate_actors10dispatcher10Dispatcher3*
+  .text._ZN14beegate_actors10job_stream5start28_$u7b*
   .text._ZN14beegate_actors11idempotency5sweep*
-  .text._ZN14beegate_actors11idempotency9Creatio*
-  .text._ZN14beegate_actors5fleet10FleetActor3ne*
-  .text._ZN14beegate_actors5fleet5start28_$u7b$$*
-  .text._ZN14beegate_actors5start6Around9data_pa*
+  .text._ZN14beegate_actors11idempotency9Creations3n*
+  .text._ZN14beegate_actors5fleet10FleetActor3new*
+  .text._ZN14beegate_actors5fleet5start28_$u7b$$u7b$*
+  .text._ZN14beegate_actors5start6Around9data_path*
   .text._ZN14beegate_actors5start8commands*
-  .text._ZN14beegate_actors5start8commands28_$u7*
+  .text._ZN14beegate_actors5start8commands28_$u7b$$u*
   .text._ZN14beegate_actors6quotas4Side3set*
   .text._ZN14beegate_actors6shared6Shared2of*
-  .text._ZN14beegate_actors6shared6Shared7publis*
-  .text._ZN14beegate_actors8topology7lookout8fai*
-  .text._ZN14beegate_actors8topology8Topology3ar*
-  .text._ZN14beegate_actors8topology8Topology3ne*
-  .text._ZN14beegate_actors8topology8Topology5le*
-  .text._ZN14beegate_actors8topology8Topology7pu*
-  .text._ZN3std3sys12thread_local6native4lazy20S*
+  .text._ZN14beegate_actors6shared6Shared7publish*
+  .text._ZN14beegate_actors8topology7lookout8failure*
+  .text._ZN14beegate_actors8topology8Topology3arm*
+  .text._ZN14beegate_actors8topology8Topology3new*
+  .text._ZN14beegate_actors8topology8Topology5learn*
+  .text._ZN14beegate_actors8topology8Topology7publis*
+  .text._ZN3std3sys12thread_local6native4lazy20Stora*
   .text._ZN3std4sync4mpmc15Sender$LT$T$GT$4send*
-  .text._ZN3std4sync4mpmc5array16Channel$LT$T$GT*
-  .text._ZN3std4sync4once4Once15call_once_force2*
-  .text._ZN3std4sync4once4Once9call_once28_$u7b$*
-  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT*
-  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..De*
-  .text._ZN4core3ptr110drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr128drop_in_place$LT$tokio..s*
-  .text._ZN4core3ptr131drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr138drop_in_place$LT$std..syn*
-  .text._ZN4core3ptr143drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr203drop_in_place$LT$$u5b$$LP*
-  .text._ZN4core3ptr266drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr272drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr273drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr275drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr276drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr301drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr47drop_in_place$LT$beegate_a*
-  .text._ZN4core3ptr55drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr56drop_in_place$LT$beegate_n*
-  .text._ZN4core3ptr82drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr86drop_in_place$LT$beegate_a*
+  .text._ZN3std4sync4mpmc5array16Channel$LT$T$GT$4re*
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
+  .text._ZN3std4sync4once4Once9call_once28_$u7b$$u7b*
+  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
+  .text._ZN4core3ptr110drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr128drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr131drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr138drop_in_place$LT$std..sync..m*
+  .text._ZN4core3ptr143drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr203drop_in_place$LT$$u5b$$LP$all*
+  .text._ZN4core3ptr266drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr272drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr273drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr276drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr295drop_in_place$LT$beegate_acto*
+  .text._ZN4core3ptr301drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr320drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr47drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr56drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr82drop_in_place$LT$alloc..vec..d*
+  .text._ZN4core3ptr86drop_in_place$LT$beegate_actor*
   .text._ZN4core4hash11BuildHasher8hash_one*
-  .text._ZN5alloc11collections5btree3fix178_$LT$*
-  .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$*
-  .text._ZN77_$LT$beegate_gossip..broker_directo*
-  .text._ZN79_$LT$beegate_actors..idempotency..I*
-  .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$*
+  .text._ZN5alloc11collections5btree3fix178_$LT$impl*
+  .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
+  .text._ZN77_$LT$beegate_gossip..broker_directory..*
+  .text._ZN79_$LT$beegate_actors..idempotency..Idemp*
+  .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
 *.beegate_api.*(
-  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5*
-  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mp*
-  .text._ZN106_$LT$core..iter..adapters..chain..*
-  .text._ZN11beegate_api10handshakes7Secured4loa*
-  .text._ZN11beegate_api4http5sweep28_$u7b$$u7b$*
-  .text._ZN11beegate_api4http8frontend8Frontend3*
+  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
+  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
+  .text._ZN106_$LT$core..iter..adapters..chain..Chai*
+  .text._ZN11beegate_api10handshakes7Secured4load*
+  .text._ZN11beegate_api4http5sweep28_$u7b$$u7b$clos*
+  .text._ZN11beegate_api4http8frontend8Frontend3new*
   .text._ZN11beegate_api5admin6listen5serve*
   .text._ZN11beegate_api5pages5Pages3new*
-  .text._ZN11beegate_api6limits8shedding4Pool7ba*
+  .text._ZN11beegate_api6limits8shedding4Pool7balanc*
   .text._ZN11beegate_api7proxies7Proxies3new*
-  .text._ZN11beegate_api9lifecycle9Lifecycle7mov*
+  .text._ZN11beegate_api9lifecycle9Lifecycle7move_to*
   .text._ZN11beegate_api9listeners4bind*
-  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Di*
-  .text._ZN4core3ptr2138drop_in_place$LT$actix_s*
-  .text._ZN4core3ptr2678drop_in_place$LT$actix_r*
-  .text._ZN4core3ptr312drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr344drop_in_place$LT$actix_rt*
-  .text._ZN4core3ptr41drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr42drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr43drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr44drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr4696drop_in_place$LT$actix_r*
-  .text._ZN4core3ptr46drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr4752drop_in_place$LT$actix_r*
-  .text._ZN4core3ptr47drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr73drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr79drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr94drop_in_place$LT$beegate_a*
-  .text._ZN4core3str4iter22SplitInternal$LT$P$GT*
-  .text._ZN4core4iter6traits8iterator8Iterator7c*
+  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
+  .text._ZN4core3ptr2138drop_in_place$LT$actix_servi*
+  .text._ZN4core3ptr2678drop_in_place$LT$actix_rt..a*
+  .text._ZN4core3ptr312drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr344drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr41drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr42drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr43drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr44drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr4696drop_in_place$LT$actix_rt..a*
+  .text._ZN4core3ptr46drop_in_place$LT$beegate_metri*
+  .text._ZN4core3ptr4752drop_in_place$LT$actix_rt..a*
+  .text._ZN4core3ptr47drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr73drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr79drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_api..*
+  .text._ZN4core3str4iter22SplitInternal$LT$P$GT$9ne*
+  .text._ZN4core4iter6traits8iterator8Iterator7colle*
   .text._ZN4core4iter8adapters11try_process*
-  .text._ZN4core5slice4sort6shared5pivot11median*
-  .text._ZN4core5slice4sort6shared9smallsort12so*
+  .text._ZN4core5slice4sort6shared5pivot11median3_re*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_*
   .text._ZN4core5slice4sort6stable5drift4sort*
   .text._ZN5tokio4task5spawn5spawn*
-  .text._ZN5tokio7runtime4task4list19OwnedTasks$*
-  .text._ZN61_$LT$beegate_config..Config$u20$as$*
-  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN69_$LT$beegate_config..tls..ServerTls*
-  .text._ZN9actix_web6config13ServiceConfig15def*
+  .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
+  .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
+  .text._ZN9actix_web6config13ServiceConfig15default*
 )
 *.beegate_auth.*(
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..H*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
   .text._ZN12beegate_auth13authenticator7mapping*
-  .text._ZN4core3ptr58drop_in_place$LT$beegate_m*
-  .text._ZN4core3ptr77drop_in_place$LT$alloc..ve*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u*
-  .text._ZN99_$LT$alloc..collections..btree..map*
+  .text._ZN4core3ptr58drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr77drop_in_place$LT$alloc..vec..V*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*
+  .text._ZN99_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_broker.*(
-  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5*
-  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mp*
-  .text._RNvMsr_NtCsgEmfK2I1SDS_4core3numx16from*
+  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
+  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
+  .text._RNvMsr_NtCsgEmfK2I1SDS_4core3numx16from_asc*
 )
 *.beegate_config.*(
-  .text._RNvMNtCsgEmfK2I1SDS_4core3stre20eq_igno*
+  .text._RNvMNtCsgEmfK2I1SDS_4core3stre20eq_ignore_a*
   .text._RNvMNtCsgEmfK2I1SDS_4core3stre8split_at*
-  .text._RNvMNtCslNYArtu3iFV_5alloc5allocNtB2_6G*
-  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6*
-  .text._RNvMNtNtCsgEmfK2I1SDS_4core4char7method*
-  .text._RNvMs3_NtCslNYArtu3iFV_5alloc3stre18to_*
-  .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorN*
-  .text._RNvMsl_NtNtCsjrHSEGnQ3l9_3std3ffi6os_st*
-  .text._RNvMsr_NtCsgEmfK2I1SDS_4core3numx16from*
+  .text._RNvMNtCslNYArtu3iFV_5alloc5allocNtB2_6Globa*
+  .text._RNvMNtNtCsgEmfK2I1SDS_4core4char7methodsc8t*
+  .text._RNvMs3_NtCslNYArtu3iFV_5alloc3stre18to_asci*
+  .text._RNvMsl_NtNtCsjrHSEGnQ3l9_3std3ffi6os_strNtB*
+  .text._RNvMsr_NtCsgEmfK2I1SDS_4core3numx16from_asc*
   .text._RNvNtCslNYArtu3iFV_5alloc3fmt6format*
-  .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_ne*
-  .text._RNvNtNtCsgEmfK2I1SDS_4core4char7methods*
-  .text._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr*
-  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str4iterNtB*
-  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str6traitse*
-  .text._RNvXs1k_NtCslNYArtu3iFV_5alloc6stringNt*
-  .text._RNvXs1t_NtCslNYArtu3iFV_5alloc6stringNt*
-  .text._RNvXs2_NtNtCsgEmfK2I1SDS_4core3str7patt*
-  .text._RNvXs3_NtNtCsgEmfK2I1SDS_4core3str4iter*
-  .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3str4iter*
-  .text._RNvXsL_NtNtCsgEmfK2I1SDS_4core5slice3cm*
-  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patte*
-  .text._RNvXst_NtNtCsgEmfK2I1SDS_4core3str7patt*
-  .text._ZN102_$LT$core..iter..adapters..map..Ma*
-  .text._ZN106_$LT$core..iter..adapters..chain..*
-  .text._ZN106_$LT$core..iter..adapters..flatten*
+  .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_new_un*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core4char7methods15en*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core4char7methods25en*
+  .text._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr6mem*
+  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str4iterNtB2_5C*
+  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str6traitseNtNt*
+  .text._RNvXs1k_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
+  .text._RNvXs1t_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
+  .text._RNvXs2_NtNtCsgEmfK2I1SDS_4core3str7patternc*
+  .text._RNvXs3_NtNtCsgEmfK2I1SDS_4core3str4iterNtB5*
+  .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3str4iterNtB5*
+  .text._RNvXsL_NtNtCsgEmfK2I1SDS_4core5slice3cmpcNt*
+  .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._RNvXst_NtNtCsgEmfK2I1SDS_4core3str7patternR*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*
+  .text._ZN106_$LT$core..iter..adapters..chain..Chai*
+  .text._ZN106_$LT$core..iter..adapters..flatten..Fl*
   .text._ZN10serde_core2de7Visitor12visit_string*
-  .text._ZN115_$LT$core..iter..adapters..filter_*
-  .text._ZN12clap_builder6parser7matches11arg_ma*
-  .text._ZN12clap_builder7builder3arg3Arg10value*
-  .text._ZN12clap_builder7builder3arg3Arg13defau*
+  .text._ZN115_$LT$core..iter..adapters..filter_map.*
+  .text._ZN12clap_builder6parser7matches11arg_matche*
+  .text._ZN12clap_builder7builder3arg3Arg10value_nam*
+  .text._ZN12clap_builder7builder3arg3Arg13default_v*
   .text._ZN12clap_builder7builder3arg3Arg4help*
-  .text._ZN12clap_builder7builder3arg3Arg9long_h*
-  .text._ZN12clap_builder7builder7command7Comman*
+  .text._ZN12clap_builder7builder3arg3Arg9long_help*
+  .text._ZN12clap_builder7builder7command7Command10s*
+  .text._ZN12clap_builder7builder7command7Command5gr*
   .text._ZN13toml_datetime2de11is_datetime*
   .text._ZN14beegate_config3cli4read*
-  .text._ZN14beegate_config5check40_$LT$impl$u20*
-  .text._ZN14beegate_config5fleet10Advertised5pa*
+  .text._ZN14beegate_config5check40_$LT$impl$u20$bee*
+  .text._ZN14beegate_config5fleet10Advertised5parse*
   .text._ZN14beegate_config6guards11is_loopback*
   .text._ZN14beegate_config6guards3off*
   .text._ZN14beegate_config6layers4join*
   .text._ZN14beegate_config6layers4slot*
-  .text._ZN14beegate_config6layers5Merge21profil*
-  .text._ZN14beegate_config6layers5Merge23certif*
-  .text._ZN14beegate_config6layers5Merge23extens*
+  .text._ZN14beegate_config6layers5Lines2at*
+  .text._ZN14beegate_config6layers5Merge10file_table*
+  .text._ZN14beegate_config6layers5Merge21profiles_a*
+  .text._ZN14beegate_config6layers5Merge23certificat*
+  .text._ZN14beegate_config6layers5Merge23extensions*
   .text._ZN14beegate_config6layers5Merge3jvm*
   .text._ZN14beegate_config6layers5Merge3new*
   .text._ZN14beegate_config6layers5Merge3set*
   .text._ZN14beegate_config6layers5Merge4text*
   .text._ZN14beegate_config6layers5Merge5value*
   .text._ZN14beegate_config6layers5Merge6config*
+  .text._ZN14beegate_config6layers5owned*
   .text._ZN14beegate_config6layers6leaves*
   .text._ZN14beegate_config6layers9from_text*
-  .text._ZN14beegate_config7tracing47_$LT$impl$u*
+  .text._ZN14beegate_config7tracing47_$LT$impl$u20$b*
   .text._ZN14beegate_config8jvm_file8variable*
   .text._ZN14beegate_config8spelling4same*
   .text._ZN14beegate_config8spelling7matches*
@@ -2437,367 +2568,376 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_config9env_names3jvm*
   .text._ZN14beegate_config9env_names6sorted*
   .text._ZN14beegate_config9env_names7meaning*
-  .text._ZN14beegate_config9env_names7meaning28_*
-  .text._ZN36_$LT$T$u20$as$u20$core..any..Any$GT*
-  .text._ZN3std2io5error14repr_bitpacked11decode*
-  .text._ZN3std4sync4once4Once15call_once_force2*
-  .text._ZN45_$LT$T$u20$as$u20$alloc..string..To*
-  .text._ZN4core3cmp5impls69_$LT$impl$u20$core..*
+  .text._ZN14beegate_config9env_names7meaning28_$u7b*
+  .text._ZN36_$LT$T$u20$as$u20$core..any..Any$GT$7ty*
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
+  .text._ZN45_$LT$T$u20$as$u20$alloc..string..ToStri*
+  .text._ZN4core3cmp5impls69_$LT$impl$u20$core..cmp.*
   .text._ZN4core3cmp9PartialEq2ne*
-  .text._ZN4core3ops5range25RangeInclusive$LT$Id*
-  .text._ZN4core3ptr101drop_in_place$LT$core..op*
-  .text._ZN4core3ptr102drop_in_place$LT$core..op*
-  .text._ZN4core3ptr105drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr107drop_in_place$LT$core..op*
-  .text._ZN4core3ptr110drop_in_place$LT$core..op*
-  .text._ZN4core3ptr115drop_in_place$LT$core..re*
-  .text._ZN4core3ptr120drop_in_place$LT$core..op*
-  .text._ZN4core3ptr126drop_in_place$LT$core..op*
-  .text._ZN4core3ptr127drop_in_place$LT$core..op*
-  .text._ZN4core3ptr134drop_in_place$LT$core..op*
-  .text._ZN4core3ptr168drop_in_place$LT$core..it*
-  .text._ZN4core3ptr39drop_in_place$LT$toml..val*
-  .text._ZN4core3ptr41drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr42drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr42drop_in_place$LT$std..io..*
-  .text._ZN4core3ptr43drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr44drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr46drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr47drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr49drop_in_place$LT$$u5b$toml*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr49drop_in_place$LT$toml..val*
-  .text._ZN4core3ptr50drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr52drop_in_place$LT$$u5b$allo*
-  .text._ZN4core3ptr52drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_c*
-  .text._ZN4core3ptr62drop_in_place$LT$$u5b$beeg*
-  .text._ZN4core3ptr62drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr65drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr67drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr69drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr70drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr71drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr72drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr73drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr74drop_in_place$LT$$LP$alloc*
-  .text._ZN4core3ptr74drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr75drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr77drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr78drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr78drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr79drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr79drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr80drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr81drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr82drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr84drop_in_place$LT$$u5b$$LP$*
-  .text._ZN4core3ptr88drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr93drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr95drop_in_place$LT$core..res*
-  .text._ZN4core3ptr97drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr97drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr99drop_in_place$LT$core..opt*
-  .text._ZN4core3str11validations15next_code_poi*
-  .text._ZN4core3str11validations23next_code_poi*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$10spl*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$11rsp*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$5pars*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$5spli*
-  .text._ZN4core3str4iter22SplitInternal$LT$P$GT*
-  .text._ZN4core3str7pattern13simd_contains28_$u*
-  .text._ZN4core3str7pattern15ReverseSearcher16n*
-  .text._ZN4core4iter5range110_$LT$impl$u20$core*
-  .text._ZN4core4iter8adapters7flatten17and_then*
-  .text._ZN4core5array4iter10iter_inner78Polymor*
+  .text._ZN4core3ops5range25RangeInclusive$LT$Idx$GT*
+  .text._ZN4core3ptr101drop_in_place$LT$core..option*
+  .text._ZN4core3ptr102drop_in_place$LT$core..option*
+  .text._ZN4core3ptr105drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr107drop_in_place$LT$core..option*
+  .text._ZN4core3ptr110drop_in_place$LT$core..option*
+  .text._ZN4core3ptr115drop_in_place$LT$core..result*
+  .text._ZN4core3ptr120drop_in_place$LT$core..option*
+  .text._ZN4core3ptr126drop_in_place$LT$core..ops..c*
+  .text._ZN4core3ptr127drop_in_place$LT$core..option*
+  .text._ZN4core3ptr134drop_in_place$LT$core..option*
+  .text._ZN4core3ptr168drop_in_place$LT$core..iter..*
+  .text._ZN4core3ptr39drop_in_place$LT$toml..value..*
+  .text._ZN4core3ptr41drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr42drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr43drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr44drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr46drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr47drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr49drop_in_place$LT$$u5b$toml..va*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr49drop_in_place$LT$toml..value..*
+  .text._ZN4core3ptr50drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr52drop_in_place$LT$$u5b$alloc..s*
+  .text._ZN4core3ptr52drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr62drop_in_place$LT$$u5b$beegate_*
+  .text._ZN4core3ptr62drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr65drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr67drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr69drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr71drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr72drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr73drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr74drop_in_place$LT$$LP$alloc..st*
+  .text._ZN4core3ptr74drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr75drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr77drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr78drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr78drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr79drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr79drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr80drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr81drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr82drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr84drop_in_place$LT$$u5b$$LP$allo*
+  .text._ZN4core3ptr88drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr93drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr95drop_in_place$LT$core..result.*
+  .text._ZN4core3ptr97drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr97drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr99drop_in_place$LT$core..option.*
+  .text._ZN4core3str11validations15next_code_point*
+  .text._ZN4core3str11validations23next_code_point_r*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$10split_o*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$11rsplit_*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$5parse*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$5split*
+  .text._ZN4core3str4iter22SplitInternal$LT$P$GT$7ge*
+  .text._ZN4core3str7pattern13simd_contains28_$u7b$$*
+  .text._ZN4core3str7pattern15ReverseSearcher16next_*
+  .text._ZN4core4iter5range110_$LT$impl$u20$core..it*
+  .text._ZN4core4iter8adapters7flatten17and_then_or_*
+  .text._ZN4core5array4iter10iter_inner78Polymorphic*
   .text._ZN4core5clone5Clone5clone*
-  .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d*
-  .text._ZN4core5slice4sort8unstable9quicksort34*
-  .text._ZN4core5tuple65_$LT$impl$u20$core..cmp.*
-  .text._ZN4core6option15Option$LT$T$GT$11map_or*
+  .text._ZN4core5slice4sort8unstable9quicksort34part*
+  .text._ZN4core5tuple65_$LT$impl$u20$core..cmp..Par*
+  .text._ZN4core6option15Option$LT$T$GT$11map_or_els*
   .text._ZN4core6result19Result$LT$T$C$E$GT$3err*
-  .text._ZN4core6result19Result$LT$T$C$E$GT$6exp*
-  .text._ZN4core6result19Result$LT$T$C$E$GT$7map*
-  .text._ZN57_$LT$toml..value..Value$u20$as$u20$*
-  .text._ZN59_$LT$toml..value..Value$u20$as$u20$*
+  .text._ZN4core6result19Result$LT$T$C$E$GT$6expect*
+  .text._ZN4core6result19Result$LT$T$C$E$GT$7map_err*
+  .text._ZN57_$LT$toml..value..Value$u20$as$u20$core*
+  .text._ZN59_$LT$toml..value..Value$u20$as$u20$core*
   .text._ZN5alloc11collections5btree3mem7replace*
-  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$15append_*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$15append_elem*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$4push*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$8push_mut*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN61_$LT$beegate_config..Config$u20$as$*
-  .text._ZN63_$LT$A$u20$as$u20$core..slice..cmp.*
-  .text._ZN66_$LT$toml..map..Map$LT$K$C$V$GT$$u2*
-  .text._ZN69_$LT$beegate_config..tls..ServerTls*
-  .text._ZN86_$LT$core..marker..PhantomData$LT$T*
-  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT*
-  .text._ZN90_$LT$core..str..iter..Split$LT$P$GT*
-  .text._ZN97_$LT$core..str..pattern..MultiCharE*
+  .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
+  .text._ZN66_$LT$toml..map..Map$LT$K$C$V$GT$$u20$as*
+  .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
+  .text._ZN86_$LT$core..marker..PhantomData$LT$T$GT$*
+  .text._ZN90_$LT$core..str..iter..Split$LT$P$GT$$u2*
+  .text._ZN97_$LT$core..str..pattern..MultiCharEqSea*
 )
 *.beegate_fleet.*(
-  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6*
-  .text._RNvXs2_NtCslNYArtu3iFV_5alloc3streNtNtB*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._RNvXs2_NtCslNYArtu3iFV_5alloc3streNtNtB7_6b*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
 )
 *.beegate_gossip.*(
   .text._ZN14beegate_gossip7members7Members3add*
-  .text._ZN4core3ptr117drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr136drop_in_place$LT$alloc..c*
-  .text._ZN4core3ptr58drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr74drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr90drop_in_place$LT$alloc..ve*
-  .text._ZN5alloc11collections5btree3map25BTreeM*
-  .text._ZN8chacha203rng91_$LT$impl$u20$rand_cor*
+  .text._ZN4core3ptr117drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr136drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr58drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr90drop_in_place$LT$alloc..vec..i*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text._ZN8chacha208backends4avx29rng_inner*
 )
 *.beegate_journal.*(
-  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5*
-  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mp*
-  .text._ZN3std4sync4once4Once15call_once_force2*
-  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT*
+  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
+  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
+  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
 )
 *.beegate_logging.*(
   .text._ZN15beegate_logging6Logger10set_levels*
   .text._ZN15beegate_logging6levels6module*
-  .text._ZN3std3sys12thread_local6native4lazy20S*
-  .text._ZN3std4sync4once4Once15call_once_force2*
+  .text._ZN3std3sys12thread_local6native4lazy20Stora*
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN4core3ops8function6FnOnce9call_once*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$12tri*
-  .text._ZN5alloc11collections5btree3map25IntoIt*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*
 )
 *.beegate_net.*(
-  .text._ZN4core3ptr127drop_in_place$LT$tokio..n*
-  .text._ZN4core3ptr59drop_in_place$LT$beegate_w*
-  .text._ZN4core3ptr81drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr87drop_in_place$LT$beegate_n*
-  .text._ZN9hashbrown3raw13RawTableInner22fallib*
+  .text._ZN11beegate_net10membership6driver5Reach4te*
+  .text._ZN4core3ptr127drop_in_place$LT$tokio..net..*
+  .text._ZN4core3ptr59drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr81drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr87drop_in_place$LT$beegate_net..*
+  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
+  .text._ZN5tokio4sync4mpsc7bounded17Receiver$LT$T$G*
+  .text._ZN9hashbrown3raw13RawTableInner22fallible_w*
 )
 *.beegate_otlp.*(
-  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6*
+  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
 )
 *.beegate_routing.*(
-  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$*
-  .text._ZN15beegate_routing11job_streams7broker*
-  .text._ZN15beegate_routing5quota7account7Accou*
-  .text._ZN4core3ptr103drop_in_place$LT$alloc..v*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u*
+  .text._ZN15beegate_routing11job_streams7brokers65_*
+  .text._ZN15beegate_routing5quota7account7Account3n*
+  .text._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
 )
 *.beegate_tls.*(
-  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5*
-  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mp*
-  .text._ZN4core3ptr72drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr79drop_in_place$LT$core..opt*
-  .text._ZN93_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
+  .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
+  .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
+  .text._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr79drop_in_place$LT$core..option.*
+  .text._ZN93_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
 )
 *.beegate_tools.*(
-  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6*
-  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str4iterNtB*
-  .text._RNvXst_NtNtCsgEmfK2I1SDS_4core3str7patt*
+  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
+  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str4iterNtB2_5C*
+  .text._RNvXst_NtNtCsgEmfK2I1SDS_4core3str7patternR*
 )
 *.beegate_wire.*(
-  .text._ZN100_$LT$$RF$mut$u20$serde_json..ser..*
-  .text._ZN10serde_core3ser12SerializeMap15seria*
+  .text._ZN100_$LT$$RF$mut$u20$serde_json..ser..Seri*
+  .text._ZN10serde_core3ser12SerializeMap15serialize*
   .text._ZN10serde_json3ser6to_vec*
-  .text._ZN12beegate_wire11broker_info10read_gro*
-  .text._ZN12beegate_wire11broker_info14read_add*
-  .text._ZN12beegate_wire13little_endian12Little*
-  .text._ZN12beegate_wire6record4auth8AuthInfo5t*
-  .text._ZN12beegate_wire6record8property6Record*
-  .text._ZN3std4sync4once4Once15call_once_force2*
+  .text._ZN12beegate_wire11broker_info10read_group*
+  .text._ZN12beegate_wire11broker_info14read_address*
+  .text._ZN12beegate_wire13little_endian12LittleEndi*
+  .text._ZN12beegate_wire6record4auth8AuthInfo5token*
+  .text._ZN12beegate_wire6record8property6Record8to_*
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN4core3ops8function6FnOnce9call_once*
-  .text._ZN4core3ptr58drop_in_place$LT$beegate_m*
+  .text._ZN4core3ptr58drop_in_place$LT$beegate_model*
   .text._ZN6base646engine6Engine13encode_string*
   .text._ZN6base646engine6Engine6decode*
   .text._ZN6base646engine6Engine6encode5inner*
-  .text._ZN99_$LT$alloc..collections..btree..map*
+  .text._ZN99_$LT$alloc..collections..btree..map..BT*
 )
 *.chacha20.*(
-  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3*
+  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3x865*
 )
 *.clap_builder.*(
-  .text._RNvMNtCslNYArtu3iFV_5alloc5allocNtB2_6G*
-  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6*
-  .text._RNvMsl_NtNtCsjrHSEGnQ3l9_3std3ffi6os_st*
-  .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_ne*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6trait*
-  .text._ZN102_$LT$core..iter..adapters..map..Ma*
-  .text._ZN106_$LT$core..str..pattern..CharPredi*
-  .text._ZN12clap_builder4util8flat_map18Entry$L*
-  .text._ZN12clap_builder6parser11arg_matcher10A*
-  .text._ZN12clap_builder6parser6parser6Parser12*
-  .text._ZN12clap_builder6parser6parser6Parser15*
-  .text._ZN12clap_builder6parser6parser6Parser16*
-  .text._ZN12clap_builder6parser6parser6Parser19*
-  .text._ZN12clap_builder6parser6parser6Parser5r*
-  .text._ZN12clap_builder6parser7matches11matche*
-  .text._ZN12clap_builder6parser9validator23gath*
-  .text._ZN12clap_builder6parser9validator9Confl*
-  .text._ZN12clap_builder7builder12value_parser1*
+  .text._RNvMNtCslNYArtu3iFV_5alloc5allocNtB2_6Globa*
+  .text._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
+  .text._RNvMsl_NtNtCsjrHSEGnQ3l9_3std3ffi6os_strNtB*
+  .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_new_un*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*
+  .text._ZN106_$LT$core..str..pattern..CharPredicate*
+  .text._ZN12clap_builder4util8flat_map18Entry$LT$K$*
+  .text._ZN12clap_builder6parser11arg_matcher10ArgMa*
+  .text._ZN12clap_builder6parser6parser6Parser12add_*
+  .text._ZN12clap_builder6parser6parser6Parser15pars*
+  .text._ZN12clap_builder6parser6parser6Parser15push*
+  .text._ZN12clap_builder6parser6parser6Parser15reso*
+  .text._ZN12clap_builder6parser6parser6Parser16chec*
+  .text._ZN12clap_builder6parser6parser6Parser16get_*
+  .text._ZN12clap_builder6parser6parser6Parser16star*
+  .text._ZN12clap_builder6parser6parser6Parser19poss*
+  .text._ZN12clap_builder6parser6parser6Parser5react*
+  .text._ZN12clap_builder6parser7matches11matched_ar*
+  .text._ZN12clap_builder6parser9validator23gather_d*
+  .text._ZN12clap_builder6parser9validator9Conflicts*
+  .text._ZN12clap_builder7builder12value_parser11Val*
   .text._ZN12clap_builder7builder3arg3Arg4help*
-  .text._ZN12clap_builder7builder7command7Comman*
-  .text._ZN36_$LT$T$u20$as$u20$core..any..Any$GT*
-  .text._ZN4core3cmp5impls69_$LT$impl$u20$core..*
-  .text._ZN4core3ptr103drop_in_place$LT$core..op*
-  .text._ZN4core3ptr106drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr113drop_in_place$LT$alloc..s*
-  .text._ZN4core3ptr144drop_in_place$LT$clap_bui*
-  .text._ZN4core3ptr149drop_in_place$LT$clap_bui*
-  .text._ZN4core3ptr168drop_in_place$LT$alloc..b*
-  .text._ZN4core3ptr50drop_in_place$LT$alloc..bo*
-  .text._ZN4core3ptr57drop_in_place$LT$$u5b$std.*
-  .text._ZN4core3ptr62drop_in_place$LT$clap_buil*
-  .text._ZN4core3ptr70drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr73drop_in_place$LT$clap_buil*
-  .text._ZN4core3ptr75drop_in_place$LT$clap_buil*
-  .text._ZN4core3ptr83drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr89drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr92drop_in_place$LT$clap_buil*
-  .text._ZN4core3ptr93drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr93drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr96drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr97drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr98drop_in_place$LT$alloc..ve*
-  .text._ZN4core3str11validations15next_code_poi*
+  .text._ZN12clap_builder7builder7command7Command10a*
+  .text._ZN12clap_builder7builder7command7Command10f*
+  .text._ZN12clap_builder7builder7command7Command14r*
+  .text._ZN12clap_builder7builder7command7Command15f*
+  .text._ZN12clap_builder7builder7command7Command21_*
+  .text._ZN12clap_builder7builder7command7Command4fi*
+  .text._ZN36_$LT$T$u20$as$u20$core..any..Any$GT$7ty*
+  .text._ZN4core3cmp5impls69_$LT$impl$u20$core..cmp.*
+  .text._ZN4core3ptr103drop_in_place$LT$core..option*
+  .text._ZN4core3ptr106drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr113drop_in_place$LT$alloc..sync.*
+  .text._ZN4core3ptr144drop_in_place$LT$clap_builder*
+  .text._ZN4core3ptr149drop_in_place$LT$clap_builder*
+  .text._ZN4core3ptr168drop_in_place$LT$alloc..boxed*
+  .text._ZN4core3ptr50drop_in_place$LT$alloc..borrow*
+  .text._ZN4core3ptr57drop_in_place$LT$$u5b$std..ffi*
+  .text._ZN4core3ptr62drop_in_place$LT$clap_builder.*
+  .text._ZN4core3ptr70drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr73drop_in_place$LT$clap_builder.*
+  .text._ZN4core3ptr75drop_in_place$LT$clap_builder.*
+  .text._ZN4core3ptr83drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr89drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr92drop_in_place$LT$clap_builder.*
+  .text._ZN4core3ptr93drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr93drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr96drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr97drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr98drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3str11validations15next_code_point*
   .text._ZN4core6option15Option$LT$T$GT$6expect*
-  .text._ZN53_$LT$F$u20$as$u20$core..str..patter*
-  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$15append_*
+  .text._ZN53_$LT$F$u20$as$u20$core..str..pattern..M*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$15append_elem*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$4push*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN68_$LT$core..option..Option$LT$T$GT$$*
-  .text._ZN70_$LT$clap_builder..builder..arg..Ar*
-  .text._ZN72_$LT$alloc..boxed..Box$LT$T$C$A$GT$*
-  .text._ZN77_$LT$clap_builder..builder..ext..Ex*
-  .text._ZN81_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN84_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u*
-  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT*
-  .text._ZN91_$LT$core..slice..iter..Iter$LT$T$G*
-  .text._ZN93_$LT$clap_builder..parser..matches.*
-  .text._ZN97_$LT$core..str..pattern..MultiCharE*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
+  .text._ZN68_$LT$core..option..Option$LT$T$GT$$u20$*
+  .text._ZN70_$LT$clap_builder..builder..arg..Arg$u2*
+  .text._ZN72_$LT$alloc..boxed..Box$LT$T$C$A$GT$$u20*
+  .text._ZN77_$LT$clap_builder..builder..ext..Extens*
+  .text._ZN81_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text._ZN84_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
+  .text._ZN91_$LT$core..slice..iter..Iter$LT$T$GT$$u*
+  .text._ZN93_$LT$clap_builder..parser..matches..mat*
+  .text._ZN97_$LT$core..str..pattern..MultiCharEqSea*
 )
 *.core.*(
-  .text._RNvMs0_NtNtCsgEmfK2I1SDS_4core3fmt3numo*
-  .text._RNvNvMNtNtCsgEmfK2I1SDS_4core3net6parse*
+  .text._RNvMs0_NtNtCsgEmfK2I1SDS_4core3fmt3numo10__*
+  .text._RNvNvMNtNtCsgEmfK2I1SDS_4core3net6parserNtB*
 )
 *.core_detect.*(
-  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3*
+  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3x865*
 )
 *.foldhash.*(
-  .text._ZN8foldhash4seed6global20generate_globa*
+  .text._ZN8foldhash4seed6global20generate_global_se*
 )
 *.hyper_util.*(
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$14gro*
 )
 *.mime.*(
-  .text._RNvMs3_NtCslNYArtu3iFV_5alloc3stre18to_*
+  .text._RNvMs3_NtCslNYArtu3iFV_5alloc3stre18to_asci*
 )
 *.parking_lot.*(
-  .text._ZN3std3sys12thread_local6native4lazy20S*
+  .text._ZN3std3sys12thread_local6native4lazy20Stora*
 )
 *.parking_lot_core.*(
-  .text._ZN16parking_lot_core11parking_lot9HashT*
+  .text._ZN16parking_lot_core11parking_lot9HashTable*
 )
 *.rand.*(
-  .text._ZN3std3sys12thread_local6native4lazy20S*
-  .text._ZN9rand_core12seedable_rng11SeedableRng*
+  .text._ZN3std3sys12thread_local6native4lazy20Stora*
+  .text._ZN9rand_core12seedable_rng11SeedableRng12tr*
 )
 *.rustc_demangle.*(
-  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str4iterNtB*
+  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str4iterNtB2_5C*
 )
 *.saphyr.*(
-  .text._RNvMsr_NtCsgEmfK2I1SDS_4core3numx16from*
+  .text._RNvMsr_NtCsgEmfK2I1SDS_4core3numx16from_asc*
 )
 *.sha2.*(
-  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3*
+  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3x865*
 )
 *.signal_hook_registry.*(
-  .text._ZN20signal_hook_registry7vec_map19VecMa*
-  .text._ZN3std4sync4once4Once9call_once28_$u7b$*
-  .text._ZN4core3ptr316drop_in_place$LT$alloc..v*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._ZN20signal_hook_registry7vec_map19VecMap$LT*
+  .text._ZN3std4sync4once4Once9call_once28_$u7b$$u7b*
+  .text._ZN4core3ptr316drop_in_place$LT$alloc..vec..*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$14gro*
 )
 *.std.*(
-  .text._RINvNtCsgEmfK2I1SDS_4core3ptr13drop_in_*
-  .text._RNCNvNtNtNtCsjrHSEGnQ3l9_3std3sys3env4u*
-  .text._RNvMNtNtNtNtNtCsjrHSEGnQ3l9_3std3sys3ne*
-  .text._RNvNtNtCsjrHSEGnQ3l9_3std6thread7curren*
-  .text._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys6random5*
-  .text._RNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thre*
-  .text._RNvNtNtNtNtNtCsjrHSEGnQ3l9_3std3sys3pal*
+  .text._RINvNtCsgEmfK2I1SDS_4core3ptr13drop_in_plac*
+  .text._RNCNvNtNtNtCsjrHSEGnQ3l9_3std3sys3env4unix6*
+  .text._RNvMNtNtNtNtNtCsjrHSEGnQ3l9_3std3sys3net10c*
+  .text._RNvNtNtCsjrHSEGnQ3l9_3std6thread7current12i*
+  .text._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys6random5linu*
+  .text._RNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thread_l*
+  .text._RNvNtNtNtNtNtCsjrHSEGnQ3l9_3std3sys3pal4uni*
 )
 *.std_detect.*(
-  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3*
+  .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3x865*
 )
 *.tokio.*(
-  .text._ZN3std4sync4once4Once15call_once_force2*
-  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT*
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
+  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
   .text._ZN4core4hash11BuildHasher8hash_one*
   .text._ZN5tokio3net3udp9UdpSocket3new*
   .text._ZN5tokio4util4rand7RngSeed3new*
   .text._ZN5tokio4util4wake19wake_by_ref_arc_raw*
   .text._ZN5tokio7runtime6driver6Driver3new*
   .text._ZN5tokio7runtime7builder7Builder3new*
-  .text._ZN5tokio7runtime7builder7Builder3new28_*
-  .text._ZN5tokio7runtime8blocking20create_block*
-  .text._ZN5tokio7runtime8blocking4pool7Spawner1*
+  .text._ZN5tokio7runtime7builder7Builder3new28_$u7b*
+  .text._ZN5tokio7runtime8blocking20create_blocking_*
+  .text._ZN5tokio7runtime8blocking4pool7Spawner10spa*
 )
 *.tokio_util.*(
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
 )
 *.toml.*(
-  .text._RNvMNtCslNYArtu3iFV_5alloc5allocNtB2_6G*
-  .text._RNvMNtNtCsgEmfK2I1SDS_4core4char7method*
-  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str6traitse*
-  .text._RNvXs_NtCslNYArtu3iFV_5alloc5allocNtB4_*
-  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6trait*
-  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB*
-  .text._ZN4core3cmp5impls69_$LT$impl$u20$core..*
-  .text._ZN4core3ptr104drop_in_place$LT$$u5b$ser*
-  .text._ZN4core3ptr112drop_in_place$LT$alloc..v*
-  .text._ZN4core3ptr117drop_in_place$LT$core..op*
-  .text._ZN4core3ptr122drop_in_place$LT$core..op*
-  .text._ZN4core3ptr140drop_in_place$LT$core..op*
-  .text._ZN4core3ptr201drop_in_place$LT$core..op*
-  .text._ZN4core3ptr39drop_in_place$LT$toml..val*
-  .text._ZN4core3ptr50drop_in_place$LT$alloc..bo*
-  .text._ZN4core3ptr62drop_in_place$LT$alloc..ve*
-  .text._ZN4core3ptr66drop_in_place$LT$toml..de.*
-  .text._ZN4core3ptr67drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr76drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr78drop_in_place$LT$core..opt*
-  .text._ZN4core3ptr88drop_in_place$LT$core..opt*
-  .text._ZN4core4iter5range110_$LT$impl$u20$core*
+  .text._RNvMNtCslNYArtu3iFV_5alloc5allocNtB2_6Globa*
+  .text._RNvMNtNtCsgEmfK2I1SDS_4core4char7methodsc8t*
+  .text._RNvXNtNtCsgEmfK2I1SDS_4core3str6traitseNtNt*
+  .text._RNvXs_NtCslNYArtu3iFV_5alloc5allocNtB4_6Glo*
+  .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
+  .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN4core3cmp5impls69_$LT$impl$u20$core..cmp.*
+  .text._ZN4core3ptr104drop_in_place$LT$$u5b$serde_s*
+  .text._ZN4core3ptr112drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr117drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr117drop_in_place$LT$core..option*
+  .text._ZN4core3ptr122drop_in_place$LT$core..option*
+  .text._ZN4core3ptr140drop_in_place$LT$core..option*
+  .text._ZN4core3ptr201drop_in_place$LT$core..option*
+  .text._ZN4core3ptr39drop_in_place$LT$toml..value..*
+  .text._ZN4core3ptr50drop_in_place$LT$alloc..borrow*
+  .text._ZN4core3ptr55drop_in_place$LT$toml..de..par*
+  .text._ZN4core3ptr62drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr66drop_in_place$LT$toml..de..des*
+  .text._ZN4core3ptr67drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr76drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr78drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr88drop_in_place$LT$core..option.*
+  .text._ZN4core4iter5range110_$LT$impl$u20$core..it*
   .text._ZN4toml2de6parser14parse_document*
   .text._ZN4toml2de6parser3key5State9close_key*
   .text._ZN4toml2de6parser3key6on_key*
   .text._ZN4toml2de6parser3key8more_key*
-  .text._ZN4toml2de6parser5array5State12finish_v*
+  .text._ZN4toml2de6parser5array5State12finish_value*
   .text._ZN4toml2de6parser5array8on_array*
   .text._ZN4toml2de6parser5value9on_scalar*
-  .text._ZN4toml2de6parser8document12descend_pat*
-  .text._ZN4toml2de6parser8document5State12finis*
-  .text._ZN5alloc11collections5btree4node173Hand*
-  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$1*
-  .text._ZN79_$LT$serde_spanned..spanned..Spanne*
-  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT*
+  .text._ZN4toml2de6parser8document12descend_path*
+  .text._ZN4toml2de6parser8document5State12finish_ta*
+  .text._ZN5alloc11collections5btree4node173Handle$L*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
+  .text._ZN79_$LT$serde_spanned..spanned..Spanned$LT*
+  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
 )
 *.toml_parser.*(
-  .text._ZN11toml_parser6parser8document10on_com*
-  .text._ZN11toml_parser6parser8document12opt_do*
-  .text._ZN11toml_parser6parser8document13on_arr*
-  .text._ZN11toml_parser6parser8document17on_exp*
-  .text._ZN11toml_parser6parser8document18ws_com*
+  .text._ZN11toml_parser6parser8document10on_comment*
+  .text._ZN11toml_parser6parser8document12opt_dot_ke*
+  .text._ZN11toml_parser6parser8document13on_array_o*
+  .text._ZN11toml_parser6parser8document17on_express*
+  .text._ZN11toml_parser6parser8document18ws_comment*
   .text._ZN11toml_parser6parser8document5value*
-  .text._ZN11toml_parser6parser8document9on_scal*
-  .text._ZN11toml_parser7decoder6scalar12ensure_*
-  .text._ZN11toml_parser7decoder6scalar13decode_*
-  .text._ZN11toml_parser7decoder6scalar15ensure_*
-  .text._ZN11toml_parser7decoder6scalar18decode_*
-  .text._ZN11toml_parser7decoder6scalar23decode_*
-  .text._ZN11toml_parser7decoder6scalar35decode_*
-  .text._ZN11toml_parser7decoder6string19decode_*
+  .text._ZN11toml_parser6parser8document9on_scalar*
+  .text._ZN11toml_parser7decoder6scalar12ensure_floa*
+  .text._ZN11toml_parser7decoder6scalar13decode_symb*
+  .text._ZN11toml_parser7decoder6scalar15ensure_dec_*
+  .text._ZN11toml_parser7decoder6scalar18decode_zero*
+  .text._ZN11toml_parser7decoder6scalar23decode_floa*
+  .text._ZN11toml_parser7decoder6scalar35decode_date*
+  .text._ZN11toml_parser7decoder6string19decode_basi*
 )
-*(.text.unlikely.*)
+*(.text.startup.* .text.unlikely.*)
 /* all others */
 *(.text .text.*)
 } }

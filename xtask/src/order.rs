@@ -14,14 +14,17 @@ use crate::{cache, gateway, root};
 
 const SCRIPT: &str = "link/order.ld";
 /// So much of a name is kept. It makes the script short, and takes new neighbours along.
-const PREFIX: usize = 40;
+const PREFIX: usize = 44;
+/// The same for a name that is looked for in all objects.
+const PREFIX_ANYWHERE: usize = 100;
 /// Linux maps a file in pieces of this size.
 const PIECE: u64 = 64 << 10;
 /// The script is outdated when the code that ran lies in more.
 const TOUCHED_MAX: u64 = 8 << 20;
 /// Every timer of an idle gateway fires in this time.
 const REST: Duration = Duration::from_secs(11);
-const SETTINGS: &[&str] = &["limits.max_queue_time=0s", "cluster.membership.probe_timeout=30s"];
+const SETTINGS: &[&str] =
+    &["limits.max_queue_time=0s", "cluster.membership.probe_timeout=30s", "cluster.member_id=one"];
 
 /// A function of the binary.
 struct Function {
@@ -42,7 +45,7 @@ pub fn write() -> Result<()> {
     let (ran, functions) = (watch(REST)?, functions()?);
     let patterns = |names: &BTreeSet<String>| -> BTreeSet<_> {
         let found = functions.iter().filter(|function| names.contains(&function.name));
-        found.map(|function| (function.object.as_deref(), pattern(&function.name))).collect()
+        found.map(|function| (function.object.as_deref(), function.pattern())).collect()
     };
     let (idle, busy) = (patterns(&ran.without_calls), patterns(&ran.with_calls));
     let mut script = String::from(
@@ -62,8 +65,9 @@ pub fn write() -> Result<()> {
             writeln!(script, "*{file}(\n{sections})")?;
         }
     }
-    // Functions that are marked as cold have sections of another name, and many of them run once.
-    script.push_str("*(.text.unlikely.*)\n/* all others */\n*(.text .text.*)\n} }\n");
+    // Constructors and functions that are marked as cold have sections of other names; many run once.
+    script
+        .push_str("*(.text.startup.* .text.unlikely.*)\n/* all others */\n*(.text .text.*)\n} }\n");
     Ok(std::fs::write(root().join(SCRIPT), script)?)
 }
 
@@ -140,18 +144,26 @@ fn functions() -> Result<Vec<Function>> {
     Ok(functions)
 }
 
-/// What of a name stays the same from build to build.
-fn pattern(name: &str) -> String {
-    let name = name.split_once(".llvm.").map_or(name, |(name, _)| name);
-    let path = name.rsplit_once("17h").map_or(name, |(path, _hash)| path);
-    format!("{path:.PREFIX$}*")
+impl Function {
+    /// What of its name stays the same from build to build.
+    fn pattern(&self) -> String {
+        let name = self.name.split_once(".llvm.").map_or(&*self.name, |(name, _)| name);
+        let path = name.rsplit_once("17h").map_or(name, |(path, _hash)| path);
+        let kept = if self.object.is_some() { PREFIX } else { PREFIX_ANYWHERE };
+        format!("{path:.kept$}*")
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Function;
+
     #[test]
     fn a_pattern_has_no_hash() {
-        assert_eq!(super::pattern("_ZN2h24poll17h0123456789abcdefE.llvm.42"), "_ZN2h24poll*");
-        assert_eq!(super::pattern("mi_free"), "mi_free*");
+        let pattern = |name: &str| {
+            Function { object: None, name: name.to_owned(), addresses: 0..0 }.pattern()
+        };
+        assert_eq!(pattern("_ZN2h24poll17h0123456789abcdefE.llvm.42"), "_ZN2h24poll*");
+        assert_eq!(pattern("mi_free"), "mi_free*");
     }
 }

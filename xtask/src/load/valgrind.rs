@@ -7,16 +7,19 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use super::Rig;
-use crate::gateway;
+use crate::{gateway, root};
 
-/// A script that runs the binary. The last of the `options` gets the file `out` in `folder`.
+/// A script that runs the binary with the shipped file. The last of the `options` gets the file `out` in `folder`.
 pub fn under_valgrind(folder: &Path, options: &str) -> Result<PathBuf> {
     std::fs::create_dir_all(folder)?;
     let (script, out, binary) =
         (folder.join("beegate"), folder.join("out"), gateway::build()?.canonicalize()?);
+    let config = root().join("config.toml");
     std::fs::write(
         &script,
-        format!("#!/bin/sh\nexec valgrind {options}={out:?} {binary:?} \"$@\"\n"),
+        format!(
+            "#!/bin/sh\nexec valgrind {options}={out:?} {binary:?} --config {config:?} \"$@\"\n"
+        ),
     )?;
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755))?;
     Ok(script)
