@@ -172,7 +172,42 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header4name10HeaderName14from_lowercase*
   .text._ZN4http6header4name9parse_hdr*
   .text._ZN55_$LT$str$u20$as$u20$serde_json..value..index..Index$GT$15index_or_insert*
-  .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*
+  .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*eb9eba78bd1e924c*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*066d6ceb8b970205*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0ad618e432ed86fc*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0f2327d277653d51*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0f79890b7d88f8ff*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*138099a7732110b1*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*17e1d54c237eb0e0*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*335cb9c2453ff7cc*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3e269ecd7d30f550*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*56cb91dd81441f54*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*6a94890a438c3d73*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8242d7e5d9cf9a57*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*95fd4577335d1b78*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*a9ffa46a3411f77b*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*b8389b9645bfd821*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*cd308a7be93841ec*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d9d3274183c97de9*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*ecaf35ffeaee2926*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*ed9cfd4710bc5084*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*fe9016c5535bfcd3*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*ff32cef69060b209*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*039d1e13f94eaf2b*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*045085244de75bbc*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*14fa444049e836f3*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*1a7d4354839ae7bc*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*210906c880aa705c*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*57da947d0b27e38f*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5aa1a9ca044492ee*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5d9edc658f380853*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*657d1082178c3256*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*818abbd6ecace5c2*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*838ea504a9b9a96e*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*8f6e25f8f44feb3a*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b69bc840cfa8ae80*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cea047b7ac2ed06b*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cf64a9733fd25e8b*
   .text._ZN5bytes5bytes13static_to_mut*
   .text._ZN5bytes5bytes5Bytes15copy_from_slice*
   .text._ZN5bytes5bytes5Bytes9slice_ref*
@@ -242,6 +277,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN98_$LT$beegate_actors..topology..observe..TopologyState$u20$as$u20$beegate_actors..cell..Observe$*
   .text._ZN98_$LT$beegate_wire..sbe..stream..AddStreamRequest$u20$as$u20$beegate_wire..sbe..layout..Message$*
   .text._ZN99_$LT$beegate_wire..sbe..stream..PushStreamRequest$u20$as$u20$beegate_wire..sbe..layout..Message*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*9277e614ae8ef161*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*a75dff8daffb5849*
   .text._mi_deferred_free*
   .text._mi_os_purge_ex*
   .text._mi_prim_decommit*
@@ -253,6 +290,7 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_arena_page_at_slice*
   .text.mi_arena_purge.isra.0*
   .text.mi_arena_try_claim_abandoned*
+  .text.mi_bbitmap_chunkmap_try_clear.isra.0*
   .text.mi_bitmap_clear_once_set*
   .text.mi_bitmap_try_find_and_claim*
   .text.opendir*
@@ -321,8 +359,14 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
   .text._ZN58_$LT$$LP$$RP$$u20$as$u20$beegate_actors*
   .text._ZN5alloc11collections5btree3map5entry30Occu*
-  .text._ZN5alloc11collections5btree4node29Balancing*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc11collections5btree4node29Balancing*0ccdd777860bdd2b*
+  .text._ZN5alloc11collections5btree4node29Balancing*34cc17016cf648a0*
+  .text._ZN5alloc11collections5btree4node29Balancing*abeb8dfa3eb3b25e*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*264503e91b4c99f6*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*29aa010c3e775bf9*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*7438953603571f2d*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*c203c5dc29234835*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*e6a666a51d17ca28*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
   .text._ZN89_$LT$serde_json..value..ser..SerializeM*
@@ -363,7 +407,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4grpc8response8Response4send*
   .text._ZN11beegate_api4http10connection8LastWord4s*
   .text._ZN11beegate_api4http13serve_guarded28_$u7b$*
-  .text._ZN11beegate_api4http2v217process_instances6*
+  .text._ZN11beegate_api4http2v217process_instances6*1a3093fb74707273*
   .text._ZN11beegate_api4http2v217process_instances7*
   .text._ZN11beegate_api4http4body7collect28_$u7b$$u*
   .text._ZN11beegate_api4http4json4read8document*
@@ -405,16 +449,19 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_metrics4text10Exposition6sample*
   .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*
   .text._ZN2h25codec12framed_write24FramedWrite$LT$T*
-  .text._ZN2h25proto10connection22DynConnection$LT$B*
+  .text._ZN2h25proto10connection22DynConnection$LT$B*24516fb279b1fe1c*
   .text._ZN2h25proto10connection27Connection$LT$T$C$*
-  .text._ZN2h25proto7streams10prioritize10Prioritize*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*22ab25fbb6a0e442*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*7f092d3a9829d763*
   .text._ZN2h25proto7streams4send4Send12send_headers*
   .text._ZN2h25proto7streams7streams18StreamRef$LT$B*
   .text._ZN2h25proto7streams7streams19DynStreams$LT$*
   .text._ZN2h25proto7streams7streams7Actions33reset_*
   .text._ZN2h26server21SendResponse$LT$B$GT$13send_r*
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
-  .text._ZN4core3ops8function6FnOnce9call_once*
+  .text._ZN4core3ops8function6FnOnce9call_once*4f142c7e36bd66eb*
+  .text._ZN4core3ops8function6FnOnce9call_once*e1c5b923f13680c5*
+  .text._ZN4core3ops8function6FnOnce9call_once*eae1bd2500e313ff*
   .text._ZN4core3ptr100drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr103drop_in_place$LT$h2..proto..s*
   .text._ZN4core3ptr104drop_in_place$LT$beegate_acto*
@@ -513,7 +560,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header3map18HeaderMap$LT$T$GT$17try*
   .text._ZN4http6header4name14StandardHeader6as_str*
   .text._ZN4slab13Slab$LT$T$GT$9insert_at*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*9353f84841a3defc*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*967d345af61c6cf8*
   .text._ZN5alloc11collections9vec_deque21VecDeque$L*
   .text._ZN5alloc3vec16in_place_collect18from_iter_i*
   .text._ZN5prost8encoding6string5merge*
@@ -521,9 +569,18 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5prost8encoding6varint13encode_varint*
   .text._ZN5prost8encoding6varint19decode_varint_sli*
   .text._ZN5tokio7runtime4task3raw15try_read_output*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*b2d02c07d5538aad*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*e84a731c3df59fb8*
+  .text._ZN5tokio7runtime4task3raw4poll*2ac997d9277133c3*
+  .text._ZN5tokio7runtime4task3raw4poll*57e19d5d1b909256*
+  .text._ZN5tokio7runtime4task3raw4poll*b150384bc6f3b15a*
+  .text._ZN5tokio7runtime4task3raw4poll*f9971d518541a917*
   .text._ZN5tokio7runtime4task3raw7dealloc*
   .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*15c03796200a23ac*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*43b0812cdb0eee85*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*932d37c64261957c*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*9f1f684e2c971e5e*
   .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
   .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$*
   .text._ZN78_$LT$beegate_proto..gateway..BrokerInfo*
@@ -537,6 +594,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN98_$LT$$RF$mut$u20$serde_json..de..Deseri*
   .text._ZN98_$LT$beegate_api..proxies..opening..Ear*
   .text._ZN99_$LT$beegate_api..http..socket..Timeout*
+  .text._ZN9actix_web7handler15handler_service28_$u7*4dd209c31c2af024*
 )
 *.beegate_auth.*(
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
@@ -583,10 +641,27 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr61drop_in_place$LT$beegate_routi*
   .text._ZN4core3ptr81drop_in_place$LT$alloc..vec..V*
   .text._ZN4core4hash11BuildHasher8hash_one*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*034c0c08fdc99a58*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*09a81b7aaf430382*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*2bf1bbf95078c4b4*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*4c03694e56650f6f*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*72306c27334d5fe3*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*8456a503ade8d39c*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*b8318ca09d4c203a*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*d25c27c7d674aca2*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*fd5e44b86bf28277*
   .text._ZN5alloc11collections5btree3map5entry28Vaca*
-  .text._ZN5alloc11collections5btree4node29Balancing*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc11collections5btree4node29Balancing*0816c3e63072a09c*
+  .text._ZN5alloc11collections5btree4node29Balancing*162a234340932d5b*
+  .text._ZN5alloc11collections5btree4node29Balancing*618b0055e82dc86d*
+  .text._ZN5alloc11collections5btree4node29Balancing*c5f1ba2f9bf23516*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*42361502bf052a02*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*651d82a3200842bc*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*780615e86c3ea58a*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*7f9e948bdbf59bea*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*8c0f7fb1679f1379*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*9aa9c9db78480961*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*e04da9eaf48fe273*
   .text._ZN5alloc11collections5btree6search142_$LT$i*
   .text._ZN5alloc11collections5btree6search91_$LT$im*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
@@ -610,7 +685,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN12beegate_wire7msgpack6writer8put_uint*
   .text._ZN4core3ptr128drop_in_place$LT$core..option*
   .text._ZN4core3ptr93drop_in_place$LT$core..option.*
-  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*
+  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*1ec7ea74a6ba11c7*
+  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*62fcc543d746356a*
+  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*a12961da7f62ab79*
+  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*cbe59f3296ce339a*
 )
 *.bytes.*(
   .text._ZN5bytes5bytes11static_drop*
@@ -627,7 +705,7 @@ OVERWRITE_SECTIONS { .text : {
 *.h2.*(
   .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text._ZN2h25frame4head4Head6encode*
-  .text._ZN2h25frame7headers11HeaderBlock13into_enco*
+  .text._ZN2h25frame7headers11HeaderBlock13into_enco*cdf139e913245be4*
   .text._ZN2h25frame7headers11HeaderBlock4load*
   .text._ZN2h25frame7headers11HeaderBlock4load28_$u7*
   .text._ZN2h25frame7headers24calculate_headermap_si*
@@ -841,7 +919,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN291_$LT$actix_http..requests..request..Request$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$dyn$u20$*
   .text._ZN38_$LT$u64$u20$as$u20$itoa..Unsigned$GT$3fmt*
   .text._ZN3mio3net3tcp6stream9TcpStream7connect*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*07db1b90a324f8f5*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*6215a805dc9f6fdb*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*66c0914983021a35*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8f52ad349b1b37b4*
   .text._ZN49_$LT$log..Level$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$12strip_prefix*
   .text._ZN4http3uri3Uri11from_shared*
@@ -858,8 +939,28 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN59_$LT$actix_http..date..Date$u20$as$u20$core..fmt..Write$GT$9write_str*
   .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*
   .text._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0c7ce701553b1de9*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*16ceba9d3828fb28*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*299c7953621fb685*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*322ac7a6f53031d1*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4318ca6e11c5c067*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*49810b4cce0a4342*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4ab51499d4244e7b*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4c260aa4a6511888*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4f377cb08e271754*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*638425ef40be7a0c*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8dbc7f6dd5c9b678*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d235971e04202429*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d45e554d58365a75*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0562665efd0b26d4*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2c10ad48a1b9ffdc*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2e39a186a5a0b363*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3069417e9b3ccbd4*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3619bc2e602fc90d*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5fa2ca4e41b00e8a*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9ddd1bd634513aa9*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb14719d93a8473f*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*dcc4612063e1c85b*
   .text._ZN5bytes5bytes20promotable_even_drop*
   .text._ZN5bytes5bytes21promotable_even_clone*
   .text._ZN5bytes9bytes_mut13shared_v_drop*
@@ -936,7 +1037,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN97_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..ops..drop..Drop$G*
   .text._ZN9actix_web11app_service19AppInitServiceState3new*
   .text._ZN9actix_web4rmap11ResourceMap6finish*
-  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*f8e225425613dc29*
   .text.__cxa_thread_atexit_impl*
   .text.__errno_location*
   .text.__mi_stat_counter_increase*
@@ -1012,6 +1113,7 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_bchunk_try_find_and_clear8*
   .text.mi_bchunk_try_find_and_clearNX*
   .text.mi_bin*
+  .text.mi_bitmap_chunkmap_try_clear.isra.0*
   .text.mi_bitmap_clear*
   .text.mi_bitmap_clearN*
   .text.mi_bitmap_popcountN*
@@ -1225,7 +1327,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5actix7address5queue14Queue$LT$T$GT$8pop_*
   .text._ZN5actix7address7channel24AddressReceiver$L*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*00373a71ef96d69e*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*22cc28829345c5ad*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*591b7ee82ccb0751*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*e4fcb6e37cc5b56c*
   .text._ZN5alloc11collections5btree3map5entry22Entr*
   .text._ZN5alloc11collections5btree3set21BTreeSet$L*
   .text._ZN5alloc3str17join_generic_copy*
@@ -1245,7 +1350,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio7runtime4task3raw15try_read_output*
   .text._ZN5tokio7runtime4task3raw17drop_abort_handl*
   .text._ZN5tokio7runtime4task3raw21drop_join_handle*
-  .text._ZN5tokio7runtime4task3raw4poll*
+  .text._ZN5tokio7runtime4task3raw4poll*7d4ccf7c47e2db7f*
+  .text._ZN5tokio7runtime4task3raw4poll*e8e26eb41a3eca00*
   .text._ZN5tokio7runtime4task3raw8schedule*
   .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
   .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
@@ -1368,17 +1474,18 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4sync9semaphore9Semaphore13acquire_*
   .text._ZN5tokio4task5local11spawn_local*
   .text._ZN5tokio4task5local7Context5spawn*
-  .text._ZN5tokio7runtime4task3raw4poll*
+  .text._ZN5tokio7runtime4task3raw4poll*1862cc4e04764b65*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*2157132c69d49aa9*
   .text._ZN72_$LT$core..pin..Pin$LT$P$GT$$u20$as$u20*
   .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
-  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*22883c72549d8557*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*ef4b67a666925f05*
   .text._ZN92_$LT$tokio_util..either..Either$LT$L$C$*
   .text._ZN94_$LT$tokio_util..either..Either$LT$L$C$*
   .text._ZN99_$LT$actix_service..boxed..ServiceWrapp*
   .text._ZN99_$LT$alloc..collections..btree..map..BT*
-  .text._ZN9actix_web7handler15handler_service28_$u7*
+  .text._ZN9actix_web7handler15handler_service28_$u7*be3c90cc83d7a1e0*
   .text._ZN9actix_web8response7builder19HttpResponse*
   .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
@@ -1467,7 +1574,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr91drop_in_place$LT$alloc..vec..i*
   .text._ZN4core3ptr97drop_in_place$LT$alloc..collec*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*22bbf482149c3846*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN73_$LT$beegate_wire..swim..member..Member*
@@ -1755,6 +1862,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh11starts_withCs4X4t9plMPHF_9addr2line*
   .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh9ends_withCs4X4t9plMPHF_9addr2line*
   .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc7contextNtB2_7Context3new*
+  .text._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync5mutex5futexNtB2_5Mutex14lock_contended*
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6thread4unixNtB5_6Thread3new*
   .text._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVecTNtNtNtCsjrHSEGnQ3l9_3std3ffi6os_str8OsStringBN_E*
   .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner11finish_growCsduwmD7cSIQq_5gimli*
@@ -1784,19 +1892,60 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3net11socket_addrNtB5_10SocketAddrNtNtB9_3fmt7Display3fmt*
   .text._RNvXs4_NtNtCsgEmfK2I1SDS_4core3net6parserNtNtB7_7ip_addr8Ipv6AddrNtNtNtB9_3str6traits7FromStr8from_*
   .text._RNvXs4_NtNtCsjrHSEGnQ3l9_3std3net11socket_addrTRetENtB5_13ToSocketAddrs15to_socket_addrs*
-  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*
-  .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*0a2df6d19e758937*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*111177edd9980c96*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*3c6be4dafec89ea3*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*481501b4e00a6805*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*4e4a90d4c63a2b59*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*5f4d97f24e73ad3b*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*5f5a0c1888a1115a*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*79899937b7fe14fc*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*8392680ca5000abf*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*947db8af82182a94*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*9f234b2bedfb013c*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*aa3301876d21e450*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*ae72cd3c128a1723*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*afb5c0a036b1c809*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*c82fb95f13fe2c43*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*d37470e182ea5162*
+  .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*4b97fc46217ec3d1*
+  .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*784a767df3f4c22c*
   .text._ZN104_$LT$core..iter..adapters..copied..Copied$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
   .text._ZN104_$LT$toml_parser..parser..event..RecursionGuard$u20$as$u20$toml_parser..parser..event..EventRe*
   .text._ZN106_$LT$clap_builder..util..flat_map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator..*
-  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*
-  .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*0995e614577df2af*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*0a831decc50441ce*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*0d0de2409f10db9a*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*38bbe47130cf90b9*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*6cb4f007271ebb93*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*955654c90cae40f7*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*a25c871a5854bb33*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*c8232b75f2e68549*
+  .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*9cc927ba43d3d3dd*
+  .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*d7753a615199a90a*
   .text._ZN107_$LT$beegate_config..base_path..BasePath$u20$as$u20$core..convert..TryFrom$LT$alloc..string..S*
   .text._ZN108_$LT$alloc..collections..btree..map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator*
   .text._ZN108_$LT$toml_parser..parser..event..ValidateWhitespace$u20$as$u20$toml_parser..parser..event..Eve*
   .text._ZN109_$LT$clap_builder..util..flat_map..IterMut$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterato*
   .text._ZN10actix_http10extensions10Extensions6extend*
-  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*0cd95920cef2cd96*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*154980d7f731e1a5*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*1f8533d61b30d47a*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*2e76814802304d08*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*4f5fb69c64f71aa8*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*52e820fc8245bd7f*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*5600a29315d638fa*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*67539c036c09b0cc*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*6af5285e83a1022d*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*7db9d248ab795d00*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*7eea73944d4ce2fc*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*97b1b7a4cd0a856f*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*a774dd958210e8e7*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*ac75cf95b09eb09f*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*ae3906a21793c42b*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*c0e758a211c53063*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*dae926ff14c46aa6*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*eeb1b6d667dd936d*
   .text._ZN116_$LT$alloc..collections..btree..map..IntoIter$LT$K$C$V$C$A$GT$$u20$as$u20$core..iter..traits..*
   .text._ZN118_$LT$alloc..vec..Vec$LT$toml_parser..parser..event..Event$GT$$u20$as$u20$toml_parser..parser..*
   .text._ZN118_$LT$clap_builder..parser..matches..arg_matches..Values$LT$T$GT$$u20$as$u20$core..iter..traits*
@@ -2038,8 +2187,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN241_$LT$$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_confi*
   .text._ZN3mio3net3tcp8listener11TcpListener4bind*
   .text._ZN3mio3net3udp9UdpSocket4bind*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*3e9af41877020609*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*5aa145518bc89f2b*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*ca9070aea981de85*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10initialize*
-  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*4e71209fcae3d4dc*
   .text._ZN4core3cmp21default_chaining_impl*
   .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*
   .text._ZN4core3ptr25swap_nonoverlapping_bytes26swap_nonoverlapping_chunks*
@@ -2051,22 +2203,25 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core4iter8adapters11try_process*
   .text._ZN4core5error5Error5cause*
   .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$15partition_point*
-  .text._ZN4core5slice4sort6shared5pivot11median3_rec*
+  .text._ZN4core5slice4sort6shared5pivot11median3_rec*c3094f89007225a3*
   .text._ZN4core5slice4sort6shared9smallsort11insert_tail*
-  .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*
-  .text._ZN4core5slice4sort6shared9smallsort12sort8_stable*
-  .text._ZN4core5slice4sort6shared9smallsort18small_sort_general*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*0efeb52ee6ec3d75*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*dc9f82dd3cdfa185*
+  .text._ZN4core5slice4sort6shared9smallsort12sort8_stable*d8a862d9c302d8ab*
+  .text._ZN4core5slice4sort6shared9smallsort18small_sort_general*6872d0501bc516fd*
   .text._ZN4core5slice4sort6shared9smallsort19bidirectional_merge*
-  .text._ZN4core5slice4sort6shared9smallsort25insertion_sort_shift_left*
+  .text._ZN4core5slice4sort6shared9smallsort25insertion_sort_shift_left*f7d5a05f884d14ec*
   .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*
-  .text._ZN4core5slice4sort6stable14driftsort_main*
+  .text._ZN4core5slice4sort6stable14driftsort_main*0c6f3b3502cf1507*
+  .text._ZN4core5slice4sort6stable14driftsort_main*111b37688a455ecc*
   .text._ZN4core5slice4sort6stable5drift10create_run*
-  .text._ZN4core5slice4sort6stable5drift4sort*
-  .text._ZN4core5slice4sort6stable9quicksort9quicksort*
-  .text._ZN4core5slice4sort8unstable7ipnsort*
+  .text._ZN4core5slice4sort6stable5drift4sort*cad0c8fc56c770d3*
+  .text._ZN4core5slice4sort6stable9quicksort9quicksort*80f48e3ef865cd25*
+  .text._ZN4core5slice4sort6stable9quicksort9quicksort*e7a6affbd6e923b6*
+  .text._ZN4core5slice4sort8unstable7ipnsort*ea30bc48e243d6b8*
   .text._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*
   .text._ZN4core5slice4sort8unstable9quicksort9partition*
-  .text._ZN4core5slice4sort8unstable9quicksort9quicksort*
+  .text._ZN4core5slice4sort8unstable9quicksort9quicksort*30065d7d0129bbbb*
   .text._ZN4toml2de12deserializer12Deserializer5parse*
   .text._ZN4toml2de12deserializer5table14TableMapAccess3new*
   .text._ZN4toml2de6parser7dearray7DeArray4push*
@@ -2080,10 +2235,15 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$12remove_entry*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$3get*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$5entry*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*2d8aa3d497b53574*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*9f2673e1e27ebdc5*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*ed2b0c66f8e55a38*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$7get_mut*
-  .text._ZN5alloc11collections5btree3map25IntoIter$LT$K$C$V$C$A$GT$10dying_next*
-  .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$12insert_entry*
+  .text._ZN5alloc11collections5btree3map25IntoIter$LT$K$C$V$C$A$GT$10dying_next*0cf858e6e5adf1aa*
+  .text._ZN5alloc11collections5btree3map25IntoIter$LT$K$C$V$C$A$GT$10dying_next*b81f0493ac614e58*
+  .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$12insert_entry*1cb4af698b4d59cb*
+  .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$12insert_entry*3dc9a49b7a4ec343*
+  .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$12insert_entry*53063226274bbe44*
   .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$6insert*
   .text._ZN5alloc11collections5btree4node115NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*
   .text._ZN5alloc11collections5btree4node117NodeRef$LT$alloc..collections..btree..node..marker..Owned$C$K$C$*
@@ -2094,7 +2254,15 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree4node13move_to_slice*
   .text._ZN5alloc11collections5btree4node171Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
   .text._ZN5alloc11collections5btree4node208Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
-  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*09fb00f3de12f50f*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*17222362998ae15f*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*18e034cca8775dc5*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*22751dc4e28d95fe*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*5beb530f52355d67*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*82c1b6e753b8e5e5*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*a8d7a66bdec6c105*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*becff07117022490*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*d92793a95b51bb17*
   .text._ZN5alloc11collections5btree4node212Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
   .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
   .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*
@@ -2106,12 +2274,54 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree8navigate75LazyLeafRange$LT$alloc..collections..btree..node..marker..Dyi*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$10try_remove*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*
-  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*77680022f43b9e72*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*8da6ccdb9fb68e8c*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*8dec627344284b49*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*9c26a1d6b9e6184e*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*aa9cf8b296d9de90*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*f08ed3296a747b84*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*fc6ea5eadffa1573*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$6remove*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$7reserve*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*24face387e1a772c*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*25b309c1b7c350cf*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2793fdca1a4189e4*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*28fb85a50eb10ecf*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*51cd29d776faf2fb*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*542e85f56758b07a*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*56a5871ef940c239*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a2f93ddb7a5cb38*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*cda7ac1dcc233f08*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*e1dfbc4ba1c0f70e*
   .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$13new_uninit_in*
   .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$17try_new_uninit_in*
   .text._ZN5alloc6borrow12Cow$LT$B$GT$10into_owned*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*06b81485cfec3950*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*1fb4e17481a18751*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*23d964a1d69f02e5*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*25b38b44d435e9db*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2735a35c562c72ff*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*289261b6810c287f*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*357e661872722c17*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3f9b43ca6cb91af7*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*42813e807494e135*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*4bd330d35bace767*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*599f5d57ba493fc4*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*59b0379594ba256e*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*626e4017c81daed7*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*644ef81b1e5ccdb4*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*649ca45734282836*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*6649e9eeb8cafad5*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*8d78b8cd45cc347f*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*a0f45547e85b563a*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b4c144629b3501c2*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b73d57db22a277a7*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b95d14cd433100b1*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb19ae16bf800205*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*d8dd443ec3d3a7f3*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*eaaaf7bf4e928e6b*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*f5bd372089b40057*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*f96a3c24df9bb1f2*
   .text._ZN5tokio4task5local8LocalSet3new*
   .text._ZN5tokio4util4rand2rt16RngSeedGenerator9next_seed*
   .text._ZN5tokio6signal4unix6signal*
@@ -2120,10 +2330,99 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio7runtime7metrics6worker13WorkerMetrics13set_thread_id*
   .text._ZN63_$LT$log..LevelFilter$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
   .text._ZN66_$LT$alloc..borrow..Cow$LT$B$GT$$u20$as$u20$core..clone..Clone$GT$5clone*
-  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*1be5bb4aa4e2ae69*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*2758481084637bb4*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*32629b073f798b2a*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*348357627e43228d*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*45c2bdcde68695ed*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*5104d7647a976b49*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*67cf7ccb4864e420*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*729f532fde974679*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*7d7358411821aeed*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*7d84d3e5143ee819*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*8f97450605ef143f*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*9a4420dcf794403c*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*a135e020dcc0cb66*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*af8ef581545eb002*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*eccdca3e75e6b657*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*f076c90692f0cf1c*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*f3eba8cc8a19e561*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*f9c9d95d1b3e235a*
   .text._ZN67_$LT$beegate_model..ids..MemberId$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN67_$LT$std..ffi..os_str..OsStr$u20$as$u20$clap_lex..ext..OsStrExt$GT$10split_once*
-  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*08319b9d42dc01a6*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*0b0621bb9fcef0e8*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*0ff365bd345fbe1e*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*111219788d553c51*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*1b4be7939005e186*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*238651dbf4121178*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*2959455e4af0c2b9*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*2ab3d124dd6a7e13*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*2c65f919ae94ab62*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*2daf22b8555f748a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*309753112bc8f4fe*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*31acd1923f2bbe60*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*32cca54abd34ec96*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*33160e7635934f3f*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*37e1082a87a766f1*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*3a66b35a4d88c10a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*3bc2812df17f176d*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*3cbf6925c7478a77*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*4192813f431577b4*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*44dd3c3560665917*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*4792a7f910709c62*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*4a0402e946931a89*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*4f8e6dbdc43f50e9*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*544730fcf339db08*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*547a9164af8f5414*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*55ff34d8b3dca07c*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*578f758293b96a52*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*5f76ea31dc7a4a1f*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*5ffd8c601c744cf9*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*62f6f4886cf5db99*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*719a9d43e26909d5*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*72caa51678c996ee*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*784ac381d2b2a44f*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*79a1b7489801fe6d*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*7bfb8905ca0a659c*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*7f85622dea3fe5c4*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*7fd7b861858cca17*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*81104ac416a8d359*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*8191ce2f26b43f9a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*81a552263e0b5bb0*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*8290149093fb92ea*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*85c9ff502bb7e1f7*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*868bd87d98760b0b*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*8aa3c2020af45b69*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*90b5b89e98698efa*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*93286472b2da6166*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*97f06bdabed5d6de*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*98490b4a9ca57a5a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*98ffd5b87c24c8a0*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*9b6991fe324e3a52*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*9bff4409c00c5b50*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*a96fff397b7c44b5*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*a9c3ba1937dd90c9*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*acc2c9935788f2bd*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*ae0968bd1d11d7fe*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*b572a88c6f681446*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*b8509694dc22f11a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*b8f7c52762496b72*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*b9d0f480772c4d91*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*bba1fc3a8c577341*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*be2c1712dea6f3c8*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*bf4172ca4b1b85fa*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*c3e85f00cc18f9ab*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*c86e2da03a7cdcbc*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*cd143d5aa7c6e898*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*e16f0cbbcd7a4603*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*e4d50d89d0f3cad8*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*e6175e7b40c3d847*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*ea32d9447d8b70a8*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*ed93b39189190fae*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*f047c4d8c51208aa*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*f340aaa9a059f85a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*fad402b0b8a8e306*
   .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*
   .text._ZN71_$LT$mio..net..udp..UdpSocket$u20$as$u20$mio..event..source..Source$GT$8register*
   .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$10parse_ref_*
@@ -2134,8 +2433,63 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN73_$LT$tokio..signal..unix..OsStorage$u20$as$u20$core..default..Default$GT$7default*
   .text._ZN74_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..actor..Actor$GT$7started*
   .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$13next_key_seed*
-  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*
-  .text._ZN74_$LT$toml..value..SeqDeserializer$u20$as$u20$serde_core..de..SeqAccess$GT$17next_element_seed*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*027a1a50d5d657a7*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*0303a3c2946d9346*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*04f0d0cece3c5aea*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*072c9cac16260293*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*08ec43c8675b98d3*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*129e3b9508988842*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*1794e1552c43ed6e*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*20ae00bf44952400*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*21e268eed8009163*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*2968c26c78177831*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*3e0fb2556eb6d40e*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*4765afdfded6cc94*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*48d50502f25b6874*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*54c34a5a0c603bd9*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*54ee231e5808b47f*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*587f9d5e3f316bc2*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*5e58decda8edbb53*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*612f49511cdd98b3*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*664cd8821d10eb6c*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*6aca642cc9b734d7*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*77706afa1bdbbf7a*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*78bd8c0bd2b0dc63*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*8832deba2fe6c361*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*90af2ff0c3bf5ca5*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*933d99948c396f56*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*986cd937b66fbbac*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*9985a9f0f3fae4b3*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*a0742b855ecf0b76*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*aaa149f0f4aae56b*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*adad1a92c38952b6*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*b0b2d304f86d91e3*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*b20f089261aef921*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*b66aa2569239d8de*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*b898a70d6a964a14*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*b94f022976c8bc73*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*bf21185138135058*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*c15321d890736612*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*c1d663b94d0956ec*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*c70b3a7d6db9fc3a*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*c89370865c8483b3*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*cc1d6e87855e9de8*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*d1bcca07f2fa24ed*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*d2b3b2b4a613ce9e*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*d381a61f60564722*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*d4be323cd6d3e698*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*d652658dee3199ba*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*d854851b587a0bf8*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*d8c83de678eacc3b*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*dcf9679bb194dc54*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*eb18881adaee1cb9*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*ecf43c630967209b*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*f0d48b84be476e6d*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*f32283a2543dde92*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*fb7d7aeacad52a44*
+  .text._ZN74_$LT$toml..value..SeqDeserializer$u20$as$u20$serde_core..de..SeqAccess$GT$17next_element_seed*62295715f9f06494*
+  .text._ZN74_$LT$toml..value..SeqDeserializer$u20$as$u20$serde_core..de..SeqAccess$GT$17next_element_seed*6e81d72af9005aff*
+  .text._ZN74_$LT$toml..value..SeqDeserializer$u20$as$u20$serde_core..de..SeqAccess$GT$17next_element_seed*700ec3f9db253957*
   .text._ZN75_$LT$F$u20$as$u20$clap_builder..builder..value_parser..TypedValueParser$GT$9parse_ref*
   .text._ZN75_$LT$serde_spanned..spanned..Spanned$LT$T$GT$$u20$as$u20$core..cmp..Ord$GT$3cmp*
   .text._ZN76_$LT$beegate_api..lifecycle..Lifecycle$u20$as$u20$core..default..Default$GT$7default*
@@ -2191,7 +2545,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN91_$LT$toml..de..deserializer..table..TableMapAccess$u20$as$u20$serde_core..de..MapAccess$GT$15ne*
   .text._ZN94_$LT$tokio..runtime..scheduler..current_thread..CoreGuard$u20$as$u20$core..ops..drop..Drop$GT$4*
   .text._ZN95_$LT$alloc..string..String$u20$as$u20$core..iter..traits..collect..FromIterator$LT$char$GT$$GT$*
-  .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*
+  .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*0d8ba458f5534b06*
+  .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*255014db88c77456*
   .text._ZN97_$LT$beegate_wire..record..auth..AuthInfo$u20$as$u20$beegate_wire..record..property..Property$G*
   .text._ZN97_$LT$serde_core..de..value..StringDeserializer$LT$E$GT$$u20$as$u20$serde_core..de..EnumAccess$G*
   .text._ZN97_$LT$toml..de..deserializer..array..ArrayDeserializer$u20$as$u20$serde_core..de..Deserializer$G*
@@ -2202,6 +2557,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN99_$LT$clap_builder..builder..styled_str..StyledStr$u20$as$u20$core..convert..From$LT$$RF$str$GT$*
   .text._ZN99_$LT$serde_core..de..value..CowStrDeserializer$LT$E$GT$$u20$as$u20$serde_core..de..Deserializer*
   .text._ZN9getrandom8backends27linux_android_with_fallback4init*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*0db95bd473ff670c*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*195f5367d066d21d*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*2355b5425ecfab23*
   .text._ZN9sd_notify6notify*
   .text.__libc_current_sigrtmax*
   .text.__mi_stat_adjust_decrease_mt*
@@ -2284,7 +2642,6 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_bbitmap_size*
   .text.mi_bbitmap_unsafe_setN*
   .text.mi_bchunk_xsetNC*
-  .text.mi_bitmap_chunkmap_try_clear.isra.0*
   .text.mi_bitmap_init*
   .text.mi_bitmap_size*
   .text.mi_bitmap_unsafe_setN*
@@ -2417,7 +2774,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN3std4sync4once4Once9call_once28_$u7b$$u7b*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
-  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*6b29ea10d56de835*
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*915bbce46dc93c98*
   .text._ZN4core3ptr110drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr128drop_in_place$LT$tokio..sync.*
   .text._ZN4core3ptr131drop_in_place$LT$alloc..colle*
@@ -2438,6 +2796,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr86drop_in_place$LT$beegate_actor*
   .text._ZN4core4hash11BuildHasher8hash_one*
   .text._ZN5alloc11collections5btree3fix178_$LT$impl*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*e1c5cf3b8eb04b48*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*fd3673bebf86974b*
   .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
   .text._ZN77_$LT$beegate_gossip..broker_directory..*
   .text._ZN79_$LT$beegate_actors..idempotency..Idemp*
@@ -2480,9 +2840,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core4iter8adapters11try_process*
   .text._ZN4core5slice4sort6shared5pivot11median3_re*
   .text._ZN4core5slice4sort6shared9smallsort12sort4_*
-  .text._ZN4core5slice4sort6stable5drift4sort*
+  .text._ZN4core5slice4sort6stable5drift4sort*76babeeff5d18f0e*
   .text._ZN5tokio4task5spawn5spawn*
+  .text._ZN5tokio7runtime4task3raw4poll*375ab28fde0876f2*
   .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*3eacb2e3d92bbd70*
   .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
@@ -2936,6 +3298,74 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11toml_parser7decoder6scalar23decode_floa*
   .text._ZN11toml_parser7decoder6scalar35decode_date*
   .text._ZN11toml_parser7decoder6string19decode_basi*
+)
+/* similar */
+*(
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*
+  .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
+  .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*
+  .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*
+  .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN4core5slice4sort6shared5pivot11median3_rec*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*
+  .text._ZN4core5slice4sort6shared9smallsort12sort8_stable*
+  .text._ZN4core5slice4sort6shared9smallsort18small_sort_general*
+  .text._ZN4core5slice4sort6shared9smallsort25insertion_sort_shift_left*
+  .text._ZN4core5slice4sort6stable14driftsort_main*
+  .text._ZN4core5slice4sort6stable5drift4sort*
+  .text._ZN4core5slice4sort6stable9quicksort9quicksort*
+  .text._ZN4core5slice4sort8unstable7ipnsort*
+  .text._ZN4core5slice4sort8unstable9quicksort9quicksort*
+  .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*
+  .text._ZN5alloc11collections5btree3map25IntoIter$LT$K$C$V$C$A$GT$10dying_next*
+  .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$12insert_entry*
+  .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*
+  .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*
+  .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*
+  .text._ZN74_$LT$toml..value..SeqDeserializer$u20$as$u20$serde_core..de..SeqAccess$GT$17next_element_seed*
+  .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*
+)
+*.beegate_actors.*(
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree4node29Balancing*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5tokio7runtime4task3raw4poll*
+)
+*.beegate_api.*(
+  .text._ZN11beegate_api4http2v217process_instances6*
+  .text._ZN2h25proto10connection22DynConnection$LT$B*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*
+  .text._ZN4core3ops8function6FnOnce9call_once*
+  .text._ZN4core5slice4sort6stable5drift4sort*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
+  .text._ZN5tokio7runtime4task3raw4poll*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*
+  .text._ZN9actix_web7handler15handler_service28_$u7*
+)
+*.beegate_gossip.*(
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+)
+*.beegate_routing.*(
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree4node29Balancing*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+)
+*.beegate_wire.*(
+  .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*
+)
+*.h2.*(
+  .text._ZN2h25frame7headers11HeaderBlock13into_enco*
 )
 *(.text.startup.* .text.unlikely.*)
 /* all others */

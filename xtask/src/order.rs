@@ -17,6 +17,8 @@ const SCRIPT: &str = "link/order.ld";
 const PREFIX: usize = 44;
 /// The same for a name that is looked for in all objects.
 const PREFIX_ANYWHERE: usize = 100;
+/// Bytes of unused code that a pattern without a hash may match.
+const ALONG_MAX: u64 = 8 << 10;
 /// Linux maps a file in pieces of this size.
 const PIECE: u64 = 64 << 10;
 /// The script is outdated when the code that ran lies in more.
@@ -43,18 +45,37 @@ struct Ran {
 /// Writes the script anew.
 pub fn write() -> Result<()> {
     let (ran, functions) = (watch(REST)?, functions()?);
-    let patterns = |names: &BTreeSet<String>| -> BTreeSet<_> {
-        let found = functions.iter().filter(|function| names.contains(&function.name));
-        found.map(|function| (function.object.as_deref(), function.pattern())).collect()
-    };
-    let (idle, busy) = (patterns(&ran.without_calls), patterns(&ran.with_calls));
+    let any = &ran.without_calls | &ran.with_calls;
+    let (used, mut unused): (Vec<_>, Vec<_>) =
+        functions.iter().partition(|one| any.contains(&one.name));
+    unused.sort_by_key(|function| &function.name);
+    let [mut idle, mut busy, mut similar] = [const { BTreeSet::new() }; 3];
+    for function in used {
+        let mut pattern = (function.object.as_deref(), function.pattern());
+        // Instances of generic code differ only in their hashes. Where another build has other hashes,
+        // they are still near, among the similar ones.
+        if let Some(hash) = function.hash()
+            && function.takes_along(&unused) > ALONG_MAX
+        {
+            similar.insert(pattern.clone());
+            write!(pattern.1, "{hash}*")?;
+        }
+        for (names, group) in [(&ran.without_calls, &mut idle), (&ran.with_calls, &mut busy)] {
+            if names.contains(&function.name) {
+                group.insert(pattern.clone());
+            }
+        }
+    }
     let mut script = String::from(
         "/* Written by `cargo xtask order`; see docs/development/building.md. */\n\
          OVERWRITE_SECTIONS { .text : {\n",
     );
-    for (title, group) in
-        [("calls", &busy - &idle), ("both", &busy & &idle), ("start and rest", &idle - &busy)]
-    {
+    for (title, group) in [
+        ("calls", &busy - &idle),
+        ("both", &busy & &idle),
+        ("start and rest", &idle - &busy),
+        ("similar", similar),
+    ] {
         writeln!(script, "/* {title} */")?;
         let mut by_object = BTreeMap::<_, String>::new();
         for (object, pattern) in group {
@@ -145,6 +166,20 @@ fn functions() -> Result<Vec<Function>> {
 }
 
 impl Function {
+    fn hash(&self) -> Option<&str> {
+        self.name.rsplit_once("17h")?.1.get(..16)
+    }
+
+    /// Bytes of the `others`, sorted by name, that its pattern matches.
+    fn takes_along(&self, others: &[&Self]) -> u64 {
+        let pattern = self.pattern();
+        let prefix = pattern.trim_end_matches('*');
+        let first = others.partition_point(|other| *other.name < *prefix);
+        let alike = others[first..].iter().take_while(|other| other.name.starts_with(prefix));
+        let near = alike.filter(|other| self.object.is_none() || other.object == self.object);
+        near.map(|other| other.addresses.end - other.addresses.start).sum()
+    }
+
     /// What of its name stays the same from build to build.
     fn pattern(&self) -> String {
         let name = self.name.split_once(".llvm.").map_or(&*self.name, |(name, _)| name);
