@@ -12,7 +12,10 @@ fn main() -> io::Result<()> {
     if !native_linux || variable("OPT_LEVEL") != "3" {
         return Ok(());
     }
-    let order = format!("-T{}/link/order.ld", variable("CARGO_MANIFEST_DIR"));
+    // Cargo keeps the options when the project is moved, and mends only paths in this folder.
+    let script = Path::new(&variable("OUT_DIR")).join("order.ld");
+    fs::write(&script, include_str!("order.ld"))?;
+    let order = format!("-T{}", script.display());
     for option in [&order, "-Wl,-z,pack-relative-relocs"] {
         if works(option)? {
             println!("cargo::rustc-link-arg-bins={option}");
