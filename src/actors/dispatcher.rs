@@ -3,14 +3,12 @@
 //! Frontend → **dispatcher** → leader connection. Reads the cluster view, never waits. Commands
 //! between two attempts rest in one queue with one timer. Rules: [`routing`](beegate_routing).
 //!
-//! Each data thread has a dispatcher, with leader connections of its own to the first partitions
-//! (`OWN`); the others have one connection each, for all threads. So no command leaves its thread where
-//! partitions are few, and brokers do not get a connection for each thread where they are many.
+//! Each data thread has a dispatcher with leader connections of its own, so no command leaves its thread.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Context, Handler, Supervised};
@@ -19,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::alarm::Alarm;
 use super::cell::Observe;
-use super::leader::{self, Connector, LeaderHandle, Transmit};
+use super::leader::{self, Connector, LeaderHandle, Pool, Transmit};
 use super::loop_lag::LoopLag;
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{Shared, ViewChanged};
@@ -51,11 +49,6 @@ pub struct Bounced {
     pub error: GatewayError,
 }
 
-/// Partitions up to this one have a leader connection for each data thread.
-const OWN: PartitionId = PartitionId(32);
-
-type Leaders = Arc<Mutex<BTreeMap<PartitionId, LeaderHandle>>>;
-
 /// What outlives restarts of the dispatcher.
 #[derive(Clone)]
 struct DispatcherParts {
@@ -64,10 +57,7 @@ struct DispatcherParts {
     mailbox: Mailbox<Dispatcher>,
     shared: Shared,
     connector: Connector,
-    /// Its own leader connections.
-    leaders: Leaders,
-    /// Those that all threads share.
-    common: Leaders,
+    pool: Pool,
     router: Arc<Router>,
     gauges: Arc<Gauges>,
 }
@@ -119,7 +109,7 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
         true => 0,
         false => u64::from(chance::rng().next_u32()),
     };
-    let (router, common) = (Arc::new(Router::beginning_at(turn)), Leaders::default());
+    let router = Arc::new(Router::beginning_at(turn));
     let start = |thread| {
         let zero = || AtomicU64::new(0);
         let gauges = Arc::new(Gauges {
@@ -133,17 +123,16 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
         let cell = shared.register(KIND, &of_thread(thread), Arc::<Gauges>::clone(&gauges));
         let supervision = shared.supervision(DISPATCHER);
         let (shared, connector) = (shared.clone(), connector.clone());
-        let (router, common) = (Arc::clone(&router), Arc::clone(&common));
+        let router = Arc::clone(&router);
         let place = shared.spawner().nth(thread).clone();
         supervise::start(&place, cell, supervision, move |mailbox| {
-            let leaders = Leaders::default();
+            let pool = Pool::default();
             Dispatcher::new(DispatcherParts {
                 thread,
                 mailbox,
                 shared,
                 connector,
-                leaders,
-                common,
+                pool,
                 router,
                 gauges,
             })
@@ -154,11 +143,9 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
 
 impl Dispatcher {
     fn new(parts: DispatcherParts) -> Self {
-        let leaders = parts.leaders.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let leaders = leaders.into_iter().map(|(id, leader)| (id, Rc::new(leader))).collect();
         Self {
             parts,
-            leaders,
+            leaders: BTreeMap::new(),
             queue: QueueTime::default(),
             lag: LoopLag::default(),
             resting: RetryQueue::default(),
@@ -294,20 +281,13 @@ impl Dispatcher {
     fn leader(&mut self, partition: PartitionId) -> &Rc<LeaderHandle> {
         let parts = &self.parts;
         self.leaders.entry(partition).or_insert_with(|| {
-            let start = || {
-                let dispatcher = parts.mailbox.clone();
-                let retry = Arc::new(move |mut ticket: Ticket, error| {
-                    ticket.held_by(Holder::Dispatcher);
-                    dispatcher.send(Bounced { ticket, error });
-                });
-                let thread = if partition <= OWN { parts.thread } else { 0 };
-                // Those of all threads are spread over them.
-                let on = if partition <= OWN { thread } else { usize::from(partition.0) };
-                leader::start(&parts.shared, &parts.connector, retry, partition, thread, on)
-            };
-            let known = if partition <= OWN { &parts.leaders } else { &parts.common };
-            let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
-            Rc::new(known.entry(partition).or_insert_with(start).clone())
+            let dispatcher = parts.mailbox.clone();
+            let retry = Arc::new(move |mut ticket: Ticket, error| {
+                ticket.held_by(Holder::Dispatcher);
+                dispatcher.send(Bounced { ticket, error });
+            });
+            let DispatcherParts { shared, connector, thread, pool, .. } = parts;
+            Rc::new(leader::start(shared, connector, retry, partition, *thread, pool.clone()))
         })
     }
 
@@ -393,7 +373,9 @@ impl Actor for Dispatcher {
 
 impl Supervised for Dispatcher {
     fn restarting(&mut self, _: &mut Self::Context) {
-        *self = Self::new(self.parts.clone());
+        // Leader connections go on as they are.
+        let leaders = std::mem::take(&mut self.leaders);
+        *self = Self { leaders, ..Self::new(self.parts.clone()) };
     }
 }
 

@@ -106,27 +106,8 @@ where
     A: Actor<Context = Context<A>> + Supervised,
     F: FnOnce(Mailbox<A>) -> A + Send + 'static,
 {
-    // The capacity bounds nothing (ADR 0007): `do_send` ignores it.
-    let (sender, receiver) = channel::channel::<A>(16);
-    let mailbox = Mailbox::new(Addr::new(sender), cell);
-    let own = mailbox.clone();
-    let there = place.clone();
-    let spawned = place.run(move || {
-        let cell = Arc::clone(own.cell());
-        let made = caught(&cell, || make(own));
-        match made {
-            Ok(actor) => {
-                let context = Context::with_receiver(receiver).into_future(actor);
-                there.keep(Supervisor::new(context, cell, supervision));
-            }
-            Err(text) => {
-                log::error!("event=actor_not_made actor={} panic=\"{text}\"", cell.name());
-                cell.panicked(text);
-                cell.set_state(ActorState::Failed);
-            }
-        }
-    });
-    if !spawned {
+    let (mailbox, begin) = prepare(place.clone(), cell, supervision, make);
+    if !place.run(begin) {
         log::warn!(
             "event=actor_not_started actor={} cause=\"arbiter ended\"",
             mailbox.cell().name()
@@ -134,6 +115,53 @@ where
         mailbox.cell().set_state(ActorState::Stopped);
     }
     mailbox
+}
+
+/// The same when called on that place: `make` may then hold what cannot leave the thread.
+pub fn start_here<A>(
+    place: &Place,
+    cell: Arc<ActorCell>,
+    supervision: Supervision,
+    make: impl FnOnce(Mailbox<A>) -> A + 'static,
+) -> Mailbox<A>
+where
+    A: Actor<Context = Context<A>> + Supervised,
+{
+    let (mailbox, begin) = prepare(place.clone(), cell, supervision, make);
+    begin();
+    mailbox
+}
+
+/// An actor's mailbox, and what starts the actor when it is called on its place.
+fn prepare<A>(
+    place: Place,
+    cell: Arc<ActorCell>,
+    supervision: Supervision,
+    make: impl FnOnce(Mailbox<A>) -> A + 'static,
+) -> (Mailbox<A>, impl FnOnce())
+where
+    A: Actor<Context = Context<A>> + Supervised,
+{
+    // The capacity bounds nothing (ADR 0007): `do_send` ignores it.
+    let (sender, receiver) = channel::channel::<A>(16);
+    let mailbox = Mailbox::new(Addr::new(sender), cell);
+    let own = mailbox.clone();
+    let begin = move || {
+        let cell = Arc::clone(own.cell());
+        let made = caught(&cell, || make(own));
+        match made {
+            Ok(actor) => {
+                let context = Context::with_receiver(receiver).into_future(actor);
+                place.keep(Supervisor::new(context, cell, supervision));
+            }
+            Err(text) => {
+                log::error!("event=actor_not_made actor={} panic=\"{text}\"", cell.name());
+                cell.panicked(text);
+                cell.set_state(ActorState::Failed);
+            }
+        }
+    };
+    (mailbox, begin)
 }
 
 /// Runs a task that belongs to an actor on the actor's thread. When it panics, the panic counts as

@@ -1,34 +1,24 @@
-//! One open connection to a partition leader: its waiting requests and its two pumps.
+//! A partition's open connection to its leader: its waiting requests, and its slot on a channel.
 //!
-//! Everything here lives on the thread of its [`LeaderConnection`](super::LeaderConnection). The
-//! writer encodes all queued commands into one burst and flushes it once; the reader completes the
-//! requests of all frames that a read brought.
+//! Everything here lives on the thread of its [`LeaderConnection`](super::LeaderConnection).
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use tokio::sync::Notify;
-use tokio::task::JoinHandle;
-
+use super::channel::{Channel, Slot};
 use super::health::HealthCheck;
-use super::mux::{Mux, Request, note, read, write};
+use super::mux::{Mux, Request, note};
 use super::partition::Partition;
 use super::target::{Target, is_suspected};
-use crate::cell::ActorCell;
-use crate::supervise::guarded;
 use crate::ticket::Ticket;
 use beegate_error::GatewayError;
 use beegate_metrics::messaging::Outcome;
 use beegate_model::{Millis, Route};
-use beegate_net::{Connection, ConnectionError, KeepAlive, Stream};
 use beegate_routing::health::{End, PING_AFTER};
 use beegate_routing::{Concurrency, versions};
-use beegate_runtime::clock::{instant, iso_duration};
-use beegate_runtime::task;
-use beegate_wire::heartbeat::Role;
+use beegate_runtime::clock::iso_duration;
 
 /// Why a connection is not used any more.
 #[derive(Clone, Copy, Debug)]
@@ -39,22 +29,22 @@ pub(super) enum Ending<'a> {
     Deposed(&'a str),
 }
 
-/// The actor's handle. Dropping it ends the pumps and drops what waits, which answers it.
+/// The actor's handle. Dropping it leaves the channel and drops what waits, which answers it.
 pub(super) struct OpenConnection {
     pub generation: u64,
     opened: Millis,
     mux: Rc<Mux>,
-    pumps: [JoinHandle<()>; 2],
+    slot: Slot,
 }
 
 impl OpenConnection {
-    /// Takes a connection into use. `lost` is told why it ended.
+    /// Takes a channel into use. `lost` is told why it ended.
     pub fn open(
         partition: &Partition,
         generation: u64,
         target: Target,
-        connection: Connection<Stream>,
-        lost: impl Fn(String) + Clone + 'static,
+        channel: Rc<Channel>,
+        lost: impl Fn(String) + 'static,
     ) -> Self {
         let opened = partition.shared.clock().now();
         let health = HealthCheck::new(partition, opened);
@@ -74,19 +64,13 @@ impl OpenConnection {
             table: RefCell::default(),
             unsent: RefCell::default(),
             queue: RefCell::default(),
-            wake: Notify::new(),
-            keep_alive: RefCell::new(KeepAlive::new(Role::Initiator, instant())),
             heard: Cell::new(false),
             confirmed: Cell::new(false),
             health,
             concurrency: RefCell::new(most.map(Concurrency::new)),
         });
-        let Connection { reader, writer } = connection;
-        let pumps = [
-            spawn_pump(&partition.cell, read(Rc::clone(&mux), reader), lost.clone()),
-            spawn_pump(&partition.cell, write(Rc::clone(&mux), writer), lost),
-        ];
-        Self { generation, opened, mux, pumps }
+        let slot = channel.join(Rc::clone(&mux), lost);
+        Self { generation, opened, mux, slot }
     }
 
     /// Whom it is connected to.
@@ -117,12 +101,15 @@ impl OpenConnection {
     /// Queues a command for the next burst.
     pub fn send(&self, ticket: Ticket) {
         let mux = &self.mux;
-        let id = mux.partition.connector.endpoint.next_message_id();
+        let id = self.slot.next_id();
         let request = Request { began: mux.now(), written: None, asked: None, ticket };
         let replaced = mux.table.borrow_mut().allocate(id, request.ticket.deadline(), request);
         debug_assert!(replaced.is_none(), "message ids are unique");
-        mux.unsent.borrow_mut().push_back(id);
-        mux.wake.notify_one();
+        let mut unsent = mux.unsent.borrow_mut();
+        if unsent.is_empty() {
+            self.slot.schedule();
+        }
+        unsent.push_back(id);
     }
 
     /// When [`OpenConnection::expire`] or [`OpenConnection::check`] next has something to do.
@@ -138,20 +125,25 @@ impl OpenConnection {
     /// Judges whether the broker answers, and asks it for a sign of life if need be.
     pub fn check(&self, now: Millis) {
         if self.mux.health.check(now) {
-            self.mux.wake.notify_one();
+            self.slot.ping();
         }
     }
 
     /// Takes note of what gossip thinks of the broker.
     pub fn suspect(&self, suspected: bool, now: Millis) {
         if self.mux.health.suspect(suspected, now) {
-            self.mux.wake.notify_one();
+            self.slot.ping();
         }
     }
 
-    /// Sends nothing more; gives back what was not sent.
-    pub fn retire(&self) -> Vec<Ticket> {
+    /// Sends nothing more; gives back what was not sent. `next` leads now.
+    pub fn retire(&self, next: Option<&Target>) -> Vec<Ticket> {
         let mux = &self.mux;
+        // A new term at the same address may be that of a new process.
+        let is_back = next.is_some_and(|next| next.address == mux.target.address);
+        if is_back || !mux.partition.gauges.breaker.is_healthy() {
+            self.slot.distrust();
+        }
         mux.health.retire();
         let unsent = std::mem::take(&mut *mux.unsent.borrow_mut());
         let mut table = mux.table.borrow_mut();
@@ -232,31 +224,4 @@ impl OpenConnection {
             self.mux.settle(request, Err(error));
         }
     }
-}
-
-impl Drop for OpenConnection {
-    fn drop(&mut self) {
-        for pump in &self.pumps {
-            pump.abort();
-        }
-        // The pumps may hold the mux a little longer; what waits in it must not.
-        if let Ok(mut table) = self.mux.table.try_borrow_mut() {
-            drop(table.drain());
-        }
-    }
-}
-
-fn spawn_pump(
-    cell: &Arc<ActorCell>,
-    pump: impl Future<Output = ConnectionError> + 'static,
-    lost: impl Fn(String) + 'static,
-) -> JoinHandle<()> {
-    let pump = guarded(Arc::clone(cell), pump);
-    task::spawn_here(async move {
-        let cause = match pump.await {
-            Ok(error) => error.to_string(),
-            Err(panic) => format!("internal failure: {panic}"),
-        };
-        lost(cause);
-    })
 }

@@ -6,11 +6,12 @@ use actix::fut::wrap_future;
 use actix::{ActorFutureExt, AsyncContext, Context};
 
 use super::connection::{Ending, OpenConnection};
+use super::pool::Dialed;
 use super::target::Target;
 use super::{ConnectionLost, LeaderConnection, STEADY, State};
 use crate::RECONNECT;
 use beegate_error::GatewayError;
-use beegate_net::{Connection, DialError, Stream};
+use beegate_net::DialError;
 use beegate_routing::Fault;
 use beegate_runtime::clock::instant;
 
@@ -22,33 +23,25 @@ impl LeaderConnection {
         self.sweep_soon(context);
         self.state = State::Dialing;
         let generation = self.generation;
-        let endpoint = self.partition.connector.endpoint.clone();
-        let dialing = async move { (endpoint.dial(&target.address).await, target) };
-        context.spawn(wrap_future::<_, Self>(dialing).map(
-            move |(result, target), this, context| {
-                if generation == this.generation {
-                    this.dialed(target, result, context);
-                }
-            },
-        ));
+        let dialing = self.pool.connect(&self.partition, &target.address);
+        context.spawn(wrap_future::<_, Self>(dialing).map(move |result, this, context| {
+            if generation == this.generation {
+                this.dialed(target, result, context);
+            }
+        }));
         self.publish();
     }
 
-    fn dialed(
-        &mut self,
-        target: Target,
-        result: Result<Connection<Stream>, DialError>,
-        context: &mut Context<Self>,
-    ) {
+    fn dialed(&mut self, target: Target, result: Dialed, context: &mut Context<Self>) {
         match result {
-            Ok(connection) => {
+            Ok(channel) => {
                 let Target { partition, address, .. } = &target;
                 log::info!("event=leader_connected partition={partition} address={address}");
                 self.partition.gauges.connects.fetch_add(1, Relaxed);
                 let (mailbox, generation) = (self.mailbox.clone(), self.generation);
                 let lost = move |cause| mailbox.send(ConnectionLost { generation, cause });
                 let connection =
-                    OpenConnection::open(&self.partition, generation, target, connection, lost);
+                    OpenConnection::open(&self.partition, generation, target, channel, lost);
                 // What waited for the connection did not wait for its turn.
                 let connected = instant();
                 for mut ticket in self.pending.drain(..) {
@@ -65,7 +58,7 @@ impl LeaderConnection {
                     "Failed to connect to the leader of partition {}: {error}",
                     self.partition.id
                 );
-                let error = match error {
+                let error = match *error {
                     DialError::Timeout { .. } => GatewayError::ConnectTimeout { detail: text },
                     _ => GatewayError::Connect { detail: text },
                 };

@@ -11,8 +11,6 @@ use beegate_routing::health::{End, is_prompt};
 pub(super) struct HealthCheck {
     detector: RefCell<FailureDetector>,
     partition: Partition,
-    /// Whether the writer shall send a heartbeat.
-    ping: Cell<bool>,
     /// Whether another connection speaks for the partition by now.
     retired: Cell<bool>,
 }
@@ -24,7 +22,6 @@ impl HealthCheck {
         Self {
             detector: RefCell::new(FailureDetector::new(now)),
             partition: partition.clone(),
-            ping: Cell::new(false),
             retired: Cell::new(false),
         }
     }
@@ -62,21 +59,12 @@ impl HealthCheck {
     /// Judges. True if the broker should be sent a heartbeat.
     pub fn check(&self, now: Millis) -> bool {
         self.note(|detector| detector.check(now));
-        let due = !self.retired.get() && self.detector.borrow_mut().take_ping(now);
-        if due {
-            self.ping.set(true);
-        }
-        due
+        !self.retired.get() && self.detector.borrow_mut().take_ping(now)
     }
 
     /// When [`HealthCheck::check`] next has something.
     pub fn next_check(&self) -> Option<Millis> {
         self.detector.borrow().next_check().filter(|_| !self.retired.get())
-    }
-
-    /// Whether to send a heartbeat now, however long until the next regular one.
-    pub fn take_ping(&self) -> bool {
-        self.ping.take()
     }
 
     /// Stops speaking for the partition.

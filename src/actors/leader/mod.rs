@@ -9,6 +9,7 @@
 //! being dropped; only what is certainly unsent is reported as not executed; what a broker cannot
 //! answer any more fails at once, not at its deadline.
 
+mod channel;
 mod connection;
 mod connector;
 mod dialing;
@@ -16,13 +17,13 @@ mod gauges;
 mod health;
 mod mux;
 mod partition;
+mod pool;
 mod reply;
 mod target;
 mod timers;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
 
 use actix::{Actor, Context, Handler, Supervised};
 use serde_json::json;
@@ -43,6 +44,7 @@ use connection::OpenConnection;
 pub use connector::{Connector, Evidence, LeaderHint};
 use gauges::Gauges;
 use partition::{Partition, Retry};
+pub(super) use pool::Pool;
 pub use target::Target;
 use target::is_suspected;
 
@@ -50,7 +52,7 @@ use target::is_suspected;
 pub const KIND: &str = Holder::LeaderConnection.name();
 
 /// How often given-up requests are cleared out and figures published, while there is something to do.
-const SWEEP: Duration = Duration::from_secs(1);
+const SWEEP: Millis = Millis(1_000);
 /// A connection that held this long and brought something is opened anew at once when it breaks.
 const STEADY: Millis = Millis(1_000);
 
@@ -88,6 +90,7 @@ struct Retiring {
 pub struct LeaderConnection {
     mailbox: Mailbox<Self>,
     partition: Partition,
+    pool: Pool,
     target: Option<Target>,
     last_dialed: Option<Target>,
     state: State,
@@ -97,8 +100,7 @@ pub struct LeaderConnection {
     failures: u32,
     generation: u64,
     health_log: HealthLog,
-    /// Whether a sweep is due.
-    sweeping: bool,
+    next_sweep: Option<Millis>,
     alarm: Alarm,
 }
 
@@ -114,16 +116,15 @@ pub(super) struct LeaderHandle {
     pub throttle: Arc<Throttle>,
 }
 
-/// Starts the leader connection of a partition: that of the data thread `thread`, or the first one's where it is
-/// everybody's, `on` this thread. `retry` gets commands for which another attempt may follow; it must only pass
-/// them on.
+/// Starts the leader connection of a partition on the data thread `thread`, which is the caller's. `retry` gets
+/// commands for which another attempt may follow; it must only pass them on.
 pub(super) fn start(
     shared: &Shared,
     connector: &Connector,
     retry: Retry,
     id: PartitionId,
     thread: usize,
-    on: usize,
+    pool: Pool,
 ) -> LeaderHandle {
     let gauges = Arc::new(Gauges::new(shared.admission().adaptive_most()));
     let (breaker, throttle) = (Arc::clone(&gauges.breaker), Arc::clone(&gauges.throttle));
@@ -131,23 +132,24 @@ pub(super) fn start(
     let labels = [vec![("partition", id.to_string())], of_thread(thread)].concat();
     let cell = shared.register(KIND, &labels, observed);
     let supervision = shared.supervision(LEADER_CONNECTION);
-    let arbiter = shared.spawner().nth(on);
+    let arbiter = shared.spawner().nth(thread);
     let requests = shared.requests().partition(id);
     let budget = shared.partition_budget(id);
     let (shared, connector) = (shared.clone(), connector.clone());
-    let mailbox = supervise::start(arbiter, cell, supervision, move |mailbox| {
+    let mailbox = supervise::start_here(arbiter, cell, supervision, move |mailbox| {
         let cell = Arc::clone(mailbox.cell());
         let partition = Partition { shared, connector, id, cell, retry, gauges, requests };
-        LeaderConnection::new(mailbox, partition)
+        LeaderConnection::new(mailbox, partition, pool)
     });
     LeaderHandle { mailbox, budget, breaker, throttle }
 }
 
 impl LeaderConnection {
-    fn new(mailbox: Mailbox<Self>, partition: Partition) -> Self {
+    fn new(mailbox: Mailbox<Self>, partition: Partition, pool: Pool) -> Self {
         Self {
             mailbox,
             partition,
+            pool,
             target: None,
             last_dialed: None,
             state: State::Idle,
@@ -156,7 +158,7 @@ impl LeaderConnection {
             failures: 0,
             generation: 0,
             health_log: HealthLog::default(),
-            sweeping: false,
+            next_sweep: None,
             alarm: Alarm::default(),
         }
     }
@@ -260,7 +262,7 @@ impl Actor for LeaderConnection {
 
 impl Supervised for LeaderConnection {
     fn restarting(&mut self, _: &mut Self::Context) {
-        *self = Self::new(self.mailbox.clone(), self.partition.clone());
+        *self = Self::new(self.mailbox.clone(), self.partition.clone(), self.pool.clone());
     }
 }
 

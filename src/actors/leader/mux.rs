@@ -1,19 +1,16 @@
-//! What the actor and the two pumps of a connection share, and the pumps themselves.
+//! The requests of one partition on a channel: from the queue into a burst, and from a reply to an answer.
 //!
-//! State is borrowed between awaits, never across one. Invariant: a request counts as sent from the
-//! moment it enters the burst, so what is reported as unsent was certainly not executed.
+//! Invariant: a request counts as sent from the moment it enters the burst, so what is reported as unsent was
+//! certainly not executed.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
-use std::pin::pin;
-use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::Notify;
+use tokio::io::AsyncWrite;
 
 use super::connector::Evidence;
 use super::health::HealthCheck;
@@ -25,20 +22,16 @@ use crate::ticket::{CommandResult, Ticket};
 use beegate_error::GatewayError;
 use beegate_metrics::messaging::{Asked, Outcome, Row};
 use beegate_model::{CommandKind, ErrorCode, Millis};
-use beegate_net::keep_alive::{Due, HEARTBEAT_TIMEOUT};
-use beegate_net::{
-    ConnectionError, FramedReader, FramedWriter, HEARTBEAT_SUBJECT, KeepAlive, counted_as,
-};
+use beegate_net::{FramedWriter, counted_as};
 use beegate_routing::QueueTime;
 use beegate_routing::concurrency::{Concurrency, Sign};
 use beegate_routing::health::{End, is_prompt};
-use beegate_runtime::chance::select;
 use beegate_runtime::clock::instant;
-use beegate_wire::frame::{Frame, Status};
+use beegate_wire::frame::Status;
 use beegate_wire::sbe::{ExecuteCommandRequest, Message};
 
 /// A burst is flushed when it has this size, in bytes; the rest follows in the next one.
-const BURST_BYTES: usize = 256 << 10;
+pub(super) const BURST_BYTES: usize = 256 << 10;
 
 /// A request on the connection.
 #[derive(Debug)]
@@ -75,8 +68,6 @@ pub(super) struct Mux {
     pub unsent: RefCell<VecDeque<i64>>,
     /// How long they wait.
     pub queue: RefCell<QueueTime>,
-    pub wake: Notify,
-    pub keep_alive: RefCell<KeepAlive>,
     pub heard: Cell<bool>,
     /// Whether the topology was told that the broker answers as leader.
     pub confirmed: Cell<bool>,
@@ -90,76 +81,13 @@ pub(super) fn note(request: &Request) -> Option<Note> {
     request.written.map(|_| request.ticket.command().kind)
 }
 
-pub(super) async fn read<R>(mux: Rc<Mux>, mut reader: FramedReader<R>) -> ConnectionError
-where
-    R: AsyncRead + Unpin,
-{
-    let mut frames = Vec::new();
-    loop {
-        let result = reader.read(&mut frames).await;
-        mux.keep_alive.borrow_mut().read(instant());
-        if result.is_ok() {
-            mux.health.received(mux.now());
-        }
-        for frame in frames.drain(..) {
-            mux.receive(frame);
-        }
-        if let Err(error) = result {
-            return error;
-        }
-    }
-}
-
-pub(super) async fn write<W>(mux: Rc<Mux>, mut writer: FramedWriter<W>) -> ConnectionError
-where
-    W: AsyncWrite + Unpin,
-{
-    let mut scratch = BytesMut::new();
-    // One timer for all pauses: to move it to a later time costs next to nothing.
-    let mut timer = pin!(tokio::time::sleep(HEARTBEAT_TIMEOUT));
-    loop {
-        mux.fill(&mut writer, &mut scratch);
-        if writer.buffered() > 0 {
-            mux.partition.gauges.bursts.fetch_add(1, Relaxed);
-            match tokio::time::timeout(HEARTBEAT_TIMEOUT, writer.flush()).await {
-                Ok(Ok(())) => mux.keep_alive.borrow_mut().wrote(instant()),
-                Ok(Err(error)) => return error,
-                Err(_) => return ConnectionError::Stalled(HEARTBEAT_TIMEOUT),
-            }
-            continue;
-        }
-        let due = match mux.health.take_ping() {
-            true => Due::Send,
-            false => mux.keep_alive.borrow().due(instant()),
-        };
-        match due {
-            Due::Close => return ConnectionError::Silent(HEARTBEAT_TIMEOUT),
-            Due::Send => {
-                let id = mux.partition.connector.endpoint.next_message_id();
-                if let Err(error) = writer.request(id, HEARTBEAT_SUBJECT, &[]) {
-                    return error.into();
-                }
-                mux.keep_alive.borrow_mut().sent(id, instant());
-            }
-            Due::At(None) => mux.wake.notified().await,
-            Due::At(Some(at)) => {
-                timer.as_mut().reset(at.into());
-                select! {
-                    () = mux.wake.notified() => {}
-                    () = &mut timer => {}
-                }
-            }
-        }
-    }
-}
-
 impl Mux {
     pub fn now(&self) -> Millis {
         self.partition.shared.clock().now()
     }
 
     /// Encodes queued commands until the burst is large enough.
-    fn fill<W>(&self, writer: &mut FramedWriter<W>, scratch: &mut BytesMut)
+    pub fn fill<W>(&self, writer: &mut FramedWriter<W>, scratch: &mut BytesMut)
     where
         W: AsyncWrite + Unpin,
     {
@@ -218,21 +146,15 @@ impl Mux {
         request.encode(out);
     }
 
-    fn receive(&self, frame: Frame) {
+    /// The broker gave a sign of life.
+    pub fn hear(&self, now: Millis) {
         self.heard.set(true);
-        if self.keep_alive.borrow_mut().swallow(&frame) {
-            return;
-        }
-        match frame {
-            Frame::Reply { id, status, payload } => self.complete(id, status, &payload),
-            Frame::Request { subject, .. } => {
-                // Peers ask over connections of their own (cluster-protocol §1.4).
-                log::debug!("event=request_on_own_connection subject={subject}");
-            }
-        }
+        self.health.received(now);
     }
 
-    fn complete(&self, id: i64, status: Status, payload: &Bytes) {
+    /// Takes a reply.
+    pub fn complete(&self, id: i64, status: Status, payload: &Bytes, now: Millis) {
+        self.hear(now);
         let gauges = &self.partition.gauges;
         let completed = self.table.borrow_mut().complete(id);
         match completed {
@@ -240,14 +162,14 @@ impl Mux {
                 request.count(counted_as(status));
                 gauges.received.fetch_add(1, Relaxed);
                 let kind = request.ticket.command().kind;
-                self.health.ended(kind, self.now(), End::Answered);
+                self.health.ended(kind, now, End::Answered);
                 let answer = interpret(kind, &self.subject, &self.target, status, payload);
                 self.confirm(&answer);
                 self.settle(request, answer);
             }
             Completion::Orphan(kind) => {
                 gauges.late.fetch_add(1, Relaxed);
-                self.health.answered_late(self.now());
+                self.health.answered_late(now);
                 if kind == CommandKind::ActivateJobs {
                     let answer = interpret(kind, &self.subject, &self.target, status, payload);
                     if let Ok(reply) = answer {

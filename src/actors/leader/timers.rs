@@ -1,9 +1,9 @@
-//! Deadlines of a leader connection: one timer for requests, retired connections and health.
+//! Deadlines of a leader connection: one timer for requests, retired connections, health and sweeps.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering::Relaxed;
 
-use actix::{AsyncContext as _, Context};
+use actix::Context;
 
 use super::connection::Ending;
 use super::{LeaderConnection, Retiring, SWEEP, State};
@@ -22,7 +22,7 @@ impl LeaderConnection {
     pub(super) fn retire(&mut self, cause: String, context: &mut Context<Self>) {
         match std::mem::replace(&mut self.state, State::Idle) {
             State::Up(connection) => {
-                self.pending.extend(connection.retire());
+                self.pending.extend(connection.retire(self.target.as_ref()));
                 if !connection.is_idle() {
                     let end = self.now() + RETIREMENT;
                     self.retiring.push(Retiring { end, connection, cause });
@@ -59,6 +59,11 @@ impl LeaderConnection {
             connection.close(Ending::Deposed(&cause));
         }
         self.expire_pending(now);
+        // The last sweep need not wait for its time.
+        if self.next_sweep.is_some_and(|at| at <= now || self.is_at_rest()) {
+            self.sweep();
+            self.next_sweep = (!self.is_at_rest()).then_some(now + SWEEP);
+        }
         if let Some(next) = self.next_deadline() {
             self.arm_for(next, context);
         }
@@ -85,7 +90,7 @@ impl LeaderConnection {
             .iter()
             .flat_map(|old| std::iter::once(old.end).chain(old.connection.next_deadline()));
         let pending = self.pending.iter().map(Ticket::deadline);
-        current.into_iter().chain(retiring).chain(pending).min()
+        current.into_iter().chain(retiring).chain(pending).chain(self.next_sweep).min()
     }
 
     /// Makes sure that the one timer fires at `at` or before.
@@ -95,17 +100,11 @@ impl LeaderConnection {
 
     /// Sees to it that there is a sweep, and others after it until nothing is left to look after.
     pub(super) fn sweep_soon(&mut self, context: &mut Context<Self>) {
-        if self.sweeping {
-            return;
+        if self.next_sweep.is_none() {
+            let at = self.now() + SWEEP;
+            self.next_sweep = Some(at);
+            self.arm_for(at, context);
         }
-        self.sweeping = true;
-        context.run_later(SWEEP, |this, context| {
-            this.sweep();
-            this.sweeping = false;
-            if !this.is_at_rest() {
-                this.sweep_soon(context);
-            }
-        });
     }
 
     fn is_at_rest(&self) -> bool {

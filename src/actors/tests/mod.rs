@@ -1,6 +1,7 @@
 //! Tests of the whole path against a scripted broker.
 
 mod broker;
+mod channels;
 mod cluster;
 mod failures;
 mod faults;

@@ -29,26 +29,6 @@ async fn commands_go_to_their_partition_and_answers_come_back() {
 }
 
 #[tokio::test]
-async fn threads_share_the_connections_of_a_large_cluster() {
-    let broker = FakeBroker::start(&[1, 33]).await;
-    let mut leaders = [None; 33];
-    (leaders[0], leaders[32]) = (Some(&broker.address), Some(&broker.address));
-    let (gateway, shutdown) = gateway(config(), view(1, &leaders));
-    // One on each thread.
-    for session in [session(&gateway), session(&gateway)] {
-        for partition in [1, 33] {
-            let reply = execute(&session, keyed(partition, 7)).await.unwrap();
-            assert_eq!(reply.partition, PartitionId(partition));
-        }
-    }
-    let names: Vec<_> = gateway.actors().into_iter().map(|actor| actor.name).collect();
-    let count = |partition: &str| names.iter().filter(|name| name.contains(partition)).count();
-    assert_eq!((count("[partition=1]"), count("[partition=1,")), (1, 1));
-    assert_eq!((count("[partition=33]"), count("[partition=33,")), (1, 0));
-    assert_eq!(shutdown.stop(PATIENCE).await, 0);
-}
-
-#[tokio::test]
 async fn replies_may_come_in_any_order() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();

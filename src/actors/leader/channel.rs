@@ -1,0 +1,269 @@
+//! A socket to a broker with its two pumps, for one or more partitions that the broker leads.
+//!
+//! The writer encodes the queued commands of all of them into one burst and flushes it once. The reader
+//! brings each reply to the partition that asked, whose slot is part of the message's id.
+//!
+//! State is borrowed between awaits, never across one.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bytes::BytesMut;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::Notify;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::mux::{BURST_BYTES, Mux};
+use crate::cell::ActorCell;
+use crate::supervise::guarded;
+use beegate_model::Millis;
+use beegate_net::keep_alive::{Due, HEARTBEAT_TIMEOUT};
+use beegate_net::{
+    Connection, ConnectionError, FramedReader, FramedWriter, HEARTBEAT_SUBJECT, KeepAlive, Stream,
+};
+use beegate_runtime::chance::select;
+use beegate_runtime::clock::{Clock, instant};
+use beegate_runtime::task;
+use beegate_wire::frame::Frame;
+use beegate_wire::heartbeat::Role;
+
+/// So many bits of a message's id count the messages; those above them are the slot.
+const SEQUENCE_BITS: u32 = 46;
+/// A reply to one partition tells the others that the broker lives, but no more often than this.
+const SIGN_OF_LIFE: Millis = Millis(50);
+
+/// See the module. Dropping it closes the socket.
+pub(super) struct Channel {
+    state: Rc<State>,
+    distrusted: Cell<bool>,
+    _pumps: [AbortOnDropHandle<()>; 2],
+}
+
+/// What the partitions and the pumps share.
+struct State {
+    /// By slot.
+    users: RefCell<Vec<Option<User>>>,
+    /// Slots with commands that are not encoded yet.
+    ready: RefCell<VecDeque<usize>>,
+    /// Whether to send a heartbeat now, however long until the next regular one.
+    ping: Cell<bool>,
+    wake: Notify,
+    keep_alive: RefCell<KeepAlive>,
+    sequence: Cell<i64>,
+    /// Why it ended.
+    ended: OnceCell<String>,
+}
+
+struct User {
+    mux: Rc<Mux>,
+    lost: Box<dyn Fn(String)>,
+}
+
+/// A partition's place on a channel, until it is dropped.
+pub(super) struct Slot {
+    channel: Rc<Channel>,
+    number: usize,
+}
+
+impl Channel {
+    /// Takes a connection into use. A panic of a pump counts as that of the actor with this `cell`.
+    pub fn open(connection: Connection<Stream>, clock: Clock, cell: &Arc<ActorCell>) -> Self {
+        let state = Rc::new(State {
+            users: RefCell::default(),
+            ready: RefCell::default(),
+            ping: Cell::new(false),
+            wake: Notify::new(),
+            keep_alive: RefCell::new(KeepAlive::new(Role::Initiator, instant())),
+            sequence: Cell::new(0),
+            ended: OnceCell::new(),
+        });
+        let Connection { reader, writer } = connection;
+        let pumps = [
+            state.pump(cell, Rc::clone(&state).read(reader, clock)),
+            state.pump(cell, Rc::clone(&state).write(writer)),
+        ];
+        Self { state, distrusted: Cell::new(false), _pumps: pumps }
+    }
+
+    /// Whether further partitions may use it.
+    pub fn is_sound(&self) -> bool {
+        !self.distrusted.get() && self.state.ended.get().is_none()
+    }
+
+    /// Carries the requests of `mux` from now on. `lost` is told why the channel ended.
+    pub fn join(self: Rc<Self>, mux: Rc<Mux>, lost: impl Fn(String) + 'static) -> Slot {
+        if let Some(cause) = self.state.ended.get() {
+            lost(cause.clone());
+        }
+        let mut users = self.state.users.borrow_mut();
+        let number = users.iter().position(Option::is_none).unwrap_or_else(|| {
+            users.push(None);
+            users.len() - 1
+        });
+        users[number] = Some(User { mux, lost: Box::new(lost) });
+        drop(users);
+        Slot { channel: self, number }
+    }
+}
+
+impl Slot {
+    /// The id for a request. Whoever has the slot later gets other ones.
+    pub fn next_id(&self) -> i64 {
+        ((self.number as i64) << SEQUENCE_BITS) | self.channel.state.next_in_sequence()
+    }
+
+    /// Has the writer come for the partition's commands.
+    pub fn schedule(&self) {
+        self.channel.state.ready.borrow_mut().push_back(self.number);
+        self.channel.state.wake.notify_one();
+    }
+
+    /// Asks the broker for a sign of life.
+    pub fn ping(&self) {
+        self.channel.state.ping.set(true);
+        self.channel.state.wake.notify_one();
+    }
+
+    /// The process at the other end may be gone: no further partition shall use the channel.
+    pub fn distrust(&self) {
+        self.channel.distrusted.set(true);
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.channel.state.users.borrow_mut()[self.number] = None;
+    }
+}
+
+impl State {
+    fn pump(
+        self: &Rc<Self>,
+        cell: &Arc<ActorCell>,
+        pump: impl Future<Output = ConnectionError> + 'static,
+    ) -> AbortOnDropHandle<()> {
+        let (this, pump) = (Rc::clone(self), guarded(Arc::clone(cell), pump));
+        AbortOnDropHandle::new(task::spawn_here(async move {
+            let cause = match pump.await {
+                Ok(error) => error.to_string(),
+                Err(panic) => format!("internal failure: {panic}"),
+            };
+            let cause = this.ended.get_or_init(|| cause);
+            this.users.borrow().iter().flatten().for_each(|user| (user.lost)(cause.clone()));
+        }))
+    }
+
+    fn next_in_sequence(&self) -> i64 {
+        self.sequence.update(|last| (last + 1) % (1 << SEQUENCE_BITS));
+        self.sequence.get()
+    }
+
+    fn mux(&self, slot: usize) -> Option<Rc<Mux>> {
+        Some(Rc::clone(&self.users.borrow().get(slot)?.as_ref()?.mux))
+    }
+
+    async fn read<R>(self: Rc<Self>, mut reader: FramedReader<R>, clock: Clock) -> ConnectionError
+    where
+        R: AsyncRead + Unpin,
+    {
+        let (mut frames, mut all_told) = (Vec::new(), Millis(0));
+        loop {
+            let result = reader.read(&mut frames).await;
+            let at = instant();
+            let now = clock.at(at);
+            self.keep_alive.borrow_mut().read(at);
+            for frame in frames.drain(..) {
+                let is_heartbeat = self.keep_alive.borrow_mut().swallow(&frame);
+                if is_heartbeat || now >= all_told + SIGN_OF_LIFE {
+                    all_told = now;
+                    self.users.borrow().iter().flatten().for_each(|user| user.mux.hear(now));
+                }
+                if !is_heartbeat {
+                    self.receive(frame, now);
+                }
+            }
+            if let Err(error) = result {
+                return error;
+            }
+        }
+    }
+
+    fn receive(&self, frame: Frame, now: Millis) {
+        match frame {
+            Frame::Reply { id, status, payload } => {
+                match self.mux((id.cast_unsigned() >> SEQUENCE_BITS) as usize) {
+                    Some(mux) => mux.complete(id, status, &payload, now),
+                    None => log::debug!("event=reply_without_partition id={id}"),
+                }
+            }
+            Frame::Request { subject, .. } => {
+                // Peers ask over connections of their own (cluster-protocol §1.4).
+                log::debug!("event=request_on_own_connection subject={subject}");
+            }
+        }
+    }
+
+    async fn write<W>(self: Rc<Self>, mut writer: FramedWriter<W>) -> ConnectionError
+    where
+        W: AsyncWrite + Unpin,
+    {
+        let mut scratch = BytesMut::new();
+        // One timer for all pauses: to move it to a later time costs next to nothing.
+        let mut timer = pin!(tokio::time::sleep(HEARTBEAT_TIMEOUT));
+        // What stays unsent once the reader has ended may still go elsewhere.
+        while self.ended.get().is_none() {
+            self.fill(&mut writer, &mut scratch);
+            if writer.buffered() > 0 {
+                match tokio::time::timeout(HEARTBEAT_TIMEOUT, writer.flush()).await {
+                    Ok(Ok(())) => self.keep_alive.borrow_mut().wrote(instant()),
+                    Ok(Err(error)) => return error,
+                    Err(_) => return ConnectionError::Stalled(HEARTBEAT_TIMEOUT),
+                }
+                continue;
+            }
+            let due = match self.ping.take() {
+                true => Due::Send,
+                false => self.keep_alive.borrow().due(instant()),
+            };
+            match due {
+                Due::Close => return ConnectionError::Silent(HEARTBEAT_TIMEOUT),
+                Due::Send => {
+                    let id = self.next_in_sequence();
+                    if let Err(error) = writer.request(id, HEARTBEAT_SUBJECT, &[]) {
+                        return error.into();
+                    }
+                    self.keep_alive.borrow_mut().sent(id, instant());
+                }
+                Due::At(None) => self.wake.notified().await,
+                Due::At(Some(at)) => {
+                    timer.as_mut().reset(at.into());
+                    select! {
+                        () = self.wake.notified() => {}
+                        () = &mut timer => {}
+                    }
+                }
+            }
+        }
+        ConnectionError::Closed
+    }
+
+    /// Fills a burst, from each partition in turn.
+    fn fill<W: AsyncWrite + Unpin>(&self, writer: &mut FramedWriter<W>, scratch: &mut BytesMut) {
+        while writer.buffered() < BURST_BYTES {
+            let Some(slot) = self.ready.borrow_mut().pop_front() else { return };
+            let Some(mux) = self.mux(slot) else { continue };
+            let before = writer.buffered();
+            mux.fill(writer, scratch);
+            if writer.buffered() > before {
+                mux.partition.gauges.bursts.fetch_add(1, Relaxed);
+            }
+            if !mux.unsent.borrow().is_empty() {
+                self.ready.borrow_mut().push_back(slot);
+            }
+        }
+    }
+}

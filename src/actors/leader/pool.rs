@@ -1,0 +1,73 @@
+//! The channels of one data thread, by broker.
+//!
+//! The first partitions have a channel each, so that in a usual cluster none feels another's trouble. The
+//! others share one for each broker, so that their commands share reads and writes (ADR 0012).
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::rc::{Rc, Weak};
+
+use futures::future::{FutureExt as _, LocalBoxFuture, WeakShared, ready};
+
+use super::channel::Channel;
+use super::partition::Partition;
+use beegate_model::PartitionId;
+use beegate_net::DialError;
+use beegate_wire::Address;
+
+/// Partitions up to this one share no channel.
+const ALONE: PartitionId = PartitionId(8);
+
+/// How an attempt to connect ended, for all who waited for it.
+pub(super) type Dialed = Result<Rc<Channel>, Rc<DialError>>;
+type Dialing = LocalBoxFuture<'static, Dialed>;
+
+/// See the module. It keeps nothing alive: a channel closes with its last partition.
+#[derive(Clone, Default)]
+pub(crate) struct Pool(Rc<RefCell<HashMap<Address, Entry>>>);
+
+enum Entry {
+    Dialing(WeakShared<Dialing>),
+    Open(Weak<Channel>),
+}
+
+impl Entry {
+    fn join(&self) -> Option<Dialing> {
+        match self {
+            Self::Dialing(dialing) => Some(dialing.upgrade()?.boxed_local()),
+            Self::Open(channel) => {
+                let channel = channel.upgrade().filter(|channel| channel.is_sound())?;
+                Some(ready(Ok(channel)).boxed_local())
+            }
+        }
+    }
+}
+
+impl Pool {
+    /// A channel for this partition to the broker at `address`.
+    pub(super) fn connect(&self, partition: &Partition, address: &Address) -> Dialing {
+        let dialing = dial(partition.clone(), address.clone());
+        if partition.id <= ALONE {
+            return dialing.boxed_local();
+        }
+        let mut entries = self.0.borrow_mut();
+        if let Some(joined) = entries.get(address).and_then(Entry::join) {
+            return joined;
+        }
+        entries.retain(|_, entry| entry.join().is_some());
+        let (pool, key) = (self.clone(), address.clone());
+        let remember = move |dialed: &Dialed| {
+            let channel = dialed.as_ref().map(Rc::downgrade).unwrap_or_default();
+            pool.0.borrow_mut().insert(key, Entry::Open(channel));
+        };
+        let dialing = dialing.inspect(remember).boxed_local().shared();
+        let weak = dialing.downgrade().expect("it was not polled yet");
+        entries.insert(address.clone(), Entry::Dialing(weak));
+        dialing.boxed_local()
+    }
+}
+
+async fn dial(partition: Partition, address: Address) -> Dialed {
+    let connection = partition.connector.endpoint.dial(&address).await?;
+    Ok(Rc::new(Channel::open(connection, partition.shared.clock(), &partition.cell)))
+}

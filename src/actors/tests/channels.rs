@@ -1,0 +1,164 @@
+//! Partitions that share a socket to their broker.
+
+use std::sync::{Arc, Mutex};
+
+use futures::future::join_all;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinHandle;
+
+use super::broker::{Arrived, FakeBroker, view};
+use super::*;
+
+/// A broker behind a relay that counts connections and can cut them.
+struct Relayed {
+    broker: FakeBroker,
+    address: Address,
+    relays: Arc<Mutex<Vec<JoinHandle<()>>>>,
+}
+
+impl Relayed {
+    async fn start() -> Self {
+        let broker = FakeBroker::start(&Vec::from_iter(1..=40)).await;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
+        let relays = Arc::new(Mutex::new(Vec::new()));
+        let (all, behind) = (Arc::clone(&relays), broker.address.to_string());
+        tokio::spawn(async move {
+            loop {
+                let (mut near, _) = listener.accept().await.unwrap();
+                let mut far = TcpStream::connect(&behind).await.unwrap();
+                all.lock().unwrap().push(tokio::spawn(async move {
+                    // A reset is an end like another.
+                    let _end = tokio::io::copy_bidirectional(&mut near, &mut far).await;
+                }));
+            }
+        });
+        Self { broker, address, relays }
+    }
+
+    fn accepted(&self) -> usize {
+        self.relays.lock().unwrap().len()
+    }
+
+    fn open(&self) -> usize {
+        self.relays.lock().unwrap().iter().filter(|relay| !relay.is_finished()).count()
+    }
+}
+
+/// A view in which only partitions 9 and 10 have leaders.
+fn led_by(term: i64, ninth: &Relayed, tenth: &Relayed) -> ClusterView {
+    let mut leaders = vec![None; 8];
+    leaders.extend([Some(&ninth.address), Some(&tenth.address)]);
+    view(term, &leaders)
+}
+
+/// The same with one broker for both, and a session on the first thread.
+async fn stage() -> (Relayed, Gateway, SessionHandle, Shutdown) {
+    let relayed = Relayed::start().await;
+    let (gateway, shutdown) = gateway(config(), led_by(1, &relayed, &relayed));
+    let session = session(&gateway);
+    both_answer(&session).await;
+    (relayed, gateway, session, shutdown)
+}
+
+async fn both_answer(session: &SessionHandle) {
+    for partition in [9, 10] {
+        assert_eq!(execute(session, keyed(partition, 1)).await.unwrap().partition.0, partition);
+    }
+}
+
+fn begin(session: &SessionHandle, command: Command) -> JoinHandle<Result<Reply, GatewayError>> {
+    let session = session.clone();
+    tokio::spawn(async move { execute(&session, command).await })
+}
+
+#[tokio::test]
+async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_replies() {
+    let relayed = Relayed::start().await;
+    let mut arrived = relayed.broker.hold();
+    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&relayed.address); 40]));
+    for sockets in [9, 18] {
+        let session = session(&gateway);
+        // Each partition has more than fits a burst.
+        let value = Bytes::from(vec![0x80; 130 << 10]);
+        let command = |n: u16| Command { value: value.clone(), ..keyed(n / 3 + 1, n.into()) };
+        let calls: Vec<_> = (0..120).map(|n| begin(&session, command(n))).collect();
+        let mut held = Vec::new();
+        while held.len() < 120 {
+            held.push(tokio::time::timeout(PATIENCE, arrived.recv()).await.unwrap().unwrap());
+        }
+        held.into_iter().rev().for_each(Arrived::complete);
+        for (n, reply) in (0..).zip(join_all(calls).await) {
+            assert_eq!(reply.unwrap().unwrap().key, command(n).key);
+        }
+        assert_eq!(relayed.accepted(), sockets);
+    }
+    assert_eq!(shutdown.stop(PATIENCE).await, 0);
+}
+
+#[tokio::test]
+async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_once() {
+    let (relayed, _gateway, session, _shutdown) = stage().await;
+    let mut arrived = relayed.broker.hold();
+    let calls = [9, 10].map(|partition| (partition, begin(&session, keyed(partition, 2))));
+    let _held = (arrived.recv().await, arrived.recv().await);
+    relayed.relays.lock().unwrap()[0].abort();
+    for (partition, call) in calls {
+        let error = call.await.unwrap().unwrap_err();
+        let GatewayError::ConnectionClosed { detail } = &error else { panic!("{error}") };
+        assert!(detail.contains(&format!("partition {partition} ")), "{detail}");
+    }
+    relayed.broker.on_command(Arrived::complete);
+    both_answer(&session).await;
+    assert_eq!(relayed.accepted(), 2);
+}
+
+#[tokio::test]
+async fn a_socket_stays_until_its_last_partition_has_moved() {
+    let (old, gateway, session, _shutdown) = stage().await;
+    let (new, mut arrived) = (Relayed::start().await, old.broker.hold());
+    let [moved, stayed] = [9, 10].map(|partition| begin(&session, keyed(partition, 2)));
+    let held = [arrived.recv().await.unwrap(), arrived.recv().await.unwrap()];
+    gateway.publish(led_by(1, &new, &old));
+    let error = moved.await.unwrap().unwrap_err();
+    assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
+    // One of these comes for a slot that nobody has.
+    held.into_iter().for_each(Arrived::complete);
+    assert_eq!(stayed.await.unwrap().unwrap().key, keyed(10, 2).key);
+
+    gateway.publish(led_by(1, &new, &new));
+    eventually("closed", || old.open() == 0).await;
+    both_answer(&session).await;
+    assert_eq!((old.accepted(), new.accepted()), (1, 1));
+}
+
+#[tokio::test]
+async fn a_broker_that_leads_in_a_new_term_gets_a_new_socket() {
+    let (relayed, gateway, session, _shutdown) = stage().await;
+    gateway.publish(led_by(2, &relayed, &relayed));
+    eventually("replaced", || (relayed.accepted(), relayed.open()) == (2, 1)).await;
+    both_answer(&session).await;
+}
+
+#[tokio::test]
+async fn a_partition_that_does_not_answer_is_ejected_alone() {
+    let (relayed, gateway, session, _shutdown) = stage().await;
+    relayed.broker.on_command(|arrived| {
+        if arrived.partition == 10 {
+            arrived.complete();
+        }
+    });
+    let health = |partition: u16| {
+        let name = format!("leader-connection[partition={partition}]");
+        let actor = gateway.actors().into_iter().find(|actor| actor.name == name).unwrap();
+        actor.observed["health"].clone()
+    };
+    let waits = begin(&session, keyed(9, 2));
+    // Not "silent": the other one's replies show that the broker lives.
+    while health(9) != "stuck" {
+        assert!(!waits.is_finished(), "it is {}", health(9));
+        execute(&session, keyed(10, 2)).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    assert_eq!(health(10), "healthy");
+}
