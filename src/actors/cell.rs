@@ -51,8 +51,8 @@ pub struct ActorCell {
     exiting: AtomicBool,
     started: AtomicI64,
     last_poll: AtomicI64,
-    /// When somebody last saw it without work. The watchdog looks often enough.
-    last_free: AtomicI64,
+    /// When somebody first saw work wait for it; older than `last_poll` if nobody did since then.
+    seen_waiting: AtomicI64,
     panics: AtomicU64,
     errors: AtomicU64,
     last_panic: ArcSwapOption<String>,
@@ -86,7 +86,7 @@ impl ActorCell {
             exiting: AtomicBool::new(false),
             started: AtomicI64::new(now),
             last_poll: AtomicI64::new(now),
-            last_free: AtomicI64::new(now),
+            seen_waiting: AtomicI64::new(0),
             panics: AtomicU64::new(0),
             errors: AtomicU64::new(0),
             last_panic: ArcSwapOption::empty(),
@@ -142,14 +142,22 @@ impl ActorCell {
     /// thread, blocks.
     #[must_use]
     pub fn stalled(&self) -> bool {
-        let working = self.polling.load(Relaxed) || self.depth.load(Relaxed) > 0;
-        let now = self.clock.now();
-        if !working {
-            self.last_free.store(now.0, Relaxed);
+        if !self.has_work() || self.state() != ActorState::Running {
             return false;
         }
-        let waited = self.idle().min(now - Millis(self.last_free.load(Relaxed)));
-        self.state() == ActorState::Running && waited > STALL_TIME
+        if self.polling.load(Relaxed) {
+            return self.idle() > STALL_TIME;
+        }
+        // Senders do not read the clock, so the wait counts from when it is first seen.
+        let now = self.clock.now();
+        if self.seen_waiting.load(Relaxed) <= self.last_poll.load(Relaxed) {
+            self.seen_waiting.store(now.0, Relaxed);
+        }
+        now - Millis(self.seen_waiting.load(Relaxed)) > STALL_TIME
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        self.polling.load(Relaxed) || self.depth.load(Relaxed) > 0
     }
 
     /// The actor now.
@@ -334,12 +342,13 @@ mod tests {
         let cell = Registry::new(Clock::system()).register("dispatcher", &[], Arc::new(()));
         cell.started();
         let wait_long = || {
-            for time in [&cell.last_poll, &cell.last_free] {
+            for time in [&cell.last_poll, &cell.seen_waiting] {
                 time.fetch_sub(STALL_TIME.0 + 1, Relaxed);
             }
         };
         wait_long();
         assert!(!cell.stalled(), "nothing to do");
+        wait_long();
         cell.queued();
         assert!(!cell.stalled(), "its first work after a rest has just come");
         wait_long();

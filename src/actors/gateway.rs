@@ -162,6 +162,7 @@ impl Gateway {
     ) -> Result<SessionHandle, GatewayError> {
         let id = self.whole.next_session.fetch_add(1, Relaxed);
         let (mailbox, state) = session::open(&self.path.shared, id, info, thread)?;
+        self.whole.fleet.client_came();
         let gateway = self.clone();
         let inner = Arc::new(OpenSession { gateway, mailbox, state });
         Ok(SessionHandle { inner, elsewhere: None, caller: None, good_until: None })
@@ -190,6 +191,11 @@ impl Gateway {
     #[must_use]
     pub fn view(&self) -> Arc<ClusterView> {
         self.path.shared.view_owned()
+    }
+
+    /// Calls `listener` after each change of the cluster. It must only pass the news on.
+    pub fn on_view(&self, listener: impl Fn() + Send + Sync + 'static) {
+        self.path.shared.on_view(move |_| listener());
     }
 
     /// The gateways beside this one.

@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use super::cell::Registry;
+use super::cell::{Registry, STALL_TIME};
 
-/// Pause between two looks.
+/// Pause between two looks while an actor has work, and while none has.
 const INTERVAL: Duration = Duration::from_secs(1);
+const INTERVAL_AT_REST: Duration = Duration::from_millis(STALL_TIME.0.unsigned_abs());
 
 /// More than the allocator keeps for the next request of that size.
 const LARGE_BLOCK: usize = 2 << 20;
@@ -24,11 +25,11 @@ pub fn start(registry: &Registry) -> io::Result<()> {
     let watch = move || {
         let mut stalled = BTreeSet::new();
         while let Some(registry) = registry.upgrade() {
-            look(&registry, &mut stalled);
+            let busy = look(&registry, &mut stalled);
             drop(registry);
             let_free_memory_go();
             log::logger().flush();
-            std::thread::sleep(INTERVAL);
+            std::thread::sleep(if busy { INTERVAL } else { INTERVAL_AT_REST });
         }
     };
     std::thread::Builder::new().name("watchdog".to_owned()).spawn(watch).map(drop)
@@ -40,8 +41,8 @@ fn let_free_memory_go() {
     drop(std::hint::black_box(Vec::<u8>::with_capacity(LARGE_BLOCK)));
 }
 
-/// Logs what stalled or recovered since the last look.
-fn look(registry: &Registry, stalled: &mut BTreeSet<String>) {
+/// Logs what stalled or recovered since the last look. True if any actor has work.
+fn look(registry: &Registry, stalled: &mut BTreeSet<String>) -> bool {
     let cells = registry.cells();
     let now: BTreeSet<String> =
         cells.iter().filter(|cell| cell.stalled()).map(|cell| cell.name().to_owned()).collect();
@@ -52,4 +53,5 @@ fn look(registry: &Registry, stalled: &mut BTreeSet<String>) {
         log::warn!("event=actor_runs_again actor={name}");
     }
     *stalled = now;
+    cells.iter().any(|cell| cell.has_work())
 }

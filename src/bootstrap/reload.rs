@@ -1,8 +1,7 @@
 //! Reads the configuration again on SIGHUP and when its file changed, and passes it on.
 
-use std::time::Duration;
-
 use tokio::signal::unix::Signal;
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use beegate_actors::gateway::Gateway;
@@ -42,33 +41,45 @@ pub(super) fn start(
     authenticator: Option<Authenticator>,
 ) -> JoinHandle<()> {
     task::spawn_here(async move {
-        let every = force.config().reload.check_every;
+        let mut changes = watch_file(force.clone());
         let mut seen = text(&force).await;
         loop {
-            let asked = tokio::select! {
-                Some(()) = hangup.recv() => true,
-                () = pause(every) => false,
+            let (cause, now) = tokio::select! {
+                Some(()) = hangup.recv() => {
+                    gateway.journal().reopen();
+                    ("SIGHUP", text(&force).await)
+                }
+                Some(now) = changes.recv() => match seen.as_ref() == Some(&now) {
+                    true => continue,
+                    false => ("file", Some(now)),
+                },
+                else => return,
             };
-            if asked {
-                gateway.journal().reopen();
-            }
-            let now = text(&force).await;
-            // A file that is gone for a moment is being replaced.
-            let changed = now.is_some() && now != seen;
-            if asked || changed {
-                seen = now;
-                let cause = if asked { "SIGHUP" } else { "file" };
-                reload(&force, &gateway, authenticator.as_ref(), cause).await;
-            }
+            seen = now;
+            reload(&force, &gateway, authenticator.as_ref(), cause).await;
         }
     })
 }
 
-async fn pause(every: Duration) {
-    if every.is_zero() {
-        return std::future::pending().await;
+/// Gives the file's text whenever it has changed. A thread of its own reads it, and wakes nobody for nothing.
+fn watch_file(force: InForce) -> mpsc::UnboundedReceiver<String> {
+    let ((changed, changes), every) =
+        (mpsc::unbounded_channel(), force.config().reload.check_every);
+    let watch = move || {
+        let mut last = None;
+        while !every.is_zero() && !changed.is_closed() {
+            std::thread::sleep(every);
+            // A file that is gone for a moment is being replaced.
+            let Some(text) = force.file_text() else { continue };
+            if last.as_ref() != Some(&text) && changed.send(text.clone()).is_ok() {
+                last = Some(text);
+            }
+        }
+    };
+    if let Err(error) = std::thread::Builder::new().name("reload".to_owned()).spawn(watch) {
+        log::error!("event=configuration_not_watched cause=\"{error}\"");
     }
-    tokio::time::sleep(every).await;
+    changes
 }
 
 /// The file's text. Reading may block for long, where it is on another machine.

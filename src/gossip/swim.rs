@@ -411,6 +411,12 @@ impl Swim {
 
     // ---- synchronisation ----
 
+    /// Whether there are other members, and none is known by hearsay only.
+    #[must_use]
+    pub fn has_met_all(&self) -> bool {
+        self.members().next().is_some() && self.members().all(|known| known.last_heard.is_some())
+    }
+
     fn synchronise(&mut self, now: Millis) {
         if self.sync_order.is_empty() {
             self.sync_order = self.members.ids().cloned().collect();
@@ -428,9 +434,17 @@ impl Swim {
 
     fn end_sync(&mut self, now: Millis) {
         self.syncing = false;
-        // Who just started asks more often: it knows least, and is known least.
-        let young = now - self.own.timestamp < self.config.sync_interval;
-        let pause = if young { self.config.probe_interval } else { self.config.sync_interval };
+        // Who just started asks more often: it knows least, and is known least. Once it has heard from all
+        // whom it knows, each pause is as long as its life so far.
+        let SwimConfig { probe_interval, sync_interval, .. } = self.config;
+        let age = now - self.own.timestamp;
+        let pause = if age >= sync_interval {
+            sync_interval
+        } else if self.has_met_all() {
+            age.max(probe_interval)
+        } else {
+            probe_interval
+        };
         self.next_sync = now + pause;
     }
 

@@ -455,3 +455,21 @@ fn updates_are_cut_into_datagrams() {
         .collect();
     assert_eq!(sizes, [1; 6], "three updates to two members each");
 }
+
+#[test]
+fn synchronisations_get_rarer_once_all_members_are_met() {
+    let mut bench = Bench::with_members(&["0"]);
+    let (peer, mut seconds) = (other("0", 2, 10), Vec::new());
+    for second in 0..30 {
+        bench.now = START + Millis(second * 1_000);
+        let (_, mut outputs) = bench.ask(Request::Sync(Box::new(peer.clone())));
+        outputs.extend(bench.input(Input::Tick));
+        for output in outputs {
+            if let Output::Send { token, request: Request::Sync(_), .. } = output {
+                seconds.push(second);
+                bench.input(Input::RequestFailed { token });
+            }
+        }
+    }
+    assert_eq!(seconds, [1, 2, 4, 8, 16, 26]);
+}

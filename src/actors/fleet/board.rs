@@ -25,6 +25,8 @@ pub(super) struct Board {
     pub(super) view: watch::Sender<Arc<FleetView>>,
     pub(super) listeners: ArcSwapOption<Listeners>,
     pub(super) leaving: AtomicBool,
+    /// Whether the actor wants to be told of the next client.
+    pub(super) resting: AtomicBool,
     pub(super) announced: AtomicU64,
     pub(super) refused: AtomicU64,
 }
@@ -36,6 +38,7 @@ impl Board {
             view: watch::Sender::new(Arc::new(view)),
             listeners: ArcSwapOption::empty(),
             leaving: AtomicBool::new(false),
+            resting: AtomicBool::new(false),
             announced: AtomicU64::new(0),
             refused: AtomicU64::new(0),
         }

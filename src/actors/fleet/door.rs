@@ -104,6 +104,13 @@ impl FleetDoor {
         (self.look)();
     }
 
+    /// A session was opened.
+    pub(crate) fn client_came(&self) {
+        if self.board.resting.swap(false, Relaxed) {
+            (self.look)();
+        }
+    }
+
     /// This gateway is about to end; the others are told.
     pub fn leave(&self) {
         self.board.leaving.store(true, Relaxed);

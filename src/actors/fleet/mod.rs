@@ -14,13 +14,13 @@ mod tests;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Context, Handler, Supervised};
+use actix::{Actor, Context, Handler, Supervised};
 
 pub use board::Listeners;
 pub use door::{FleetDoor, Leaving};
 
+use super::alarm::Alarm;
 use super::mailbox::{Mail, Mailbox};
 use super::shared::Shared;
 use super::{FLEET, supervise};
@@ -33,7 +33,9 @@ use board::Board;
 /// Kind of this actor.
 pub const KIND: &str = "fleet";
 /// How often is looked at loads. News of members come by themselves.
-const LOOK: Duration = Duration::from_secs(1);
+const LOOK: Millis = Millis(1_000);
+/// The same outside a fleet and without clients.
+const LOOK_AT_REST: Millis = Millis(30_000);
 
 /// Something may have changed.
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +60,7 @@ pub struct FleetActor {
     pace: Pace,
     /// What we last told, or would have told if there were others.
     told: Option<Announcement>,
+    alarm: Alarm,
 }
 
 /// Starts the actor. Until [`FleetDoor::serve`] the view has nobody but others. `advertised_host` is
@@ -92,10 +95,10 @@ impl FleetActor {
             let fleet = Fleet::guarded(&config.fleet.cluster_id, parts.secret.clone());
             (fleet, Pace::new(interval))
         };
-        Self { parts, fleet, pace, told: None }
+        Self { parts, fleet, pace, told: None, alarm: Alarm::default() }
     }
 
-    fn look(&mut self) {
+    fn look(&mut self, context: &mut Context<Self>) {
         let FleetParts { shared, membership, board, .. } = &self.parts;
         let now = shared.clock().now();
         let members = membership.as_ref().map(Membership::members).unwrap_or_default();
@@ -122,6 +125,22 @@ impl FleetActor {
             board.refused.store(self.fleet.refused(), Relaxed);
             self.parts.mailbox.cell().sent();
         }
+        self.alarm.set_by(now + self.pause(), shared.clock(), context, |this, context| {
+            this.alarm.rang();
+            this.look(context);
+        });
+    }
+
+    fn pause(&self) -> Millis {
+        let FleetParts { shared, board, .. } = &self.parts;
+        if !shared.config().fleet.cluster_id.is_empty() {
+            return LOOK;
+        }
+        // Outside a fleet nobody is told, and the load is only shown.
+        let shows_load = self.told.as_ref().is_some_and(|told| told.load != Load::default());
+        let rests = !shows_load && shared.admission().sessions() == 0;
+        board.resting.store(rests, Relaxed);
+        if rests { LOOK_AT_REST } else { self.pace.interval.max(LOOK) }
     }
 }
 
@@ -203,11 +222,7 @@ impl Actor for FleetActor {
     type Context = Context<Self>;
 
     fn started(&mut self, context: &mut Self::Context) {
-        let fleet = &self.parts.shared.config().fleet;
-        // Outside a fleet nobody is told, and the load is only shown.
-        let pause = if fleet.cluster_id.is_empty() { fleet.load_interval.max(LOOK) } else { LOOK };
-        context.run_interval(pause, |actor, _| actor.look());
-        self.look();
+        self.look(context);
     }
 }
 
@@ -220,8 +235,8 @@ impl Supervised for FleetActor {
 impl Handler<Mail<Look>> for FleetActor {
     type Result = ();
 
-    fn handle(&mut self, mail: Mail<Look>, _: &mut Self::Context) {
+    fn handle(&mut self, mail: Mail<Look>, context: &mut Self::Context) {
         let Look = mail.open();
-        self.look();
+        self.look(context);
     }
 }

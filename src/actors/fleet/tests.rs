@@ -89,3 +89,15 @@ async fn gateways_of_one_id_find_each_other_and_tell_their_load_and_their_end() 
         stop.stop(Duration::ZERO).await;
     }
 }
+
+#[tokio::test]
+async fn a_gateway_alone_rests_until_a_client_comes() {
+    let (alone, _stop) = gateway("", "a", &Address::new("127.0.0.1", 1)).await;
+    alone.fleet().serve(1001, None);
+    let actor = || alone.actors_of(|kind| kind == "fleet").pop().expect("there");
+    eventually("at rest", || names(&alone).len() == 1 && actor().idle_ms > 2_000).await;
+    let before = actor().messages_in;
+    let _client = open(&alone, Frontend::Grpc);
+    eventually("told", || actor().messages_in > before).await;
+    eventually("shown", || alone.fleet().view().members[0].told.load.connections == 1).await;
+}

@@ -54,8 +54,8 @@ impl Delayed {
     }
 
     fn observe(&mut self, now: Millis, up: bool) {
-        self.last = Some(up);
-        if up {
+        // Each change is observed, so what was up has been up until now.
+        if self.last.replace(up) == Some(true) || up {
             self.last_up = Some(now);
         }
     }
@@ -346,7 +346,8 @@ mod tests {
         let (up, down) = (view(&[Some(PartitionHealth::Healthy)]), ClusterView::default());
         let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
         assert_eq!(health.group("liveness", &facts(&up, 0)).expect("a group").status, Status::Down);
-        health.observe(Millis(1000), &up);
+        health.observe(Millis(0), &up);
+        health.observe(Millis(1000), &down);
         health.observe(Millis(2000), &down);
         let at = |now| health.group("liveness", &facts(&down, now)).expect("a group").status;
         assert_eq!(at(300_999), Status::Up);

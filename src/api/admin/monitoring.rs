@@ -4,8 +4,8 @@
 //! `/ready` is stricter than its readiness: some partition must have a leader.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Instant;
 
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::{self, Data};
@@ -24,9 +24,6 @@ use crate::pages::Pages;
 use beegate_actors::gateway::Gateway;
 use beegate_config::{BasePath, Config, InForce};
 use beegate_metrics::{Created, Exposition, text};
-
-/// How often the delayed health views look at the cluster (monitoring §2).
-const OBSERVE_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 struct Monitoring {
@@ -96,15 +93,17 @@ pub fn serve_in_force(
     let address = (config.monitoring.host.as_str(), config.monitoring.port);
     let listening = listen::serve(application, address, tls, &monitoring.gateway)?;
     let watched = Arc::downgrade(&monitoring);
-    monitoring.gateway.thread_for_operator().place.spawn(move || async move {
-        let mut ticks = tokio::time::interval(OBSERVE_EVERY);
-        loop {
-            ticks.tick().await;
-            // The server is gone: nobody asks any more.
-            let Some(monitoring) = watched.upgrade() else { return };
-            monitoring.observe();
-        }
+    // The delayed health views must know since when something is lost (monitoring §2).
+    let operators = monitoring.gateway.thread_for_operator().place;
+    monitoring.gateway.on_view(move || {
+        let watched = Weak::clone(&watched);
+        operators.run(move || {
+            if let Some(monitoring) = watched.upgrade() {
+                monitoring.observe();
+            }
+        });
     });
+    monitoring.observe();
     Ok(listening)
 }
 

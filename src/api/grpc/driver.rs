@@ -23,7 +23,7 @@ use super::response::SEND_BUFFER;
 use super::transport::{ClientIo, ClientSocket};
 use crate::limits::flood::FloodWatch;
 use crate::limits::frame_guard::FrameGuard;
-use crate::limits::lifetime::{Facts, Lifetime, Verdict};
+use crate::limits::lifetime::{Lifetime, Verdict};
 use crate::limits::shedding::Place;
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_runtime::task;
@@ -91,8 +91,6 @@ async fn run(drive: Drive, calls: Rc<Connection>) {
     let http = speak_http2(io, Rc::clone(&socket), calls, leaving, greeted);
     let mut http = AbortOnDropHandle::new(task::spawn_here(http));
     let mut dead = pin!(stops_answering(pings, &socket));
-    let accepted = Instant::from_std(activity.accepted());
-    let mut look = pin!(tokio::time::sleep(Duration::ZERO));
     let (mut draining, mut told) = (false, false);
     loop {
         tokio::select! {
@@ -119,32 +117,19 @@ async fn run(drive: Drive, calls: Rc<Connection>) {
                     ended.ended(Reason::FleetBalance, peer);
                     place.leaves();
                     say_goodbye();
-                    look.as_mut().reset(Instant::now());
                 }
             }
-            () = look.as_mut() => {
-                let facts = Facts {
-                    idle_since: activity.idle_since(),
-                    incomplete_since: activity.incomplete_since(),
-                };
-                match lifetime.look(activity.age(), facts) {
-                    Verdict::Wait(until) => {
-                        // A time too far for the clock is never.
-                        let at = accepted.checked_add(until.min(FAR)).unwrap_or(accepted + FAR);
-                        look.as_mut().reset(at);
-                    }
-                    Verdict::Leave(reason) => {
-                        ended.ended(reason, peer);
-                        place.leaves();
-                        say_goodbye();
-                        look.as_mut().reset(Instant::now());
-                    }
-                    Verdict::Cut(reason) => {
-                        ended.ended(reason, peer);
-                        return;
-                    }
+            verdict = lifetime.verdict(&activity, true) => match verdict {
+                Verdict::Leave(reason) => {
+                    ended.ended(reason, peer);
+                    place.leaves();
+                    say_goodbye();
                 }
-            }
+                Verdict::Cut(reason) => {
+                    ended.ended(reason, peer);
+                    return;
+                }
+            },
         }
     }
 }
@@ -203,9 +188,6 @@ async fn stops_answering(pings: oneshot::Receiver<Option<PingPong>>, socket: &Cl
     // The connection ends by itself.
     pending().await
 }
-
-/// Longer than a gateway lives.
-const FAR: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 /// Whether the library ended the connection because its client overdid something.
 fn is_abuse(error: &h2::Error) -> bool {

@@ -19,7 +19,6 @@ use bytes::{Bytes, BytesMut};
 use futures::future::LocalBoxFuture;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{Connection, LastWord};
@@ -32,7 +31,7 @@ use crate::limits::activity::Activity;
 use crate::limits::farewell::{Farewell, Wish};
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::limits::frame_guard::FrameGuard;
-use crate::limits::lifetime::{Facts, Lifetime, Stay, Terms, Verdict};
+use crate::limits::lifetime::{Lifetime, Stay, Terms, Verdict};
 use crate::listeners::finish_handshake;
 use crate::pages::Arrived;
 use crate::proxies::{self, Early, Opening, Proxies, Refused};
@@ -48,8 +47,6 @@ use beegate_tls as tls;
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The code of HTTP/2 for clients that overdo something (RFC 9113, 7).
 const ENHANCE_YOUR_CALM: u32 = 11;
-/// Longer than a gateway lives.
-const FAR: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 
 /// What all connections of the frontend share.
 #[derive(Clone)]
@@ -293,8 +290,6 @@ where
     // answers with jobs each run is a sign of the client, see `jobs_body`.
     let connection = task::spawn_here(http.call((io, protocol, Some(client))));
     let mut connection = AbortOnDropHandle::new(connection);
-    let accepted = Instant::from_std(activity.accepted());
-    let mut look = pin!(tokio::time::sleep(Duration::ZERO));
     let mut drains = pin!(door.lifecycle.drains());
     let mut draining = false;
     loop {
@@ -312,28 +307,17 @@ where
                 draining = true;
                 parting.part();
             }
-            () = look.as_mut() => {
-                // Whether HTTP/1.1 is idle actix-http knows.
-                let idle = activity.idle_since().filter(|_| protocol == Protocol::Http2);
-                let facts =
-                    Facts { idle_since: idle, incomplete_since: activity.incomplete_since() };
-                match lifetime.look(activity.age(), facts) {
-                    Verdict::Wait(until) => {
-                        // A time too far for the clock is never.
-                        let at = accepted.checked_add(until.min(FAR)).unwrap_or(accepted + FAR);
-                        look.as_mut().reset(at);
-                    }
-                    Verdict::Leave(reason) => {
-                        door.ended.ended(reason, client);
-                        parting.part();
-                        look.as_mut().reset(Instant::now());
-                    }
-                    Verdict::Cut(reason) => {
-                        door.ended.ended(reason, client);
-                        return;
-                    }
+            // Whether HTTP/1.1 is idle actix-http knows.
+            verdict = lifetime.verdict(&activity, protocol == Protocol::Http2) => match verdict {
+                Verdict::Leave(reason) => {
+                    door.ended.ended(reason, client);
+                    parting.part();
                 }
-            }
+                Verdict::Cut(reason) => {
+                    door.ended.ended(reason, client);
+                    return;
+                }
+            },
         }
     }
 }

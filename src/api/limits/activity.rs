@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
+use tokio::sync::Notify;
+
 /// Shared by a connection's socket, its calls and its driver.
 #[derive(Debug)]
 pub struct Activity {
@@ -13,6 +15,7 @@ pub struct Activity {
     idle_since: AtomicU64,
     /// The same plus one of when something was begun that is not complete; 0 when nothing is.
     incomplete_since: AtomicU64,
+    begun: Notify,
 }
 
 impl Activity {
@@ -24,6 +27,7 @@ impl Activity {
             calls: AtomicUsize::new(0),
             idle_since: AtomicU64::new(0),
             incomplete_since: AtomicU64::new(1),
+            begun: Notify::new(),
         })
     }
 
@@ -31,12 +35,6 @@ impl Activity {
     #[must_use]
     pub fn age(&self) -> Duration {
         self.accepted.elapsed()
-    }
-
-    /// When the connection was accepted.
-    #[must_use]
-    pub fn accepted(&self) -> Instant {
-        self.accepted
     }
 
     fn millis(&self) -> u64 {
@@ -69,7 +67,15 @@ impl Activity {
         if incomplete != (since > 0) {
             let now = if incomplete { self.millis() + 1 } else { 0 };
             self.incomplete_since.store(now, Relaxed);
+            if incomplete {
+                self.begun.notify_one();
+            }
         }
+    }
+
+    /// Waits until the client may owe something.
+    pub async fn becomes_incomplete(&self) {
+        self.begun.notified().await;
     }
 
     /// Since when it owes that, as an age.

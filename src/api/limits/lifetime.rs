@@ -4,8 +4,10 @@
 //! connection. `max_connection_age_grace` later those that still run are cut. A client that does
 //! not finish its greeting or the head of a request in time is cut at once.
 
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
+use super::activity::Activity;
 use beegate_config::{Abuse, Grpc, Rest};
 use beegate_metrics::connections::Reason;
 
@@ -68,18 +70,16 @@ impl Terms {
 
 /// What is known of the connection; times are ages.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Facts {
+struct Facts {
     /// Since when it has no call.
-    pub idle_since: Option<Duration>,
+    idle_since: Option<Duration>,
     /// Since when it owes the rest of something.
-    pub incomplete_since: Option<Duration>,
+    incomplete_since: Option<Duration>,
 }
 
 /// What is to be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Nothing before this age.
-    Wait(Duration),
     /// The client must be told to go.
     Leave(Reason),
     /// The connection must be closed.
@@ -95,6 +95,8 @@ pub struct Lifetime {
 
 /// A point in time that is never reached.
 const NEVER: Duration = Duration::from_secs(u64::MAX / 4);
+/// The longest sleep: timers do not reach to [`NEVER`].
+const FAR: Duration = Duration::from_secs(24 * 60 * 60);
 
 fn after(since: Duration, span: Duration) -> Duration {
     if span.is_zero() { NEVER } else { since.saturating_add(span) }
@@ -114,22 +116,32 @@ impl Lifetime {
         first
     }
 
-    /// What is to be done at this age. `Leave` is said once.
-    pub fn look(&mut self, now: Duration, facts: Facts) -> Verdict {
+    /// Waits until something is to be done; it may be cancelled. `watch_idle` is false where the HTTP library ends
+    /// idle connections.
+    pub async fn verdict(&mut self, activity: &Activity, watch_idle: bool) -> Verdict {
+        loop {
+            let idle_since = activity.idle_since().filter(|_| watch_idle);
+            let (now, incomplete_since) = (activity.age(), activity.incomplete_since());
+            match self.look(now, Facts { idle_since, incomplete_since }) {
+                Break(verdict) => return verdict,
+                Continue(until) => tokio::select! {
+                    () = tokio::time::sleep((until - now).min(FAR)) => {}
+                    () = activity.becomes_incomplete(), if incomplete_since.is_none() => {}
+                },
+            }
+        }
+    }
+
+    /// What is to be done at this age, or until which age nothing is. `Leave` is said once.
+    fn look(&mut self, now: Duration, facts: Facts) -> ControlFlow<Verdict, Duration> {
         let Terms { age, grace, idle, head } = self.terms;
         let head = facts.incomplete_since.map_or(NEVER, |since| after(since, head));
         if now >= head {
-            return Verdict::Cut(Reason::SlowHeaders);
+            return Break(Verdict::Cut(Reason::SlowHeaders));
         }
-        // A head may be begun right after this look.
-        let next_head = after(now, self.terms.head).min(head);
         if let Some((told, reason)) = self.told_at {
             let cut = after(told, grace);
-            return if now >= cut {
-                Verdict::Cut(reason)
-            } else {
-                Verdict::Wait(cut.min(next_head))
-            };
+            return if now >= cut { Break(Verdict::Cut(reason)) } else { Continue(cut.min(head)) };
         }
         let (old, bored) =
             (after(Duration::ZERO, age), facts.idle_since.map(|since| after(since, idle)));
@@ -138,11 +150,11 @@ impl Lifetime {
             Some(at) if now >= at => Reason::Idle,
             _ => {
                 let bored = bored.unwrap_or_else(|| after(now, idle));
-                return Verdict::Wait(old.min(bored).min(next_head));
+                return Continue(old.min(bored).min(head));
             }
         };
         self.told_at = Some((now, reason));
-        Verdict::Leave(reason)
+        Break(Verdict::Leave(reason))
     }
 }
 
@@ -170,35 +182,51 @@ mod tests {
         let config = Config::defaults();
         let mut one = Lifetime::new(Terms::new(&config.grpc, &config.abuse, 7));
         let idle = Facts { idle_since: Some(secs(0)), ..BUSY };
-        assert_eq!(one.look(secs(1_000_000), idle), Verdict::Wait(secs(1_000_010)));
+        assert_eq!(one.look(secs(1_000_000), idle), Continue(NEVER));
         let greeting = Facts { incomplete_since: Some(secs(0)), ..idle };
-        assert_eq!(one.look(secs(4), greeting), Verdict::Wait(secs(10)));
-        assert_eq!(one.look(secs(10), greeting), Verdict::Cut(Reason::SlowHeaders));
+        assert_eq!(one.look(secs(4), greeting), Continue(secs(10)));
+        assert_eq!(one.look(secs(10), greeting), Break(Verdict::Cut(Reason::SlowHeaders)));
         let mut config = config;
         config.abuse.header_timeout = secs(0);
         let mut patient = Lifetime::new(Terms::new(&config.grpc, &config.abuse, 7));
-        assert!(matches!(patient.look(secs(1_000_000), greeting), Verdict::Wait(_)));
+        assert!(matches!(patient.look(secs(1_000_000), greeting), Continue(_)));
+    }
+
+    #[tokio::test]
+    async fn a_head_that_is_begun_after_a_rest_is_timed() {
+        let mut config = Config::defaults();
+        config.abuse.header_timeout = Duration::from_millis(20);
+        let mut lifetime = Lifetime::new(Terms::new(&config.grpc, &config.abuse, 7));
+        let activity = Activity::new();
+        activity.set_incomplete(false);
+        let mut verdict = std::pin::pin!(lifetime.verdict(&activity, true));
+        assert!(tokio::time::timeout(Duration::from_millis(60), &mut verdict).await.is_err());
+        activity.set_incomplete(true);
+        assert_eq!(
+            tokio::time::timeout(secs(30), verdict).await,
+            Ok(Verdict::Cut(Reason::SlowHeaders))
+        );
     }
 
     #[test]
     fn old_connections_are_told_once_and_cut_after_the_grace() {
         let mut old = lifetime(100, 30, 0);
-        assert!(matches!(old.look(secs(80), BUSY), Verdict::Wait(at) if at <= secs(90)));
-        assert_eq!(old.look(secs(110), BUSY), Verdict::Leave(Reason::Age));
-        assert_eq!(old.look(secs(135), BUSY), Verdict::Wait(secs(140)));
-        assert_eq!(old.look(secs(140), BUSY), Verdict::Cut(Reason::Age));
+        assert!(matches!(old.look(secs(80), BUSY), Continue(at) if at <= secs(90)));
+        assert_eq!(old.look(secs(110), BUSY), Break(Verdict::Leave(Reason::Age)));
+        assert_eq!(old.look(secs(135), BUSY), Continue(secs(140)));
+        assert_eq!(old.look(secs(140), BUSY), Break(Verdict::Cut(Reason::Age)));
         let mut patient = lifetime(100, 0, 0);
-        assert_eq!(patient.look(secs(110), BUSY), Verdict::Leave(Reason::Age));
-        assert!(matches!(patient.look(secs(9_999), BUSY), Verdict::Wait(_)), "no grace, no cut");
+        assert_eq!(patient.look(secs(110), BUSY), Break(Verdict::Leave(Reason::Age)));
+        assert!(matches!(patient.look(secs(9_999), BUSY), Continue(_)), "no grace, no cut");
     }
 
     #[test]
     fn idle_means_without_calls() {
         let mut idle = lifetime(0, 0, 60);
-        assert!(matches!(idle.look(secs(500), BUSY), Verdict::Wait(_)));
+        assert!(matches!(idle.look(secs(500), BUSY), Continue(_)));
         let since = |n| Facts { idle_since: Some(secs(n)), ..BUSY };
-        assert_eq!(idle.look(secs(505), since(450)), Verdict::Wait(secs(510)));
-        assert_eq!(idle.look(secs(510), since(450)), Verdict::Leave(Reason::Idle));
+        assert_eq!(idle.look(secs(505), since(450)), Continue(secs(510)));
+        assert_eq!(idle.look(secs(510), since(450)), Break(Verdict::Leave(Reason::Idle)));
     }
 
     #[test]

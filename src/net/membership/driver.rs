@@ -32,6 +32,8 @@ const DATAGRAM_BYTES: usize = 64 << 10;
 const UDP_PAUSE: Duration = Duration::from_millis(50);
 /// Without news, an input renews the snapshot when it is this old.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
+/// The same once all members were heard from: then only times and counters change.
+const SNAPSHOT_INTERVAL_SETTLED: Duration = Duration::from_secs(5);
 /// Answers to our own requests that wait for the driver; their tasks wait when it is full.
 const ANSWERS_MAX: usize = 256;
 
@@ -98,7 +100,7 @@ impl Driver {
         let reach = Reach { messenger, udp: Arc::new(udp), answers };
         let preamble = reach.messenger.endpoint().preamble();
         let mut datagram = vec![0; DATAGRAM_BYTES];
-        let mut published = Instant::now();
+        let mut stale_at = Instant::now() + SNAPSHOT_INTERVAL;
         members.send_replace(Arc::new(self.snapshot()));
         loop {
             let due = self.clock.until(self.swim.poll_timeout());
@@ -138,9 +140,11 @@ impl Driver {
             };
             self.swim.handle(self.clock.now(), input);
             let news = self.emit(&reach);
-            if !news.is_empty() || published.elapsed() >= SNAPSHOT_INTERVAL {
+            if !news.is_empty() || Instant::now() >= stale_at {
                 members.send_replace(Arc::new(self.snapshot()));
-                published = Instant::now();
+                let settled = self.swim.has_met_all();
+                stale_at = Instant::now()
+                    + if settled { SNAPSHOT_INTERVAL_SETTLED } else { SNAPSHOT_INTERVAL };
             }
             for event in news {
                 if events.send(event).await.is_err() {
