@@ -1,12 +1,10 @@
 //! The job half of the gateway: starts its actors, and brings them what clients and brokers send.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use super::activation::{self, Activate, GiveBack, JobsAvailable, Shards};
+use super::activation::{self, Activate, GiveBack, JobsAvailable};
 use super::job_caller::{CallerLeft, DeliverySender, JobCaller};
-use super::job_stream::{self, JobStreamActor, Open, Pushed, Recreate};
-use super::mailbox::Mailbox;
+use super::job_stream::{self, Open, Pushed, Recreate};
 use super::shared::{Retire, Shared};
 use super::submitter::Submitter;
 use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
@@ -16,9 +14,8 @@ use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
 /// The job actors. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Jobs {
-    activation: Shards,
-    streams: Mailbox<JobStreamActor>,
-    open_streams: Arc<AtomicUsize>,
+    activation: activation::Shards,
+    streams: job_stream::Shards,
     /// The partition group whose jobs they are.
     group: Arc<str>,
 }
@@ -27,22 +24,21 @@ pub struct Jobs {
 #[must_use]
 pub fn start(shared: &Shared, submitter: Submitter, messenger: Messenger) -> Jobs {
     let give_back = GiveBack::new(submitter.clone());
-    let activation = Shards::start(shared, &submitter, &give_back);
-    let open_streams = Arc::new(AtomicUsize::new(0));
-    let streams = job_stream::start(shared, messenger, give_back, Arc::clone(&open_streams));
-    Jobs { activation, streams, open_streams, group: Arc::clone(shared.group()) }
+    let activation = activation::Shards::start(shared, &submitter, &give_back);
+    let streams = job_stream::Shards::start(shared, &messenger, &give_back);
+    Jobs { activation, streams, group: Arc::clone(shared.group()) }
 }
 
 impl Jobs {
     /// The actors that answer polls.
     #[cfg(test)]
-    pub(super) fn activation(&self) -> &Shards {
+    pub(super) fn activation(&self) -> &activation::Shards {
         &self.activation
     }
 
-    /// The actor that keeps streams.
+    /// The actors that keep streams.
     #[cfg(test)]
-    pub(super) fn streams(&self) -> &Mailbox<JobStreamActor> {
+    pub(super) fn streams(&self) -> &job_stream::Shards {
         &self.streams
     }
 
@@ -73,7 +69,7 @@ impl Jobs {
         for subject in recreate {
             let streams = self.streams.clone();
             handlers.on(subject, move |message: Message, responder: Responder| {
-                streams.send(Recreate { sender: message.sender });
+                streams.all().for_each(|one| one.send(Recreate { sender: message.sender.clone() }));
                 responder.reply(bytes::Bytes::new());
             });
         }
@@ -81,13 +77,13 @@ impl Jobs {
 
     /// Takes a job that a broker pushes.
     pub fn push(&self, message: Message, responder: Responder) {
-        self.streams.send(Pushed { payload: message.payload, responder });
+        self.streams.of_push(&message.payload).send(Pushed { payload: message.payload, responder });
     }
 
     /// Clients with a job stream. A moment behind while streams are opened.
     #[must_use]
     pub fn open_streams(&self) -> usize {
-        self.open_streams.load(Relaxed)
+        self.streams.open()
     }
 
     /// Ends all polls at once and all streams in batches, and tells the brokers to forget these.
@@ -102,7 +98,7 @@ impl Jobs {
 
     fn tell(&self, retire: Retire) {
         self.activation.all().for_each(|one| one.send(retire));
-        self.streams.send(retire);
+        self.streams.all().for_each(|one| one.send(retire));
     }
 
     pub(super) fn poll_given_up(&self) {
@@ -110,7 +106,7 @@ impl Jobs {
     }
 
     pub(super) fn stream_given_up(&self) {
-        self.streams.send(CallerLeft);
+        self.streams.all().for_each(|one| one.send(CallerLeft));
     }
 
     /// Begins a poll for jobs. It is over when the sender is dropped, given up when it is closed.
@@ -122,6 +118,6 @@ impl Jobs {
     /// Opens a stream of pushed jobs. It is over when the sender is closed.
     pub(super) fn stream(&self, stream: StreamJobs, deliveries: DeliverySender) {
         let caller = JobCaller::new(deliveries, job_stream::KIND);
-        self.streams.send(Open { stream, caller });
+        self.streams.of(&stream.job_type).send(Open { stream, caller });
     }
 }

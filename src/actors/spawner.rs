@@ -5,18 +5,30 @@
 //! stays on one thread from the client to the broker and back. They belong to an actix system on a thread
 //! of its own, so that actors can be started from any thread. Or all actors share the thread of
 //! whoever starts them: that is how a simulation has many gateways on one thread.
+//!
+//! Cluster arbiters take what other members send, above all pushed jobs. The control arbiter is the first, and
+//! on a small machine the only one.
 
 use std::future::Future;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::io;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 
 use actix_rt::{Arbiter, ArbiterHandle, System};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::usage::Open;
 use beegate_runtime::task;
+
+/// Data arbiters for each cluster arbiter: that does less than a quarter of the work for a job that is pushed and
+/// completed.
+const DATA_PER_CLUSTER: usize = 4;
+/// The id of a job stream has one byte to say which it is of.
+const CLUSTER_MAX: usize = 256;
 
 /// Starts actors on its places. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -26,7 +38,8 @@ pub struct Spawner {
 
 #[derive(Debug)]
 struct Inner {
-    control: Place,
+    /// The first one is the control arbiter.
+    cluster: Vec<Place>,
     data: Vec<Place>,
     operators: Place,
     /// Clients' connections of each data arbiter.
@@ -101,16 +114,23 @@ pub fn of_thread(thread: usize) -> Vec<(&'static str, String)> {
     if thread == 0 { Vec::new() } else { vec![("thread", thread.to_string())] }
 }
 
+/// The one of `shards` that is in charge of a name.
+#[must_use]
+pub fn by_name<'a, T>(shards: &'a [T], name: &str) -> &'a T {
+    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
+    &shards[hash as usize % shards.len()]
+}
+
 /// What the system's thread tells once it is up.
 struct Started {
     system: System,
-    control: ArbiterHandle,
+    cluster: Vec<ArbiterHandle>,
     operators: ArbiterHandle,
     data: Vec<ArbiterHandle>,
 }
 
 impl Spawner {
-    /// Starts the threads: one for control, one for what operators ask, and `data` (at least one) for the
+    /// Starts the threads: some for the cluster, one for what operators ask, and `data` (at least one) for the
     /// data path.
     ///
     /// # Errors
@@ -121,11 +141,11 @@ impl Spawner {
             .name("actors".to_owned())
             .spawn(move || run_system(data.max(1), &report))?;
         let gone = |_| io::Error::other("the actors' thread ended while starting");
-        let Started { system, control, operators, data } = started.recv().map_err(gone)??;
+        let Started { system, cluster, operators, data } = started.recv().map_err(gone)??;
         let data = data.into_iter().map(Place::Arbiter).collect();
         let threads = Threads { system, first: Mutex::new(Some(thread)) };
-        let (control, operators) = (Place::Arbiter(control), Place::Arbiter(operators));
-        Ok(Self::new(control, operators, data, Some(threads)))
+        let cluster = cluster.into_iter().map(Place::Arbiter).collect();
+        Ok(Self::new(cluster, Place::Arbiter(operators), data, Some(threads)))
     }
 
     /// Starts no thread: all actors run on the [`LocalSet`](tokio::task::LocalSet) of the caller, and
@@ -133,13 +153,18 @@ impl Spawner {
     #[must_use]
     pub fn here() -> Self {
         let here = Place::Here(CancellationToken::new());
-        Self::new(here.clone(), here.clone(), vec![here], None)
+        Self::new(vec![here.clone()], here.clone(), vec![here], None)
     }
 
-    fn new(control: Place, operators: Place, data: Vec<Place>, threads: Option<Threads>) -> Self {
+    fn new(
+        cluster: Vec<Place>,
+        operators: Place,
+        data: Vec<Place>,
+        threads: Option<Threads>,
+    ) -> Self {
         let clients = data.iter().map(|_| Arc::default()).collect();
         let next = AtomicUsize::new(0);
-        let inner = Inner { control, operators, data, clients, next, threads };
+        let inner = Inner { cluster, operators, data, clients, next, threads };
         Self { inner: Arc::new(inner) }
     }
 
@@ -152,7 +177,25 @@ impl Spawner {
     /// The control arbiter.
     #[must_use]
     pub fn control(&self) -> &Place {
-        &self.inner.control
+        &self.inner.cluster[0]
+    }
+
+    /// The cluster arbiters.
+    #[must_use]
+    pub fn cluster(&self) -> &[Place] {
+        &self.inner.cluster
+    }
+
+    /// The runtimes of those beside the control arbiter.
+    pub async fn other_cluster_runtimes(&self) -> Vec<Handle> {
+        let mut runtimes = Vec::new();
+        for place in self.cluster().iter().skip(1) {
+            let (tell, told) = oneshot::channel();
+            place.run(move || drop(tell.send(Handle::current())));
+            // One that has ended has none.
+            runtimes.extend(told.await);
+        }
+        runtimes
     }
 
     /// The arbiter that answers operators: how they ask must delay neither commands nor gossip.
@@ -215,7 +258,7 @@ impl Spawner {
 
 impl Inner {
     fn end_here(&self) {
-        if let Place::Here(ended) = &self.control {
+        if let Place::Here(ended) = &self.operators {
             ended.cancel();
         }
     }
@@ -233,7 +276,9 @@ impl Drop for Inner {
 
 fn run_system(data: usize, report: &mpsc::SyncSender<io::Result<Started>>) {
     let runner = System::new();
-    let arbiters: io::Result<Vec<Arbiter>> = (0..=data).map(|_| Arbiter::try_new()).collect();
+    // This thread is the first for the cluster; one more is for operators.
+    let count = data + (data / DATA_PER_CLUSTER).clamp(1, CLUSTER_MAX);
+    let arbiters: io::Result<Vec<Arbiter>> = (0..count).map(|_| Arbiter::try_new()).collect();
     let arbiters = match arbiters {
         Ok(arbiters) => arbiters,
         Err(error) => {
@@ -246,10 +291,10 @@ fn run_system(data: usize, report: &mpsc::SyncSender<io::Result<Started>>) {
         report.send(Err(io::Error::other("no actor system on its own thread"))).ok();
         return;
     };
-    let control = system.arbiter().clone();
     let mut handles: Vec<_> = arbiters.iter().map(Arbiter::handle).collect();
     let operators = handles.remove(0);
-    if report.send(Ok(Started { system, control, operators, data: handles })).is_err() {
+    let cluster = [vec![system.arbiter().clone()], handles.split_off(data)].concat();
+    if report.send(Ok(Started { system, cluster, operators, data: handles })).is_err() {
         return;
     }
     if let Err(error) = runner.run() {

@@ -107,6 +107,7 @@ async fn start_on(
     shared: Shared,
     member: MemberOptions,
 ) -> Result<(Gateway, Shutdown), StartError> {
+    let runtimes = shared.spawner().other_cluster_runtimes().await;
     let joined = topology::join(&shared.config(), member).await?;
     let Joined { endpoint, messenger, membership, tls, .. } = &joined;
     if let Some(tls) = tls.clone() {
@@ -126,7 +127,7 @@ async fn start_on(
     gateway.register(&mut handlers);
     paths.register(&mut handlers, &jobs);
     let stop = CancellationToken::new();
-    topology::serve(&shared.config(), joined, handlers, topology, stop.clone());
+    topology::serve(&shared.config(), joined, handlers, topology, runtimes, stop.clone());
     Ok((gateway, Shutdown { shared, stop, jobs, paths, membership: ours }))
 }
 

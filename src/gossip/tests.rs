@@ -197,7 +197,7 @@ fn probed_in(bench: &mut Bench, seconds: i64, talking: &[u16]) -> Vec<u16> {
 fn a_member_is_probed_after_a_round_of_silence_and_a_suspect_at_once() {
     let mut bench = Bench::new(vec![address(2)]);
     probed_in(&mut bench, 2, &[2, 3, 4]);
-    assert_eq!(probed_in(&mut bench, 20, &[2, 3, 4]), [0; 0]);
+    assert_eq!(probed_in(&mut bench, 25, &[2, 3, 4]), [0; 0]);
     assert_eq!(bench.swim.poll_timeout(), bench.now + Millis(7_000), "nobody is woken before");
     assert_eq!(probed_in(&mut bench, 6, &[2, 4]), [0; 0]);
     assert_eq!(probed_in(&mut bench, 1, &[2, 4]), [3]);
@@ -458,16 +458,16 @@ fn updates_are_cut_into_datagrams() {
 
 #[test]
 fn synchronisations_get_rarer_once_all_members_are_met() {
-    let mut bench = Bench::with_members(&["0"]);
+    let mut bench = Bench::new(vec![]);
     let (peer, mut seconds) = (other("0", 2, 10), Vec::new());
     for second in 0..30 {
         bench.now = START + Millis(second * 1_000);
-        let (_, mut outputs) = bench.ask(Request::Sync(Box::new(peer.clone())));
+        let (_, mut outputs) = bench.ask(probe_of(peer.clone(), bench.swim.own().clone()));
         outputs.extend(bench.input(Input::Tick));
         for output in outputs {
             if let Output::Send { token, request: Request::Sync(_), .. } = output {
                 seconds.push(second);
-                bench.input(Input::RequestFailed { token });
+                bench.input(Input::Response { token, response: Response::Members(Vec::new()) });
             }
         }
     }

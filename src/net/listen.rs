@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -65,6 +66,7 @@ impl Default for ServeOptions {
 #[derive(Debug)]
 pub struct Listener {
     tcp: TcpListener,
+    helpers: Vec<Handle>,
 }
 
 impl Listener {
@@ -74,7 +76,13 @@ impl Listener {
     /// The host has no address, or the port is taken.
     pub async fn bind(host: &str, port: u16) -> io::Result<Self> {
         let candidates = Resolver::default().resolve(&Address::new(host, port)).await?;
-        Ok(Self { tcp: sockets::listen(&candidates).await? })
+        Ok(Self { tcp: sockets::listen(&candidates).await?, helpers: Vec::new() })
+    }
+
+    /// The same with runtimes that serve connections by turns with its own.
+    #[must_use]
+    pub fn helped_by(self, helpers: Vec<Handle>) -> Self {
+        Self { helpers, ..self }
     }
 
     /// Where it listens.
@@ -94,12 +102,18 @@ impl Listener {
         stop: CancellationToken,
     ) {
         let mut connections = JoinSet::new();
+        let mut turns = self.helpers.iter().map(Some).chain([None]).cycle();
         loop {
             let accepted = select! {
                 () = stop.cancelled() => break,
                 Some(_) = connections.join_next() => continue,
                 accepted = self.tcp.accept() => accepted,
             };
+            let helper = turns.next().flatten();
+            let accepted = accepted.and_then(|(stream, peer)| match helper {
+                Some(runtime) => Ok((sockets::hand_over(stream, runtime)?, peer)),
+                None => Ok((stream, peer)),
+            });
             match accepted {
                 Ok((_, peer)) if connections.len() >= options.connections => {
                     log::warn!(
@@ -112,7 +126,8 @@ impl Listener {
                     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
                     sockets::tune(&stream);
                     let (endpoint, handlers) = (endpoint.clone(), Arc::clone(&handlers));
-                    connections.spawn(serve_peer(stream, peer, endpoint, handlers, options));
+                    let serving = serve_peer(stream, peer, endpoint, handlers, options);
+                    connections.spawn_on(serving, helper.unwrap_or(&Handle::current()));
                 }
                 Err(error) => {
                     log::warn!("event=accept_failed error=\"{error}\"");

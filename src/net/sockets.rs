@@ -17,6 +17,7 @@ mod system {
 
     use socket2::{SockRef, TcpKeepalive};
     pub use tokio::net::{TcpListener, TcpStream, UdpSocket};
+    use tokio::runtime::Handle;
 
     /// Idle time before the kernel probes a silent peer.
     const TCP_KEEP_ALIVE: Duration = Duration::from_secs(60);
@@ -46,6 +47,15 @@ mod system {
             }
         }
         TcpListener::bind(candidates).await
+    }
+
+    /// Has another runtime watch the socket.
+    ///
+    /// # Errors
+    /// The system's.
+    pub fn hand_over(stream: TcpStream, runtime: &Handle) -> io::Result<TcpStream> {
+        let _there = runtime.enter();
+        TcpStream::from_std(stream.into_std()?)
     }
 
     /// Sets what every connection of the transport has: no delay, keep-alive. A socket that refuses
@@ -116,6 +126,14 @@ mod simulated {
         pub fn local_addr(&self) -> io::Result<SocketAddr> {
             self.0.local_addr()
         }
+    }
+
+    /// A simulated connection belongs to no runtime.
+    ///
+    /// # Errors
+    /// None; it looks like the system's.
+    pub fn hand_over(stream: TcpStream, _: &tokio::runtime::Handle) -> io::Result<TcpStream> {
+        Ok(stream)
     }
 
     /// A simulated connection has no options.

@@ -2,7 +2,6 @@
 //!
 //! All polls of a job type meet in one actor, because they share answers and take turns.
 
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use super::gauges::{Gauges, Totals};
@@ -10,7 +9,7 @@ use super::{ActivationParts, GiveBack, JobActivation, KIND, Reconfigured};
 use crate::cell::Observe;
 use crate::mailbox::Mailbox;
 use crate::shared::{Shared, ViewChanged};
-use crate::spawner::of_thread;
+use crate::spawner::{by_name, of_thread};
 use crate::submitter::Submitter;
 use crate::{JOB_ACTIVATION, supervise};
 use beegate_metrics::polls::WaitingPolls;
@@ -61,8 +60,7 @@ impl Shards {
     /// The actor that has the polls of this job type.
     #[must_use]
     pub fn of(&self, job_type: &str) -> &Mailbox<JobActivation> {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(job_type);
-        &self.0[hash as usize % self.0.len()]
+        by_name(&self.0, job_type)
     }
 
     /// Each of them.

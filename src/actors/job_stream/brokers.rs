@@ -6,12 +6,14 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::messages::{ADD, REMOVE, REMOVE_ALL, encoded};
-use super::{Ended, JobStreamActor, Peer};
+use super::{Ended, JobStreamActor, Peer, Readiness};
 use beegate_model::{BrokerId, MemberId, Millis};
 use beegate_net::RequestError;
 use beegate_routing::job_streams::Effect;
 use beegate_routing::versions;
 use beegate_runtime::task;
+use beegate_wire::Address;
+use beegate_wire::address::InvalidAddress;
 use beegate_wire::record::{JobStreamMetadata, with_properties};
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::{AddStreamRequest, AddStreamResponse, RemoveStreamRequest};
@@ -59,6 +61,56 @@ impl JobStreamActor {
         for broker in known {
             self.strangers.remove(&broker);
             out.extend(self.join(broker));
+        }
+        out
+    }
+
+    fn join(&mut self, broker: BrokerId) -> Vec<Effect> {
+        let view = self.parts.shared.view();
+        let peer = view.broker(broker).map(|known| {
+            let address = known.internal_address.parse::<Address>()?;
+            Ok::<_, InvalidAddress>(Peer { address, release: known.release() })
+        });
+        let mut out = Vec::new();
+        match peer {
+            Some(Ok(peer)) => {
+                let member = MemberId::new(broker.to_string());
+                self.brokers.insert(member.clone(), peer);
+                // It may be a new process with the id of one we knew.
+                self.streams.broker_left(&member);
+                self.tell_followers(&member, None);
+                self.streams.broker_joined(member, &mut out);
+            }
+            Some(Err(error)) => {
+                log::warn!("event=broker_without_streams broker={broker} cause=\"{error}\"");
+            }
+            None => {}
+        }
+        out
+    }
+
+    pub(super) fn leave(&mut self, broker: BrokerId) {
+        let member = MemberId::new(broker.to_string());
+        self.strangers.remove(&broker);
+        self.brokers.remove(&member);
+        self.streams.broker_left(&member);
+        self.tell_followers(&member, None);
+    }
+
+    pub(super) fn tell_followers(&self, broker: &MemberId, ready: Option<&Peer>) {
+        for follower in &self.parts.followers {
+            follower.send(Readiness(broker.clone(), ready.cloned()));
+        }
+    }
+
+    /// Only the first actor has a broker forget old streams: that would take the others' along.
+    pub(super) fn follow(&mut self, Readiness(broker, ready): Readiness) -> Vec<Effect> {
+        let mut out = Vec::new();
+        self.brokers.remove(&broker);
+        self.streams.broker_left(&broker);
+        if let Some(peer) = ready {
+            self.brokers.insert(broker.clone(), peer);
+            self.streams.clean_broker_joined(&broker, &mut out);
         }
         out
     }

@@ -9,22 +9,23 @@
 mod brokers;
 mod messages;
 mod names;
+mod shards;
 mod shown;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use actix::{Actor, Context, Handler, Supervised};
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use rand::RngExt as _;
-use serde_json::Value;
 use uuid::Uuid;
 
 use messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure};
 use names::fresh_id;
 pub use names::is_of_group;
+pub use shards::Shards;
 
 use super::activation::{GiveBack, NOT_SENT, Owed, Why};
 use super::alarm::Alarm;
@@ -32,14 +33,13 @@ use super::delivery::{ActivatedJob, Delivered, JobDelivery};
 use super::job_caller::{CallerLeft, JobCaller};
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{BrokerEvent, Retire, Shared};
-use super::{JOB_ACTIVATION, supervise};
+use super::usage;
 use beegate_error::GatewayError;
 use beegate_model::{BrokerId, Key, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
 use beegate_net::{Messenger, Responder};
 use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed, Window};
 use beegate_runtime::chance;
 use beegate_wire::Address;
-use beegate_wire::address::InvalidAddress;
 use beegate_wire::record::{JobPush, Record as _};
 use beegate_wire::sbe::Message;
 use beegate_wire::sbe::stream::{PushStreamRequest, PushStreamResponse, RemoveStreamRequest};
@@ -92,6 +92,9 @@ struct Peer {
     release: Release,
 }
 
+/// The first actor tells the others that a broker is ready for their streams, or no longer.
+struct Readiness(MemberId, Option<Peer>);
+
 /// How a request to a broker ended.
 enum Ended {
     Cleaned(MemberId),
@@ -107,15 +110,22 @@ struct Settled {
     owed: Owed,
 }
 
+/// What an actor last showed.
+type Published = Arc<ArcSwap<serde_json::Value>>;
+
 #[derive(Clone)]
 struct JobStreamParts {
+    shard: usize,
+    /// All other actors, for the first one.
+    followers: Vec<Mailbox<JobStreamActor>>,
     mailbox: Mailbox<JobStreamActor>,
     shared: Shared,
     messenger: Messenger,
     give_back: GiveBack,
-    observed: Arc<ArcSwap<Value>>,
+    observed: Published,
     lives: Arc<AtomicU64>,
-    open: Arc<AtomicUsize>,
+    /// Clients of all actors.
+    open: Arc<AtomicU64>,
 }
 
 /// The end of all streams.
@@ -130,6 +140,8 @@ pub struct JobStreamActor {
     parts: JobStreamParts,
     streams: JobStreams,
     clients: BTreeMap<ClientId, JobCaller>,
+    /// One for each client, among those of all actors.
+    counted: Vec<usage::Open>,
     /// Jobs that wait for a client. Their brokers are told when they waited in vain.
     waiting: BTreeMap<PushId, JobPush>,
     /// Pushes that the broker still waits for.
@@ -155,38 +167,15 @@ pub struct JobStreamActor {
     alarm: Alarm,
 }
 
-/// Starts the job streams. `open` will tell how many clients have one.
-#[must_use]
-pub fn start(
-    shared: &Shared,
-    messenger: Messenger,
-    give_back: GiveBack,
-    open: Arc<AtomicUsize>,
-) -> Mailbox<JobStreamActor> {
-    let observed = Arc::new(ArcSwap::from_pointee(Value::Null));
-    let shown: Arc<ArcSwap<Value>> = Arc::clone(&observed);
-    let cell = shared.register(KIND, &[], shown);
-    let supervision = shared.supervision(JOB_ACTIVATION);
-    let arbiter = shared.spawner().control().clone();
-    let own = shared.clone();
-    let mailbox = supervise::start(&arbiter, cell, supervision, move |mailbox| {
-        let lives = Arc::default();
-        let shared = own;
-        let parts = JobStreamParts { mailbox, shared, messenger, give_back, observed, lives, open };
-        JobStreamActor::new(parts)
-    });
-    let follower = mailbox.clone();
-    shared.on_broker(move |event| follower.send(event.clone()));
-    mailbox
-}
-
 impl JobStreamActor {
     fn new(parts: JobStreamParts) -> Self {
         let life = parts.lives.fetch_add(1, Relaxed);
+        let shards = parts.shared.spawner().cluster().len();
         let mut actor = Self {
             parts,
-            streams: JobStreams::with_ids_from(life << IDS_PER_LIFE),
+            streams: JobStreams::with_ids_from(life << IDS_PER_LIFE).one_of(shards),
             clients: BTreeMap::new(),
+            counted: Vec::new(),
             waiting: BTreeMap::new(),
             responders: BTreeMap::new(),
             brokers: BTreeMap::new(),
@@ -204,6 +193,9 @@ impl JobStreamActor {
             lonely: BTreeMap::new(),
             alarm: Alarm::default(),
         };
+        if actor.parts.shard > 0 {
+            return actor;
+        }
         // Brokers that were known before; nothing is sent while there are no streams.
         let brokers: Vec<BrokerId> =
             actor.parts.shared.view().brokers.iter().map(|broker| broker.id).collect();
@@ -218,40 +210,11 @@ impl JobStreamActor {
         self.parts.shared.clock().now()
     }
 
-    fn join(&mut self, broker: BrokerId) -> Vec<Effect> {
-        let view = self.parts.shared.view();
-        let peer = view.broker(broker).map(|known| {
-            let address = known.internal_address.parse::<Address>()?;
-            Ok::<_, InvalidAddress>(Peer { address, release: known.release() })
-        });
-        let mut out = Vec::new();
-        match peer {
-            Some(Ok(peer)) => {
-                let member = MemberId::new(broker.to_string());
-                self.brokers.insert(member.clone(), peer);
-                // It may be a new process with the id of one we knew.
-                self.streams.broker_left(&member);
-                self.streams.broker_joined(member, &mut out);
-            }
-            Some(Err(error)) => {
-                log::warn!("event=broker_without_streams broker={broker} cause=\"{error}\"");
-            }
-            None => {}
-        }
-        out
-    }
-
-    fn leave(&mut self, broker: BrokerId) {
-        let member = MemberId::new(broker.to_string());
-        self.strangers.remove(&broker);
-        self.brokers.remove(&member);
-        self.streams.broker_left(&member);
-    }
-
     fn open(&mut self, open: Open) -> Vec<Effect> {
         let limits = self.parts.shared.config().limits.clone();
         let limit = limits.job_streams;
-        if self.clients.len() >= limit {
+        self.counted.push(usage::Open::count(&self.parts.open));
+        if self.parts.open.load(Relaxed) > limit as u64 {
             open.caller.fail(GatewayError::Overloaded {
                 limit: "limits.job_streams",
                 detail: format!("{limit} job streams are open"),
@@ -261,7 +224,7 @@ impl JobStreamActor {
         let mut out = Vec::new();
         let client = self.streams.open(
             open.stream,
-            fresh_id(self.parts.shared.group()),
+            fresh_id(self.parts.shared.group(), self.parts.shard),
             Window { jobs: open.caller.room(), bytes: limits.pushed_bytes },
             self.now(),
             &mut out,
@@ -305,7 +268,10 @@ impl JobStreamActor {
         let now = self.now();
         let mut out = Vec::new();
         match ended {
-            Ended::Cleaned(broker) => self.streams.cleaned(&broker, &mut out),
+            Ended::Cleaned(broker) => {
+                self.streams.cleaned(&broker, &mut out);
+                self.tell_followers(&broker, self.brokers.get(&broker));
+            }
             Ended::Added(stream, broker, success) => {
                 self.streams.added(stream, &broker, success, now, &mut out);
             }
@@ -399,13 +365,14 @@ impl JobStreamActor {
 
     fn close(&mut self, client: ClientId, out: &mut Vec<Effect>) {
         self.clients.remove(&client);
+        self.counted.truncate(self.clients.len());
         self.streams.close(client, out);
     }
 
     /// Performs what follows an input that may have changed registrations.
     fn finish(&mut self, effects: Vec<Effect>, context: &mut Context<Self>) {
         self.perform(effects);
-        self.parts.open.store(self.clients.len(), Relaxed);
+        self.counted.truncate(self.clients.len());
         self.stale = true;
         self.show();
         self.set_timer(context);
@@ -471,7 +438,14 @@ impl Supervised for JobStreamActor {
         for responder in std::mem::take(&mut self.responders).into_values() {
             responder.reply(encoded(&PushStreamResponse));
         }
+        let brokers = std::mem::take(&mut self.brokers);
         *self = Self::new(self.parts.clone());
+        if self.parts.shard > 0 {
+            for (member, peer) in brokers {
+                let effects = self.follow(Readiness(member, Some(peer)));
+                self.perform(effects);
+            }
+        }
     }
 }
 
@@ -541,6 +515,15 @@ impl Handler<Mail<BrokerEvent>> for JobStreamActor {
     }
 }
 
+impl Handler<Mail<Readiness>> for JobStreamActor {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<Readiness>, context: &mut Self::Context) {
+        let effects = self.follow(mail.open());
+        self.finish(effects, context);
+    }
+}
+
 impl Handler<Mail<CallerLeft>> for JobStreamActor {
     type Result = ();
 
@@ -556,7 +539,9 @@ impl Handler<Mail<Retire>> for JobStreamActor {
 
     fn handle(&mut self, mail: Mail<Retire>, context: &mut Self::Context) {
         let Retire { for_good } = mail.open();
-        self.tell_all(REMOVE_ALL, &Bytes::new());
+        if self.parts.shard == 0 {
+            self.tell_all(REMOVE_ALL, &Bytes::new());
+        }
         let all = self.clients.len();
         let batch = if for_good { all.div_ceil(LAST_BATCHES).max(SMALL_BATCH) } else { all };
         let (now, before) = (self.now(), self.ending);

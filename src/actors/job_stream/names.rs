@@ -1,5 +1,5 @@
 //! Ids of streams. Brokers push the jobs of all partition groups under one name, so the id of a stream says
-//! which group it is of.
+//! which group it is of, and which of its actors.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -9,18 +9,26 @@ use uuid::Uuid;
 use beegate_model::DEFAULT_GROUP;
 use beegate_runtime::chance;
 
-/// Where that stands in the id. Before it are the version and the variant.
+/// The byte that has the number of the actor.
+const SHARD: usize = 7;
+/// Where the group stands in the id. Before it are the version and the variant.
 const MARK: std::ops::Range<usize> = 9..16;
 
-/// An id for a new stream of a group. In the default one all of it is random.
-pub(super) fn fresh_id(group: &str) -> Uuid {
+/// An id for a new stream of a group. The default one leaves no mark.
+pub(super) fn fresh_id(group: &str, shard: usize) -> Uuid {
     let mut bytes: [u8; 16] = chance::rng().random();
+    bytes[SHARD] = shard as u8;
     if group != DEFAULT_GROUP
         && let Some(end) = bytes.get_mut(MARK)
     {
         end.copy_from_slice(&mark(group));
     }
     uuid::Builder::from_random_bytes(bytes).into_uuid()
+}
+
+/// The number of the actor that made the id.
+pub(super) fn shard_of(stream: Uuid) -> usize {
+    stream.as_bytes()[SHARD].into()
 }
 
 /// Whether a stream is of this group, which is not the default one.
@@ -42,12 +50,12 @@ mod tests {
 
     #[test]
     fn ids_differ_and_say_their_group() {
-        let (one, other) = (fresh_id("billing"), fresh_id("billing"));
+        let (one, other) = (fresh_id("billing", 3), fresh_id("billing", 3));
         assert_ne!(one, other);
         for id in [one, other] {
             assert!(is_of_group(id, "billing") && !is_of_group(id, "sales"));
-            assert_eq!(id.get_version_num(), 4);
+            assert_eq!((id.get_version_num(), shard_of(id)), (4, 3));
         }
-        assert!(!is_of_group(fresh_id(DEFAULT_GROUP), "billing"));
+        assert!(!is_of_group(fresh_id(DEFAULT_GROUP, 0), "billing"));
     }
 }

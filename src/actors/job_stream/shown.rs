@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::JobStreamActor;
+use super::{JobStreamActor, Published};
+use crate::cell::Observe;
 use beegate_model::{MemberId, Millis};
 
 /// Streams shown on the admin endpoint.
@@ -15,6 +16,25 @@ const LONELY: Millis = Millis(10_000);
 const REMINDER: Millis = Millis(60_000);
 /// What the admin endpoint shows is at most this old.
 const SHOW_INTERVAL: Millis = Millis(100);
+
+/// The sums over all actors. The first one shows them.
+pub(super) struct Totals(pub Vec<Published>);
+
+impl Observe for Totals {
+    fn observe(&self) -> Value {
+        let all: Vec<_> = self.0.iter().map(|one| one.load_full()).collect();
+        let counts = |name| all.iter().filter_map(move |one| one[name].as_u64());
+        let streams = all.iter().filter_map(|one| one["shown"].as_array()).flatten();
+        let mut totals = json!({
+            "brokers": counts("brokers").max().unwrap_or(0),
+            "shown": streams.take(SHOWN).collect::<Vec<_>>(),
+        });
+        for name in ["streams", "clients", "pushed", "accepted", "refused", "refused_unknown"] {
+            totals[name] = counts(name).sum::<u64>().into();
+        }
+        totals
+    }
+}
 
 impl JobStreamActor {
     /// Publishes what the admin endpoint shows, unless that was done a moment ago.

@@ -49,6 +49,10 @@ struct Stage {
 }
 
 async fn stage() -> Stage {
+    stage_with(config()).await
+}
+
+async fn stage_with(mut config: Config) -> Stage {
     let (added, removed) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Vec::new())));
     let mut handlers = Handlers::new();
     let notes = Arc::clone(&added);
@@ -61,8 +65,12 @@ async fn stage() -> Stage {
         notes.lock().unwrap().push(RemoveStreamRequest::decode(&message.payload).unwrap());
         responder.reply(Bytes::new());
     });
+    let notes = Arc::clone(&added);
+    handlers.on("stream-remove-all", move |_: Inbound, responder: Responder| {
+        notes.lock().unwrap().clear();
+        responder.reply(Bytes::new());
+    });
     let (broker, stop_broker) = serve(handlers).await;
-    let mut config = config();
     config.limits.pushed_jobs = 1;
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker)]));
     let mut handlers = Handlers::new();
@@ -82,9 +90,13 @@ async fn stage() -> Stage {
 
 impl Stage {
     fn open(&self, worker: &str) -> JobDeliveries {
+        self.open_type("t", worker)
+    }
+
+    fn open_type(&self, job_type: &str, worker: &str) -> JobDeliveries {
         self.session.stream_jobs(StreamJobs {
             newer: Vec::new(),
-            job_type: "t".to_owned(),
+            job_type: job_type.to_owned(),
             worker: worker.to_owned(),
             timeout_ms: 1000,
             fetch_variables: vec![],
@@ -190,7 +202,7 @@ async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
     let pushed = stage.push(shape("w"), 7);
     let panics = async {
         let delivery = reads.next().await.unwrap().unwrap();
-        stage.shutdown.jobs().streams().send(Panic);
+        stage.shutdown.jobs().streams().of("t").send(Panic);
         eventually("counted and running again", || {
             let actors = stage.gateway.actors();
             let streams = actors.iter().find(|actor| actor.kind == "job-streams").unwrap();
@@ -216,4 +228,77 @@ async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
     let taken = async { again.next().await.unwrap().unwrap().delivered() };
     let (reply, ()) = tokio::join!(stage.push(id, 9), taken);
     assert!(PushStreamResponse::decode(&reply).is_ok());
+}
+
+const TYPES: usize = 24;
+
+/// A gateway with three cluster threads, and as many streams as it may have: one for each type.
+async fn large_stage() -> (Stage, Vec<JobDeliveries>) {
+    let mut config = config();
+    (config.threads.data, config.limits.job_streams) = (12, TYPES);
+    // With a name it has brokers forget its old streams.
+    config.cluster.member_id = "large".to_owned();
+    let stage = stage_with(config).await;
+    let streams = (0..TYPES).map(|n| stage.open_type(&n.to_string(), "w")).collect();
+    eventually("added", || stage.added.lock().unwrap().len() == TYPES).await;
+    (stage, streams)
+}
+
+impl Stage {
+    /// Pushes a job to the newest stream of each type, and sees that it arrives there.
+    async fn push_to_each(&self, streams: &mut [JobDeliveries]) {
+        for (n, stream) in (0..).zip(streams) {
+            let added = self.added.lock().unwrap().clone();
+            let id = added.iter().rfind(|add| add.stream_type == n.to_string()).unwrap().id;
+            let pushed = async { PushStreamResponse::decode(&self.push(id, n).await).unwrap() };
+            let taken = async {
+                let delivery = stream.next().await.unwrap().unwrap();
+                assert_eq!(delivery.jobs[0].key, Key(n));
+                delivery.delivered();
+            };
+            tokio::join!(pushed, taken);
+        }
+    }
+}
+
+#[tokio::test]
+async fn job_types_are_spread_over_actors_that_share_one_limit_and_show_their_sums() {
+    let (stage, mut streams) = large_stage().await;
+    let actors = || stage.gateway.actors_of(|kind| kind == "job-streams");
+    stage.push_to_each(&mut streams).await;
+    let asked_brokers: Vec<_> = actors().iter().map(|one| one.messages_out > 1).collect();
+    assert_eq!(asked_brokers, [true; 3]);
+    eventually("summed up", || actors()[0].observed["accepted"] == TYPES).await;
+    assert_eq!(actors()[0].observed["shown"].as_array().unwrap().len(), TYPES);
+
+    let error = stage.open("w").next().await.unwrap().unwrap_err();
+    assert!(matches!(error, GatewayError::Overloaded { limit: "limits.job_streams", .. }));
+    drop(streams);
+    eventually("removed", || stage.removed.lock().unwrap().len() == TYPES).await;
+    assert_eq!(stage.shutdown.jobs().open_streams(), 0);
+}
+
+#[tokio::test]
+async fn brokers_know_the_streams_of_all_actors_after_any_one_panicked() {
+    for shard in 0..2 {
+        let (stage, mut streams) = large_stage().await;
+        let shards = stage.shutdown.jobs().streams();
+        let failing = shards.all().nth(shard).unwrap();
+        failing.send(Panic);
+        let mut reopened = 0;
+        for (n, stream) in streams.iter_mut().enumerate() {
+            if std::ptr::eq(shards.of(&n.to_string()), failing) {
+                stream.next().await.unwrap().unwrap_err();
+                let dead = n.to_string();
+                stage.added.lock().unwrap().retain(|add| add.stream_type != dead);
+                *stream = stage.open_type(&dead, "w");
+                reopened += 1;
+            }
+        }
+        assert!(reopened > 0 && reopened < TYPES);
+        // Sooner than streams are added again anyway.
+        let known = eventually("known", || stage.added.lock().unwrap().len() == TYPES);
+        tokio::time::timeout(Duration::from_secs(20), known).await.unwrap();
+        stage.push_to_each(&mut streams).await;
+    }
 }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use rand::RngExt as _;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -153,18 +154,20 @@ pub async fn join(config: &Config, options: MemberOptions) -> Result<Joined, Sta
 }
 
 /// Takes part: answers other members with these handlers and those of the membership, and tells the
-/// topology what happens, until `stop`. Must run on the arbiter that [`join`] ran on.
+/// topology what happens, until `stop`. Must run on the arbiter that [`join`] ran on; the `runtimes`
+/// serve some of the connections.
 pub fn serve(
     config: &Config,
     joined: Joined,
     mut handlers: Handlers,
     topology: Mailbox<Topology>,
+    runtimes: Vec<Handle>,
     stop: CancellationToken,
 ) {
     let Joined { endpoint, messenger, candidate, listener, udp, options, .. } = joined;
     candidate.register(&mut handlers);
     register_configuration(&mut handlers, &topology);
-    let limits = ServeOptions::default();
+    let (listener, limits) = (listener.helped_by(runtimes), ServeOptions::default());
     task::spawn_here(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
     let swim = swim_config(&config.cluster.membership, config.limits.members);
     let id = member_id(&config.cluster.member_id);

@@ -179,3 +179,25 @@ async fn version_1_is_spoken_with_who_offers_it() {
     assert_eq!(&received[..11], b"\xeb\x6e\xec\x8a\0\x01\x04\x7f\0\0\x01");
     assert_eq!(&received[15..], b"\x02\x01\x0f127.0.0.1:31013");
 }
+
+#[tokio::test]
+async fn a_helper_serves_every_second_connection() {
+    let mut helper = tokio::runtime::Builder::new_multi_thread();
+    let helper = helper.worker_threads(1).thread_name("helper").enable_all().build().unwrap();
+    let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
+    let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
+    let mut handlers = Handlers::new();
+    handlers.on("helped", |_: Message, responder: Responder| {
+        responder.reply(vec![u8::from(std::thread::current().name() == Some("helper"))].into());
+    });
+    let listener = listener.helped_by(vec![helper.handle().clone()]);
+    let (options, stop) = (ServeOptions::default(), CancellationToken::new());
+    tokio::spawn(listener.serve(endpoint(address.port), Arc::new(handlers), options, stop));
+    let (messenger, mut helped) = (Messenger::new(endpoint(1), Default::default()), Vec::new());
+    for _ in 0..4 {
+        let asked = messenger.request_fresh(&address, "helped", Bytes::new(), harness::PATIENCE);
+        helped.extend(asked.await.unwrap());
+    }
+    helper.shutdown_background();
+    assert_eq!(helped, [1, 0, 1, 0]);
+}

@@ -18,6 +18,12 @@ impl JobStreams {
         }
     }
 
+    /// A broker appeared at which nothing of an earlier gateway is left.
+    pub fn clean_broker_joined(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
+        self.brokers.insert(broker.clone(), true);
+        self.add_all(broker, out);
+    }
+
     /// The broker forgot what there was before, or cannot be asked to.
     pub fn cleaned(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
         let Some(ready) = self.brokers.get_mut(broker) else { return };

@@ -32,6 +32,12 @@ impl JobStreams {
         Self { next_id: id, ..Self::default() }
     }
 
+    /// The same as one of so many, which share the room for jobs that wait.
+    #[must_use]
+    pub fn one_of(self, registries: usize) -> Self {
+        Self { others: registries.saturating_sub(1), ..self }
+    }
+
     /// Streams with clients.
     #[must_use]
     pub fn len(&self) -> usize {

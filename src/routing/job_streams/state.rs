@@ -104,6 +104,8 @@ pub struct JobStreams {
     pub(super) answers: VecDeque<(Millis, PushId)>,
     /// Bytes of jobs that wait for a client.
     pub(super) waiting_bytes: usize,
+    /// Other registries that share the room for these.
+    pub(super) others: usize,
     pub(super) next_id: u64,
 }
 

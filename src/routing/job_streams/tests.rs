@@ -270,3 +270,12 @@ fn jobs_that_wait_are_bounded_and_answered_before_the_broker_gives_up() {
     assert!((5..=15).contains(&refused), "{refused} of {}", late.len());
     assert_eq!(streams.waiting_bytes, 0);
 }
+
+#[test]
+fn registries_divide_the_room_for_jobs_that_wait() {
+    let mut streams = with_broker().one_of(4);
+    streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
+    assert!(matches!(streams.push(id(1), 1_000, Millis(0)), Routed::To(..)));
+    assert!(matches!(streams.push(id(1), WAITING_BYTES / 4, Millis(0)), Routed::Waits(_)));
+    assert_eq!(streams.push(id(1), 1, Millis(0)), Routed::Blocked(1));
+}

@@ -24,7 +24,8 @@ impl JobStreams {
         let reader = self.next_reader(stream, now);
         // One that does not read gets a job only when no other will take it soon.
         let client = reader.or(first.filter(|_| !is_moving));
-        if client.is_none() && (!is_moving || self.waiting_bytes + bytes > WAITING_BYTES) {
+        let is_full = || self.waiting_bytes + bytes > WAITING_BYTES / (1 + self.others);
+        if client.is_none() && (!is_moving || is_full()) {
             return Routed::Blocked(clients);
         }
         self.pushes.insert(push, Push { stream, client: None, bytes, accepted: false });
