@@ -12,6 +12,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
+use crossbeam_utils::CachePadded;
+
 use beegate_config::{Compatibility, Limits};
 use beegate_error::GatewayError;
 use beegate_model::CommandKind;
@@ -66,7 +68,8 @@ struct BudgetInner {
     limit: Arc<AtomicUsize>,
     /// Whether a part of them is for [`Purpose::Relief`] alone.
     reserves: bool,
-    used: AtomicUsize,
+    /// All threads write it, so nothing else shall be in its cache line.
+    used: CachePadded<AtomicUsize>,
     refused: AtomicU64,
 }
 
@@ -102,7 +105,7 @@ impl Budget {
         limit: Arc<AtomicUsize>,
         reserves: bool,
     ) -> Self {
-        let (used, refused) = (AtomicUsize::new(0), AtomicU64::new(0));
+        let (used, refused) = (CachePadded::default(), AtomicU64::new(0));
         Self { inner: Arc::new(BudgetInner { key, unit, limit, reserves, used, refused }) }
     }
 
@@ -112,7 +115,7 @@ impl Budget {
     /// [`GatewayError::Overloaded`] when fewer are left.
     pub fn take(&self, units: usize, purpose: Purpose) -> Result<Permit, GatewayError> {
         self.claim(units, purpose)?;
-        Ok(self.permit(units))
+        Ok(Permit { budget: self.clone(), units })
     }
 
     fn claim(&self, units: usize, purpose: Purpose) -> Result<(), GatewayError> {
@@ -138,10 +141,12 @@ impl Budget {
     }
 
     /// Takes units even over the limit: for what the gateway owes, such as giving jobs back.
-    #[must_use]
-    pub fn take_always(&self, units: usize) -> Permit {
+    fn claim_always(&self, units: usize) {
         self.inner.used.fetch_add(units, Ordering::AcqRel);
-        self.permit(units)
+    }
+
+    fn release(&self, units: usize) {
+        self.inner.used.fetch_sub(units, Ordering::AcqRel);
     }
 
     /// Units in use.
@@ -167,10 +172,6 @@ impl Budget {
         let limit = self.limit();
         LimitUse { key, limit, used: self.used(), refused: refused.load(Ordering::Relaxed) }
     }
-
-    fn permit(&self, units: usize) -> Permit {
-        Permit { budget: self.clone(), units }
-    }
 }
 
 /// Units of a budget in use until this is dropped.
@@ -182,7 +183,7 @@ pub struct Permit {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        self.budget.inner.used.fetch_sub(self.units, Ordering::AcqRel);
+        self.budget.release(self.units);
     }
 }
 
@@ -231,7 +232,7 @@ impl RequestBytes {
 
 impl Drop for RequestBytes {
     fn drop(&mut self) {
-        self.budget.inner.used.fetch_sub(*self.held.get_mut(), Ordering::AcqRel);
+        self.budget.release(*self.held.get_mut());
     }
 }
 
@@ -239,8 +240,8 @@ impl Drop for RequestBytes {
 #[derive(Debug)]
 pub struct Permits {
     pub(super) admission: Arc<Admission>,
-    _in_flight: Permit,
-    _bytes: Permit,
+    /// Held of the admission's bytes, beside one of its commands.
+    bytes: usize,
     _session: Option<Permit>,
     partition: Option<(Permit, Option<Entered>)>,
 }
@@ -249,6 +250,13 @@ impl Permits {
     /// Holds a unit of the partition it is sent to, instead of that of an earlier one.
     pub fn hold_partition(&mut self, held: Option<(Permit, Option<Entered>)>) {
         self.partition = held;
+    }
+}
+
+impl Drop for Permits {
+    fn drop(&mut self) {
+        self.admission.bytes.release(self.bytes);
+        self.admission.in_flight.release(1);
     }
 }
 
@@ -314,26 +322,19 @@ impl Admission {
         if self.is_stopping() {
             return Err(GatewayError::ShuttingDown);
         }
-        Ok(Permits {
-            _session: Some(session.take(1, purpose)?),
-            _in_flight: self.in_flight.take(1, purpose)?,
-            _bytes: self.bytes.take(bytes, purpose)?,
-            partition: None,
-            admission: Arc::clone(self),
-        })
+        let session = session.take(1, purpose)?;
+        self.in_flight.claim(1, purpose)?;
+        self.bytes.claim(bytes, purpose).inspect_err(|_| self.in_flight.release(1))?;
+        Ok(Permits { admission: Arc::clone(self), bytes, _session: Some(session), partition: None })
     }
 
     /// Lets a command of the gateway itself in, whatever the limits say. Who sends such commands
     /// bounds their number: a poll or a delivery that was admitted before.
     #[must_use]
     pub fn admit_own(self: &Arc<Self>, bytes: usize) -> Permits {
-        Permits {
-            _session: None,
-            _in_flight: self.in_flight.take_always(1),
-            _bytes: self.bytes.take_always(bytes),
-            partition: None,
-            admission: Arc::clone(self),
-        }
+        self.in_flight.claim_always(1);
+        self.bytes.claim_always(bytes);
+        Permits { admission: Arc::clone(self), bytes, _session: None, partition: None }
     }
 
     /// Lets a session in.
