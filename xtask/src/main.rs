@@ -61,6 +61,7 @@ cargo xtask <command>
   figures [--idle]          (as `cargo run --release --package xtask -- figures`) start-up time, memory, throughput and CPU of the release binary; or only what waiting workers cost
   figures --calls           the gateway's processor time for each kind of call
   figures --scaling         how it grows with calls in flight, connections, partitions and payload
+  figures --threads         how many cores each kind of call can use before one thread is full
   pgo                       builds the fastest binary, with profile-guided optimisation; needs llvm-profdata
   order [--check]           writes link/order.ld anew, or fails if the code that a gateway runs has spread
                             over the binary; needs valgrind
@@ -86,7 +87,7 @@ fn main() -> ExitCode {
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
         ["figures"] => figures::run(None),
-        ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling")] => {
+        ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling" | "--threads")] => {
             figures::run(Some(part))
         }
         ["order"] => order::write(),

@@ -10,7 +10,7 @@ use crate::root;
 
 const PLOT: &str = "docs/development/scaling.svg";
 const ROUNDS: usize = 5;
-/// A rig that shares the gateway's cores keeps 10,000 calls waiting for longer than the defaults allow.
+/// A rig that shares the gateway's cores keeps 16,000 calls waiting for longer than the defaults allow.
 const SETTINGS: &[&str] =
     &["limits.max_queue_time=0s", "limits.in_flight=20000", "limits.in_flight_per_partition=20000"];
 
@@ -28,7 +28,7 @@ const REFERENCE: Shape = Shape { in_flight: 128, connections: 8, partitions: 3, 
 /// What is varied, its values, and the shape for each.
 type Series = (&'static str, [usize; 5], fn(usize) -> Shape);
 
-const SERIES: [Series; 4] = [
+const SERIES: [Series; 5] = [
     ("calls in flight", [1, 10, 100, 1_000, 10_000], |in_flight| Shape {
         in_flight,
         connections: (in_flight / 500).max(8),
@@ -37,6 +37,11 @@ const SERIES: [Series; 4] = [
     ("connections", [1, 10, 100, 300, 1_000], |connections| Shape {
         connections,
         in_flight: connections.max(500),
+        ..REFERENCE
+    }),
+    ("connections with 16 calls each", [1, 10, 100, 300, 1_000], |connections| Shape {
+        connections,
+        in_flight: 16 * connections,
         ..REFERENCE
     }),
     ("partitions", [1, 8, 32, 100, 254], |partitions| Shape { partitions, ..REFERENCE }),
@@ -51,8 +56,8 @@ const SERIES: [Series; 4] = [
 pub fn run(binary: &Path) -> Result<()> {
     let mut reference = Loaded::start(binary, REFERENCE)?;
     let mut plot = String::from(concat!(
-        r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 960 250" font-family="sans-serif" font-size="12" text-anchor="middle">"#,
-        "\n<rect width=\"960\" height=\"250\" fill=\"white\"/>\n",
+        r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1200 250" font-family="sans-serif" font-size="12" text-anchor="middle">"#,
+        "\n<rect width=\"1200\" height=\"250\" fill=\"white\"/>\n",
     ));
     for (place, (name, values, shape)) in SERIES.into_iter().enumerate() {
         let mut points = Vec::new();

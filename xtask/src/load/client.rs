@@ -62,8 +62,8 @@ const WINDOW: u32 = 16 << 20;
 pub enum Client {
     Grpc(SendRequest<Bytes>, Request),
     Rest(TcpStream, Request),
-    /// The broker begins the call; streams on all connections take its jobs.
-    Push(Stub),
+    /// The broker begins the call; the streams of this job type take its jobs.
+    Push(Stub, String),
 }
 
 #[derive(Clone)]
@@ -82,9 +82,12 @@ impl Client {
         call: Call,
         count: usize,
         connections: usize,
+        job_types: usize,
     ) -> Result<Vec<Self>> {
-        let (request, mut senders) = (Request::new(call, stub.variables.to_string()), Vec::new());
-        for _ in 0..connections {
+        let mut senders = Vec::new();
+        for number in 0..connections {
+            let job_type = format!("charge-{}", number % job_types);
+            let request = Request::new(call, &job_type, stub.variables.to_string());
             let mut http = h2::client::Builder::new();
             http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
             let (sender, connection) = http.handshake(dial(gateway.grpc).await?).await?;
@@ -93,14 +96,14 @@ impl Client {
             if call == Call::Push {
                 tokio::spawn(rpc(sender.clone(), request.clone()));
             }
-            senders.push(sender);
+            senders.push((sender, request, stub.apart(), job_type));
         }
         let mut clients = Vec::new();
-        for sender in senders.into_iter().cycle().take(count) {
+        for (sender, request, stub, job_type) in senders.into_iter().cycle().take(count) {
             clients.push(match call {
-                Call::RestCreate => Self::Rest(dial(gateway.rest).await?, request.clone()),
-                Call::Push => Self::Push(stub.clone()),
-                _ => Self::Grpc(sender, request.clone()),
+                Call::RestCreate => Self::Rest(dial(gateway.rest).await?, request),
+                Call::Push => Self::Push(stub, job_type),
+                _ => Self::Grpc(sender, request),
             });
         }
         Ok(clients)
@@ -110,14 +113,14 @@ impl Client {
         match self {
             Self::Grpc(sender, request) => rpc(sender.clone(), request.clone()).await,
             Self::Rest(stream, request) => post(stream, request).await,
-            Self::Push(stub) => stub.push().await,
+            Self::Push(stub, job_type) => stub.push(job_type).await,
         }
     }
 }
 
 impl Request {
-    fn new(call: Call, variables: String) -> Self {
-        let (r#type, worker, timeout) = ("charge-card".to_owned(), "worker".to_owned(), 60_000);
+    fn new(call: Call, job_type: &str, variables: String) -> Self {
+        let (r#type, worker, timeout) = (job_type.to_owned(), "worker".to_owned(), 60_000);
         match call {
             Call::Topology => Self::grpc("Topology", &pb::TopologyRequest {}),
             Call::Create => {

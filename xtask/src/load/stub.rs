@@ -1,9 +1,10 @@
 //! A broker without an engine. It leads all partitions, answers each command at once, and always has jobs.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use beegate_gossip::SwimConfig;
 use beegate_model::{
     BrokerId, Key, MemberId, PartitionHealth, PartitionId, PartitionRole, RecordType,
@@ -40,9 +41,11 @@ pub struct Stub {
     /// Of its jobs, as JSON.
     pub variables: Arc<str>,
     messenger: Messenger,
-    /// The gateway of the newest job stream, and a push for that stream.
-    stream: watch::Receiver<Option<(Address, Bytes)>>,
+    streams: watch::Receiver<Streams>,
 }
+
+/// For each job type the gateway of its newest stream, and a push for that stream.
+type Streams = HashMap<Bytes, (Address, Bytes)>;
 
 impl Stub {
     pub async fn start(partitions: u16, variables: String) -> Result<Self> {
@@ -52,7 +55,7 @@ impl Stub {
             EndpointOptions { connect_timeout: Duration::from_secs(5), frame_bytes_max: 32 << 20 };
         let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
         let messenger = Messenger::new(endpoint.clone(), Default::default());
-        let (candidate, (added, stream)) = (Candidate::new(), watch::channel(None));
+        let (candidate, (added, streams)) = (Candidate::new(), watch::channel(Streams::new()));
         let mut handlers = handlers(partitions, job(&variables)?, added);
         candidate.register(&mut handlers);
         tokio::spawn(listener.serve(
@@ -76,28 +79,31 @@ impl Stub {
             while seen.recv().await.is_some() {}
             drop(membership);
         });
-        Ok(Self { address, variables: variables.into(), messenger, stream })
+        Ok(Self { address, variables: variables.into(), messenger, streams })
     }
 
-    /// Pushes a job as soon as there is a stream, and waits until it is accepted.
-    pub async fn push(&mut self) -> Result<()> {
-        let stream =
-            tokio::time::timeout(PATIENCE, self.stream.wait_for(Option::is_some)).await??.clone();
-        let (gateway, push) = stream.context("no stream")?;
+    /// The same, pushing over a connection of its own as another broker would.
+    pub fn apart(&self) -> Self {
+        let messenger = Messenger::new(self.messenger.endpoint().clone(), Default::default());
+        Self { messenger, ..self.clone() }
+    }
+
+    /// Pushes a job as soon as its type has a stream, and waits until it is accepted.
+    pub async fn push(&mut self, job_type: &str) -> Result<()> {
+        let known = self.streams.wait_for(|streams| streams.contains_key(job_type.as_bytes()));
+        let (gateway, push) =
+            tokio::time::timeout(PATIENCE, known).await??[job_type.as_bytes()].clone();
         let answer = self.messenger.request(&gateway, "stream-push", push, PATIENCE).await?;
         anyhow::ensure!(answer == encoded(&PushStreamResponse), "a push is refused: {answer:?}");
         Ok(())
     }
 }
 
-fn handlers(
-    partitions: u16,
-    job: JobRecord,
-    added: watch::Sender<Option<(Address, Bytes)>>,
-) -> Handlers {
+fn handlers(partitions: u16, job: JobRecord, added: watch::Sender<Streams>) -> Handlers {
     let mut handlers = Handlers::new();
     let (job_keys, jobs) = (vec![KEY.0; BATCH], vec![job.clone(); BATCH]);
-    let batch = JobBatchRecord { job_keys, jobs, ..Default::default() }.to_bytes();
+    // Else a gateway that asks for several polls at once would take the partition for empty.
+    let batch = JobBatchRecord { job_keys, jobs, truncated: true, ..Default::default() }.to_bytes();
     for partition in 1..=partitions {
         let batch = batch.clone();
         handlers.on(
@@ -107,9 +113,9 @@ fn handlers(
     }
     let payload = JobPush { key: KEY.0, record: job }.to_bytes();
     let add = move |message: net::Message| {
-        let id = AddStreamRequest::decode(&message.payload)?.id;
+        let AddStreamRequest { id, stream_type, .. } = AddStreamRequest::decode(&message.payload)?;
         let push = encoded(&PushStreamRequest { id, payload: payload.clone() });
-        added.send_replace(Some((message.sender, push)));
+        added.send_modify(|streams| drop(streams.insert(stream_type, (message.sender, push))));
         Ok(encoded(&AddStreamResponse))
     };
     handlers.on("stream-add", replying(add));

@@ -1,0 +1,38 @@
+//! How evenly calls spread over the gateway's threads: the busiest one is full first.
+
+use std::path::Path;
+
+use anyhow::Result;
+
+use crate::load::{Call, Rig};
+
+/// Data threads, whatever the machine has.
+const THREADS: [usize; 2] = [2, 64];
+const CONNECTIONS: usize = 256;
+
+/// Prints the time of all threads divided by that of the busiest: so many cores a load can use.
+pub fn run(binary: &Path) -> Result<()> {
+    for call in Call::ALL {
+        let has_jobs = matches!(call, Call::Activate | Call::Push);
+        for &job_types in if has_jobs { &[CONNECTIONS, 1][..] } else { &[1] } {
+            let types = if has_jobs { format!(", job types: {job_types}") } else { String::new() };
+            print!("| {}{types} |", call.name());
+            for threads in THREADS {
+                let costs = costs(binary, threads, call, job_types)?;
+                let busiest = costs.iter().copied().fold(0.0, f64::max);
+                print!(" {:.1} |", costs.iter().sum::<f64>() / busiest);
+            }
+            println!();
+        }
+    }
+    Ok(())
+}
+
+fn costs(binary: &Path, threads: usize, call: Call, job_types: usize) -> Result<Vec<f64>> {
+    let settings = [&format!("threads.data={threads}"), "limits.max_queue_time=0s"];
+    let mut rig = Rig::start(binary, 3, 1024, &settings)?;
+    rig.job_types = job_types;
+    let mut clients = rig.clients(call, CONNECTIONS, CONNECTIONS)?;
+    rig.run(&mut clients, 10)?;
+    rig.cost_by_thread(&mut clients, if call == Call::Activate { 40 } else { 200 })
+}
