@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::usage::Open;
 use beegate_runtime::task;
 
-/// Data arbiters for each cluster arbiter: that does less than a quarter of the work for a job that is pushed and
+/// Data arbiters for each cluster arbiter: that does about a quarter of the work for a job that is pushed and
 /// completed.
 const DATA_PER_CLUSTER: usize = 4;
 /// The id of a job stream has one byte to say which it is of.

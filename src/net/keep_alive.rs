@@ -5,7 +5,7 @@
 use std::time::{Duration, Instant};
 
 use beegate_model::Millis;
-use beegate_wire::frame::Frame;
+use beegate_wire::frame::{Frame, Status};
 use beegate_wire::heartbeat::{self, Heartbeat, Role};
 
 pub use beegate_wire::heartbeat::HEARTBEAT_SUBJECT;
@@ -63,8 +63,16 @@ impl KeepAlive {
         };
         if mine {
             self.timers.peer_takes_part();
+            if let Frame::Reply { status: Status::NoHandler, .. } = frame {
+                self.timers.peer_refuses();
+            }
         }
         mine
+    }
+
+    /// No request waits for a reply.
+    pub fn rest(&mut self) {
+        self.timers.rest();
     }
 
     /// What to do at time `now`.
@@ -92,7 +100,6 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use beegate_wire::frame::Status;
 
     #[test]
     fn frames_about_heartbeats_are_swallowed_and_start_the_watch() {
@@ -109,6 +116,9 @@ mod tests {
         assert!(!alive.swallow(&reply(6)));
         assert!(alive.swallow(&reply(7)));
         assert_eq!(alive.due(start + 15 * second), Due::Close);
+        alive.read(start + 6 * second);
+        alive.rest();
+        assert_eq!(alive.due(start + 15 * second), Due::At(Some(start + 21 * second)));
     }
 
     #[test]

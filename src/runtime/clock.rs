@@ -35,6 +35,13 @@ impl Clock {
         Millis(self.origin_ms.saturating_add(since))
     }
 
+    /// When the present second began, counted from this clock's start.
+    #[must_use]
+    pub fn start_of_second(&self) -> Instant {
+        self.origin
+            + Duration::from_secs(instant().saturating_duration_since(self.origin).as_secs())
+    }
+
     /// How long it is until `at`; zero when it has passed.
     #[must_use]
     pub fn until(&self, at: Millis) -> Duration {

@@ -10,6 +10,8 @@
 //! when nothing does, also while it keeps writing other things: a connection whose peer is gone without
 //! a word takes requests for as long as the kernel repeats them, which is a quarter of an hour. An
 //! acceptor does both only after the peer's first heartbeat.
+//!
+//! A peer that refuses heartbeats does not wait for them. It gets fewer while nothing is asked of it.
 
 use bytes::BufMut;
 
@@ -21,6 +23,8 @@ use beegate_model::Millis;
 pub const HEARTBEAT_SUBJECT: &str = "internal-heartbeat";
 /// Send a heartbeat after this long without writing anything.
 pub const INTERVAL: Millis = Millis(5_000);
+/// The same on a connection at rest, see [`Heartbeat::rest`].
+const INTERVAL_AT_REST: Millis = Millis(15_000);
 /// Close after this long without reading anything.
 pub const TIMEOUT: Millis = Millis(15_000);
 
@@ -54,6 +58,10 @@ pub struct Heartbeat {
     /// The first heartbeat sent since the last read.
     unanswered: Option<Millis>,
     peer_takes_part: bool,
+    peer_refuses: bool,
+    /// Whether the peer sent something after our last write.
+    answered: bool,
+    resting: bool,
 }
 
 impl Heartbeat {
@@ -67,12 +75,20 @@ impl Heartbeat {
             last_heartbeat: now,
             unanswered: None,
             peer_takes_part: false,
+            peer_refuses: false,
+            answered: false,
+            resting: false,
         }
     }
 
     /// Bytes were written.
     pub fn wrote(&mut self, now: Millis) {
         self.last_write = self.last_write.max(now);
+        if std::mem::take(&mut self.resting) {
+            // Until now the peer owed nothing.
+            self.read(now);
+        }
+        self.answered = false;
     }
 
     /// A heartbeat was written.
@@ -86,11 +102,22 @@ impl Heartbeat {
     pub fn read(&mut self, now: Millis) {
         self.last_read = self.last_read.max(now);
         self.unanswered = None;
+        self.answered = true;
     }
 
     /// A heartbeat of the peer, or its answer to one of ours, was read.
     pub fn peer_takes_part(&mut self) {
         self.peer_takes_part = true;
+    }
+
+    /// The peer answered a heartbeat by saying that it knows none.
+    pub fn peer_refuses(&mut self) {
+        self.peer_refuses = true;
+    }
+
+    /// No request waits for a reply. That holds until the next write.
+    pub fn rest(&mut self) {
+        self.resting = self.peer_refuses && self.answered;
     }
 
     /// What is due now, and if nothing is, when to ask again.
@@ -101,7 +128,7 @@ impl Heartbeat {
         }
         let silent_since =
             if self.peer_takes_part { Some(self.last_read) } else { self.unanswered };
-        let give_up = silent_since.map(|since| since + TIMEOUT);
+        let give_up = silent_since.filter(|_| !self.resting).map(|since| since + TIMEOUT);
         if give_up.is_some_and(|at| now >= at) {
             return Due::GiveUp;
         }
@@ -115,10 +142,13 @@ impl Heartbeat {
     /// After writing nothing; and when the peer is silent, whatever was written.
     fn next_send(&self) -> Millis {
         let idle = self.last_write + INTERVAL;
-        match self.role {
+        let send = match self.role {
+            _ if self.resting => self.last_read + INTERVAL_AT_REST,
             Role::Initiator => idle.min(self.last_read.max(self.last_heartbeat) + INTERVAL),
             Role::Acceptor => idle,
-        }
+        };
+        // At whole seconds, so that connections with one clock share a wake-up.
+        Millis(send.0 - send.0 % 1_000)
     }
 }
 
@@ -217,6 +247,29 @@ impl Message {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_peer_that_refuses_heartbeats_gets_fewer_at_rest() {
+        let mut timers = Heartbeat::new(Role::Initiator, Millis(0));
+        timers.sent(Millis(5_003));
+        timers.read(Millis(5_004));
+        timers.peer_takes_part();
+        timers.rest();
+        assert_eq!(timers.due(Millis(6_000)), Due::At(Some(Millis(10_000))));
+        timers.peer_refuses();
+        timers.rest();
+        assert_eq!(timers.due(Millis(10_000)), Due::At(Some(Millis(20_000))));
+
+        let mut asked = timers.clone();
+        asked.wrote(Millis(19_000));
+        asked.rest();
+        assert_eq!(asked.due(Millis(21_000)), Due::At(Some(Millis(24_000))), "it has its time");
+
+        assert_eq!(timers.due(Millis(20_010)), Due::Send);
+        timers.sent(Millis(20_010));
+        timers.rest();
+        assert_eq!(timers.due(Millis(35_010)), Due::GiveUp, "no rest without an answer");
+    }
 
     const fn at(seconds: i64) -> Millis {
         Millis(seconds * 1000)

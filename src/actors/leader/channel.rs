@@ -77,7 +77,7 @@ impl Channel {
             ready: RefCell::default(),
             ping: Cell::new(false),
             wake: Notify::new(),
-            keep_alive: RefCell::new(KeepAlive::new(Role::Initiator, instant())),
+            keep_alive: RefCell::new(KeepAlive::new(Role::Initiator, clock.start_of_second())),
             sequence: Cell::new(0),
             ended: OnceCell::new(),
         });
@@ -225,11 +225,7 @@ impl State {
                 }
                 continue;
             }
-            let due = match self.ping.take() {
-                true => Due::Send,
-                false => self.keep_alive.borrow().due(instant()),
-            };
-            match due {
+            match self.due() {
                 Due::Close => return ConnectionError::Silent(HEARTBEAT_TIMEOUT),
                 Due::Send => {
                     let id = self.next_in_sequence();
@@ -249,6 +245,21 @@ impl State {
             }
         }
         ConnectionError::Closed
+    }
+
+    fn due(&self) -> Due {
+        if self.ping.take() {
+            return Due::Send;
+        }
+        let (mut keep_alive, now) = (self.keep_alive.borrow_mut(), instant());
+        let is_idle = |user: &User| user.mux.table.borrow().is_empty();
+        match keep_alive.due(now) {
+            Due::Send if self.users.borrow().iter().flatten().all(is_idle) => {
+                keep_alive.rest();
+                keep_alive.due(now)
+            }
+            due => due,
+        }
     }
 
     /// Fills a burst, from each partition in turn.

@@ -10,7 +10,8 @@ use crate::load::{Call, Rig};
 const THREADS: [usize; 2] = [2, 64];
 const CONNECTIONS: usize = 256;
 
-/// Prints the time of all threads divided by that of the busiest: so many cores a load can use.
+/// Prints the time of all threads divided by that of the busiest: so many cores a load can use. Beside it
+/// are the thousands of calls a second that would fill that thread.
 pub fn run(binary: &Path) -> Result<()> {
     for call in Call::ALL {
         let has_jobs = matches!(call, Call::Activate | Call::Push);
@@ -20,7 +21,7 @@ pub fn run(binary: &Path) -> Result<()> {
             for threads in THREADS {
                 let costs = costs(binary, threads, call, job_types)?;
                 let busiest = costs.iter().copied().fold(0.0, f64::max);
-                print!(" {:.1} |", costs.iter().sum::<f64>() / busiest);
+                print!(" **{:.1}** ({:.0}) |", costs.iter().sum::<f64>() / busiest, 1e3 / busiest);
             }
             println!();
         }
