@@ -471,5 +471,5 @@ fn synchronisations_get_rarer_once_all_members_are_met() {
             }
         }
     }
-    assert_eq!(seconds, [1, 2, 4, 8, 16, 26]);
+    assert_eq!(seconds, [0, 1, 2, 4, 8, 16, 26]);
 }
