@@ -1,5 +1,7 @@
 //! Reads the configuration again on SIGHUP and when its file changed, and passes it on.
 
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
 use tokio::signal::unix::Signal;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -41,38 +43,59 @@ pub(super) fn start(
     authenticator: Option<Authenticator>,
 ) -> JoinHandle<()> {
     task::spawn_here(async move {
-        let mut changes = watch_file(force.clone());
-        let mut seen = text(&force).await;
+        let seen = Seen::default();
+        seen.renew(&force).await;
+        let mut changes = watch_file(force.clone(), seen.clone());
         loop {
-            let (cause, now) = tokio::select! {
+            let cause = tokio::select! {
                 Some(()) = hangup.recv() => {
                     gateway.journal().reopen();
-                    ("SIGHUP", text(&force).await)
+                    "SIGHUP"
                 }
-                Some(now) = changes.recv() => match seen.as_ref() == Some(&now) {
-                    true => continue,
-                    false => ("file", Some(now)),
-                },
+                Some(()) = changes.recv() => "file",
                 else => return,
             };
-            seen = now;
-            reload(&force, &gateway, authenticator.as_ref(), cause).await;
+            if seen.renew(&force).await || cause == "SIGHUP" {
+                reload(&force, &gateway, authenticator.as_ref(), cause).await;
+            }
         }
     })
 }
 
-/// Gives the file's text whenever it has changed. A thread of its own reads it, and wakes nobody for nothing.
-fn watch_file(force: InForce) -> mpsc::UnboundedReceiver<String> {
-    let ((changed, changes), every) =
-        (mpsc::unbounded_channel(), force.config().reload.check_every);
+/// The file's text at the last reload.
+#[derive(Clone, Default)]
+struct Seen(Arc<Mutex<Option<String>>>);
+
+impl Seen {
+    fn lock(&self) -> MutexGuard<'_, Option<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A file that is gone for a moment is being replaced.
+    fn is_outdated_by(&self, text: Option<&str>) -> bool {
+        text.is_some() && text != self.lock().as_deref()
+    }
+
+    /// True if the file has changed. Reading may block for long, where it is on another machine.
+    async fn renew(&self, force: &InForce) -> bool {
+        let force = force.clone();
+        let text = tokio::task::spawn_blocking(move || force.file_text()).await.ok().flatten();
+        let changed = self.is_outdated_by(text.as_deref());
+        *self.lock() = text;
+        changed
+    }
+}
+
+/// Tells when the file has changed. A thread of its own reads it, so no other wakes up for nothing.
+fn watch_file(force: InForce, seen: Seen) -> mpsc::Receiver<()> {
+    let ((changed, changes), every) = (mpsc::channel(1), force.config().reload.check_every);
     let watch = move || {
-        let mut last = None;
         while !every.is_zero() && !changed.is_closed() {
             std::thread::sleep(every);
-            // A file that is gone for a moment is being replaced.
-            let Some(text) = force.file_text() else { continue };
-            if last.as_ref() != Some(&text) && changed.send(text.clone()).is_ok() {
-                last = Some(text);
+            if seen.is_outdated_by(force.file_text().as_deref())
+                && changed.blocking_send(()).is_err()
+            {
+                return;
             }
         }
     };
@@ -80,12 +103,6 @@ fn watch_file(force: InForce) -> mpsc::UnboundedReceiver<String> {
         log::error!("event=configuration_not_watched cause=\"{error}\"");
     }
     changes
-}
-
-/// The file's text. Reading may block for long, where it is on another machine.
-async fn text(force: &InForce) -> Option<String> {
-    let force = force.clone();
-    tokio::task::spawn_blocking(move || force.file_text()).await.ok().flatten()
 }
 
 async fn reload(

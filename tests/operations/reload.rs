@@ -44,6 +44,22 @@ async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() 
     assert_eq!(gateway.config().await["last_reload"]["result"], "unchanged");
 }
 
+#[tokio::test]
+async fn a_file_that_is_rolled_back_right_after_a_signal_is_read_again() {
+    let file = |limit| format!("[reload]\ncheck_every = \"1s\"\n[limits]\nin_flight = {limit}\n");
+    let gateway = Process::embedded(&file(100)).await;
+    for (limit, signal) in [(200, true), (300, false), (400, true), (300, false)] {
+        gateway.rewrite(&file(limit));
+        if signal {
+            gateway.signal("HUP");
+        }
+        let mut retry = Retry::default();
+        while gateway.config().await["keys"]["limits.in_flight"]["value"] != limit {
+            retry.pause(&format!("a limit of {limit}")).await;
+        }
+    }
+}
+
 /// As log rotation does it; without calls nothing but the signal can make the new file.
 #[tokio::test]
 async fn a_signal_opens_logs_anew_after_they_were_moved() {
