@@ -33,6 +33,8 @@ use beegate_wire::heartbeat::Role;
 
 /// So many bits of a message's id count the messages; those above them are the slot.
 const SEQUENCE_BITS: u32 = 46;
+/// The slot of heartbeats, which no partition gets.
+const HEARTBEATS: usize = u16::MAX as usize;
 /// A reply to one partition tells the others that the broker lives, but no more often than this.
 const SIGN_OF_LIFE: Millis = Millis(50);
 
@@ -91,7 +93,9 @@ impl Channel {
 
     /// Whether further partitions may use it.
     pub fn is_sound(&self) -> bool {
-        !self.distrusted.get() && self.state.ended.get().is_none()
+        let is_doubted =
+            self.state.users.borrow().iter().flatten().any(|user| user.mux.health.misses_broker());
+        !is_doubted && !self.distrusted.get() && self.state.ended.get().is_none()
     }
 
     /// Carries the requests of `mux` from now on. `lost` is told why the channel ended.
@@ -113,7 +117,7 @@ impl Channel {
 impl Slot {
     /// The id for a request. Whoever has the slot later gets other ones.
     pub fn next_id(&self) -> i64 {
-        ((self.number as i64) << SEQUENCE_BITS) | self.channel.state.next_in_sequence()
+        self.channel.state.next_id(self.number)
     }
 
     /// Has the writer come for the partition's commands.
@@ -157,9 +161,9 @@ impl State {
         }))
     }
 
-    fn next_in_sequence(&self) -> i64 {
+    fn next_id(&self, slot: usize) -> i64 {
         self.sequence.update(|last| (last + 1) % (1 << SEQUENCE_BITS));
-        self.sequence.get()
+        ((slot as i64) << SEQUENCE_BITS) | self.sequence.get()
     }
 
     fn mux(&self, slot: usize) -> Option<Rc<Mux>> {
@@ -228,7 +232,7 @@ impl State {
             match self.due() {
                 Due::Close => return ConnectionError::Silent(HEARTBEAT_TIMEOUT),
                 Due::Send => {
-                    let id = self.next_in_sequence();
+                    let id = self.next_id(HEARTBEATS);
                     if let Err(error) = writer.request(id, HEARTBEAT_SUBJECT, &[]) {
                         return error.into();
                     }

@@ -4,8 +4,8 @@ use std::cell::{Cell, RefCell};
 
 use super::partition::Partition;
 use beegate_model::{CommandKind, Millis};
-use beegate_routing::FailureDetector;
 use beegate_routing::health::{End, is_prompt};
+use beegate_routing::{FailureDetector, Fault};
 
 /// See the module.
 pub(super) struct HealthCheck {
@@ -65,6 +65,11 @@ impl HealthCheck {
     /// When [`HealthCheck::check`] next has something.
     pub fn next_check(&self) -> Option<Millis> {
         self.detector.borrow().next_check().filter(|_| !self.retired.get())
+    }
+
+    /// Whether the broker as a whole may be gone.
+    pub fn misses_broker(&self) -> bool {
+        matches!(self.detector.borrow().fault(), Some(Fault::Silent | Fault::Suspected))
     }
 
     /// Stops speaking for the partition.

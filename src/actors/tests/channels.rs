@@ -7,6 +7,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
 use super::broker::{Arrived, FakeBroker, view};
+use super::failures::raw_broker;
 use super::*;
 
 /// A broker behind a relay that counts connections and can cut them.
@@ -67,6 +68,12 @@ async fn both_answer(session: &SessionHandle) {
     }
 }
 
+fn health(gateway: &Gateway, partition: u16) -> serde_json::Value {
+    let name = format!("leader-connection[partition={partition}]");
+    let actor = gateway.actors().into_iter().find(|actor| actor.name == name);
+    actor.map(|actor| actor.observed["health"].clone()).unwrap_or_default()
+}
+
 fn begin(session: &SessionHandle, command: Command) -> JoinHandle<Result<Reply, GatewayError>> {
     let session = session.clone();
     tokio::spawn(async move { execute(&session, command).await })
@@ -75,10 +82,14 @@ fn begin(session: &SessionHandle, command: Command) -> JoinHandle<Result<Reply, 
 #[tokio::test]
 async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_replies() {
     let relayed = Relayed::start().await;
-    let mut arrived = relayed.broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&relayed.address); 40]));
     for sockets in [9, 18] {
         let session = session(&gateway);
+        for partition in 1..=40 {
+            execute(&session, keyed(partition, 1)).await.unwrap();
+        }
+        assert_eq!(relayed.accepted(), sockets);
+        let mut arrived = relayed.broker.hold();
         // Each partition has more than fits a burst.
         let value = Bytes::from(vec![0x80; 130 << 10]);
         let command = |n: u16| Command { value: value.clone(), ..keyed(n / 3 + 1, n.into()) };
@@ -91,7 +102,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
         for (n, reply) in (0..).zip(join_all(calls).await) {
             assert_eq!(reply.unwrap().unwrap().key, command(n).key);
         }
-        assert_eq!(relayed.accepted(), sockets);
+        relayed.broker.on_command(Arrived::complete);
     }
     assert_eq!(shutdown.stop(PATIENCE).await, 0);
 }
@@ -148,17 +159,31 @@ async fn a_partition_that_does_not_answer_is_ejected_alone() {
             arrived.complete();
         }
     });
-    let health = |partition: u16| {
-        let name = format!("leader-connection[partition={partition}]");
-        let actor = gateway.actors().into_iter().find(|actor| actor.name == name).unwrap();
-        actor.observed["health"].clone()
-    };
     let waits = begin(&session, keyed(9, 2));
-    // Not "silent": the other one's replies show that the broker lives.
-    while health(9) != "stuck" {
-        assert!(!waits.is_finished(), "it is {}", health(9));
+    while health(&gateway, 9) != "stuck" {
+        assert!(!waits.is_finished(), "it is {}", health(&gateway, 9));
         execute(&session, keyed(10, 2)).await.unwrap();
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    assert_eq!(health(10), "healthy");
+    assert_eq!(health(&gateway, 10), "healthy");
+}
+
+#[tokio::test]
+async fn no_partition_joins_a_socket_that_is_silent() {
+    let sockets = Arc::new(Mutex::new(Vec::new()));
+    let kept = Arc::clone(&sockets);
+    let address = raw_broker(move |socket, _| {
+        kept.lock().unwrap().push(socket);
+        async {}
+    })
+    .await;
+    let mut leaders = [None; 10];
+    leaders[8] = Some(&address);
+    let (gateway, _shutdown) = gateway(config(), view(1, &leaders));
+    let waits = begin(&session(&gateway), keyed(9, 1));
+    eventually("ejected", || health(&gateway, 9) == "silent").await;
+    leaders[9] = Some(&address);
+    gateway.publish(view(1, &leaders));
+    eventually("a second socket", || sockets.lock().unwrap().len() == 2).await;
+    assert!(!waits.is_finished(), "the first one is still open");
 }
