@@ -143,6 +143,7 @@ impl ActorCell {
     #[must_use]
     pub fn stalled(&self) -> bool {
         if !self.has_work() || self.state() != ActorState::Running {
+            self.seen_waiting.store(0, Relaxed);
             return false;
         }
         if self.polling.load(Relaxed) {

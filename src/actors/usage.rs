@@ -14,6 +14,13 @@ impl Open {
         count.fetch_add(1, Relaxed);
         Self(Arc::clone(count))
     }
+
+    /// The same, unless there are `limit` already.
+    #[must_use]
+    pub fn count_up_to(count: &Arc<AtomicU64>, limit: u64) -> Option<Self> {
+        count.fetch_update(Relaxed, Relaxed, |open| (open < limit).then_some(open + 1)).ok()?;
+        Some(Self(Arc::clone(count)))
+    }
 }
 
 impl Drop for Open {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{AcqRel, Relaxed};
 
 use tokio::sync::watch;
 
@@ -106,7 +106,7 @@ impl FleetDoor {
 
     /// A session was opened.
     pub(crate) fn client_came(&self) {
-        if self.board.resting.swap(false, Relaxed) {
+        if self.board.resting.swap(false, AcqRel) {
             (self.look)();
         }
     }

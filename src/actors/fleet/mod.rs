@@ -13,7 +13,7 @@ mod door;
 mod tests;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{AcqRel, Relaxed};
 
 use actix::{Actor, Context, Handler, Supervised};
 
@@ -138,9 +138,13 @@ impl FleetActor {
         }
         // Outside a fleet nobody is told, and the load is only shown.
         let shows_load = self.told.as_ref().is_some_and(|told| told.load != Load::default());
-        let rests = !shows_load && shared.admission().sessions() == 0;
-        board.resting.store(rests, Relaxed);
-        if rests { LOOK_AT_REST } else { self.pace.interval.max(LOOK) }
+        // Said first: a client that comes now either sees it or is counted.
+        board.resting.swap(true, AcqRel);
+        if !shows_load && shared.admission().sessions() == 0 {
+            return LOOK_AT_REST;
+        }
+        board.resting.store(false, Relaxed);
+        self.pace.interval.max(LOOK)
     }
 }
 

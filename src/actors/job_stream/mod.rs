@@ -14,7 +14,7 @@ mod shown;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use actix::{Actor, Context, Handler, Supervised};
 use arc_swap::ArcSwap;
@@ -126,6 +126,8 @@ struct JobStreamParts {
     lives: Arc<AtomicU64>,
     /// Clients of all actors.
     open: Arc<AtomicU64>,
+    /// Of the jobs that wait for them.
+    waiting_bytes: Arc<AtomicUsize>,
 }
 
 /// The end of all streams.
@@ -170,10 +172,10 @@ pub struct JobStreamActor {
 impl JobStreamActor {
     fn new(parts: JobStreamParts) -> Self {
         let life = parts.lives.fetch_add(1, Relaxed);
-        let shards = parts.shared.spawner().cluster().len();
+        let waiting_bytes = Arc::clone(&parts.waiting_bytes);
         let mut actor = Self {
             parts,
-            streams: JobStreams::with_ids_from(life << IDS_PER_LIFE).one_of(shards),
+            streams: JobStreams::with_ids_from(life << IDS_PER_LIFE).sharing(waiting_bytes),
             clients: BTreeMap::new(),
             counted: Vec::new(),
             waiting: BTreeMap::new(),
@@ -213,14 +215,14 @@ impl JobStreamActor {
     fn open(&mut self, open: Open) -> Vec<Effect> {
         let limits = self.parts.shared.config().limits.clone();
         let limit = limits.job_streams;
-        self.counted.push(usage::Open::count(&self.parts.open));
-        if self.parts.open.load(Relaxed) > limit as u64 {
+        let Some(counted) = usage::Open::count_up_to(&self.parts.open, limit as u64) else {
             open.caller.fail(GatewayError::Overloaded {
                 limit: "limits.job_streams",
                 detail: format!("{limit} job streams are open"),
             });
             return Vec::new();
-        }
+        };
+        self.counted.push(counted);
         let mut out = Vec::new();
         let client = self.streams.open(
             open.stream,
@@ -424,6 +426,10 @@ impl JobStreamActor {
 
 impl Actor for JobStreamActor {
     type Context = Context<Self>;
+
+    fn started(&mut self, context: &mut Self::Context) {
+        self.finish(Vec::new(), context);
+    }
 }
 
 impl Supervised for JobStreamActor {
@@ -543,7 +549,8 @@ impl Handler<Mail<Retire>> for JobStreamActor {
             self.tell_all(REMOVE_ALL, &Bytes::new());
         }
         let all = self.clients.len();
-        let batch = if for_good { all.div_ceil(LAST_BATCHES).max(SMALL_BATCH) } else { all };
+        let small = SMALL_BATCH.div_ceil(self.parts.shared.spawner().cluster().len());
+        let batch = if for_good { all.div_ceil(LAST_BATCHES).max(small) } else { all };
         let (now, before) = (self.now(), self.ending);
         self.ending = Some(Ending { batch, next: now });
         let mut out = Vec::new();

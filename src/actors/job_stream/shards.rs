@@ -34,13 +34,14 @@ impl Shards {
     pub fn start(shared: &Shared, messenger: &Messenger, give_back: &GiveBack) -> Self {
         let places = shared.spawner().cluster();
         let published: Vec<Published> = places.iter().map(|_| Arc::default()).collect();
-        let open = Arc::<AtomicU64>::default();
+        let (open, waiting_bytes) = (Arc::default(), Arc::default());
         let start = |shard: usize, followers, shown: Arc<dyn Observe>| {
             let cell = shared.register(KIND, &of_thread(shard), shown);
             let supervision = shared.supervision(JOB_ACTIVATION);
             let (shared, messenger, give_back) =
                 (shared.clone(), messenger.clone(), give_back.clone());
             let (observed, open) = (Arc::clone(&published[shard]), Arc::clone(&open));
+            let waiting_bytes = Arc::clone(&waiting_bytes);
             supervise::start(&places[shard], cell, supervision, move |mailbox| {
                 let lives = Arc::default();
                 JobStreamActor::new(JobStreamParts {
@@ -53,6 +54,7 @@ impl Shards {
                     observed,
                     lives,
                     open,
+                    waiting_bytes,
                 })
             })
         };

@@ -13,10 +13,13 @@
 //!   taken any for so long.
 
 mod brokers;
+mod room;
 mod state;
 mod windows;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use uuid::Uuid;
 
@@ -32,10 +35,11 @@ impl JobStreams {
         Self { next_id: id, ..Self::default() }
     }
 
-    /// The same as one of so many, which share the room for jobs that wait.
+    /// The same as one of several, which count the bytes of their waiting jobs together.
     #[must_use]
-    pub fn one_of(self, registries: usize) -> Self {
-        Self { others: registries.saturating_sub(1), ..self }
+    pub fn sharing(mut self, waiting_bytes: Arc<AtomicUsize>) -> Self {
+        self.room.total = waiting_bytes;
+        self
     }
 
     /// Streams with clients.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use uuid::Uuid;
 
+use super::room::WaitingRoom;
 use beegate_model::{MemberId, Millis, StreamJobs};
 
 /// A client that took none of its jobs for so long gets more only if no other takes them.
@@ -102,10 +103,7 @@ pub struct JobStreams {
     pub(super) pushes: BTreeMap<PushId, Push>,
     /// When pushes must be answered, oldest first. Some may be answered already.
     pub(super) answers: VecDeque<(Millis, PushId)>,
-    /// Bytes of jobs that wait for a client.
-    pub(super) waiting_bytes: usize,
-    /// Other registries that share the room for these.
-    pub(super) others: usize,
+    pub(super) room: WaitingRoom,
     pub(super) next_id: u64,
 }
 

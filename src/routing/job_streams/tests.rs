@@ -1,7 +1,8 @@
 //! What the registry promises, one case each.
 
 use super::brokers::RETRY;
-use super::windows::{ANSWER_AFTER, WAITING_BYTES};
+use super::room::WAITING_BYTES;
+use super::windows::ANSWER_AFTER;
 use super::*;
 use beegate_model::MemberId;
 
@@ -197,7 +198,7 @@ fn jobs_wait_as_long_as_some_client_reads() {
     let long_after = now + ANSWER_AFTER;
     assert_eq!(streams.push(id(1), 10, long_after), Routed::Blocked(1));
     streams.on_time(long_after + ANSWER_AFTER, &mut out);
-    assert_eq!(streams.waiting_bytes, 0);
+    assert_eq!(streams.room.held, 0);
 }
 
 #[test]
@@ -235,7 +236,7 @@ fn what_waits_goes_to_a_new_client_and_back_when_the_last_one_leaves() {
     streams.close(second, &mut out);
     let refused = out.iter().filter(|e| matches!(e, Effect::Refuse { clients: 0, .. })).count();
     assert_eq!(refused, pushes.len() - 2 * WINDOW.jobs);
-    assert_eq!(streams.waiting_bytes, 0);
+    assert_eq!(streams.room.held, 0);
 }
 
 #[test]
@@ -268,14 +269,20 @@ fn jobs_that_wait_are_bounded_and_answered_before_the_broker_gives_up() {
         }
     }
     assert!((5..=15).contains(&refused), "{refused} of {}", late.len());
-    assert_eq!(streams.waiting_bytes, 0);
+    assert_eq!(streams.room.held, 0);
 }
 
 #[test]
-fn registries_divide_the_room_for_jobs_that_wait() {
-    let mut streams = with_broker().one_of(4);
-    streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
-    assert!(matches!(streams.push(id(1), 1_000, Millis(0)), Routed::To(..)));
-    assert!(matches!(streams.push(id(1), WAITING_BYTES / 4, Millis(0)), Routed::Waits(_)));
-    assert_eq!(streams.push(id(1), 1, Millis(0)), Routed::Blocked(1));
+fn registries_share_the_room_for_jobs_that_wait() {
+    let total = Arc::default();
+    let [mut one, mut other] = [(); 2].map(|()| {
+        let mut streams = with_broker().sharing(Arc::clone(&total));
+        streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
+        assert!(matches!(streams.push(id(1), 1_000, Millis(0)), Routed::To(..)));
+        streams
+    });
+    assert!(matches!(one.push(id(1), WAITING_BYTES, Millis(0)), Routed::Waits(_)));
+    assert_eq!(other.push(id(1), 1, Millis(0)), Routed::Blocked(1));
+    drop(one);
+    assert!(matches!(other.push(id(1), WAITING_BYTES, Millis(0)), Routed::Waits(_)));
 }

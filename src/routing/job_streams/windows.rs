@@ -7,8 +7,6 @@ use beegate_model::Millis;
 
 /// When a push must be answered: brokers wait 5 s (cluster-protocol §8.5).
 pub(super) const ANSWER_AFTER: Millis = Millis(4_000);
-/// Most bytes of jobs that wait for clients, of all streams.
-pub(super) const WAITING_BYTES: usize = 64 << 20;
 /// How many clients are looked at to find one that reads.
 const LOOKED_AT: usize = 8;
 
@@ -24,8 +22,7 @@ impl JobStreams {
         let reader = self.next_reader(stream, now);
         // One that does not read gets a job only when no other will take it soon.
         let client = reader.or(first.filter(|_| !is_moving));
-        let is_full = || self.waiting_bytes + bytes > WAITING_BYTES / (1 + self.others);
-        if client.is_none() && (!is_moving || is_full()) {
+        if client.is_none() && (!is_moving || !self.room.enter(bytes)) {
             return Routed::Blocked(clients);
         }
         self.pushes.insert(push, Push { stream, client: None, bytes, accepted: false });
@@ -36,7 +33,6 @@ impl JobStreams {
         }
         if let Some(known) = self.streams.get_mut(&stream) {
             known.waiting.push_back(push);
-            self.waiting_bytes += bytes;
         }
         Routed::Waits(push)
     }
@@ -88,7 +84,7 @@ impl JobStreams {
         while let Some(client) = self.clients.get(&id).filter(|client| client.has_room()) {
             let stream = self.streams.get_mut(&client.stream);
             let Some(push) = stream.and_then(|stream| stream.waiting.pop_front()) else { break };
-            self.waiting_bytes -= self.pushes.get(&push).map_or(0, |state| state.bytes);
+            self.room.leave(self.pushes.get(&push).map_or(0, |state| state.bytes));
             self.assign(push, id, now);
             out.push(Effect::Send { push, client: id });
         }
@@ -139,7 +135,7 @@ impl JobStreams {
         let Some(stream) = self.streams.get_mut(&stream) else { return };
         let clients = stream.clients;
         for push in std::mem::take(&mut stream.waiting) {
-            self.waiting_bytes -= self.pushes.remove(&push).map_or(0, |state| state.bytes);
+            self.room.leave(self.pushes.remove(&push).map_or(0, |state| state.bytes));
             out.push(Effect::Refuse { push, clients });
         }
     }
@@ -159,7 +155,7 @@ impl JobStreams {
             let Some(stream) = self.streams.get_mut(&id) else { continue };
             // The oldest push is the first of those that wait for its stream.
             stream.waiting.pop_front();
-            self.waiting_bytes -= bytes;
+            self.room.leave(bytes);
             if let Some(client) = stream.turns.values().next().copied() {
                 self.assign(push, client, now);
                 out.push(Effect::Send { push, client });
