@@ -112,7 +112,8 @@ impl Endpoint {
         }
     }
 
-    /// The id for the next message, counted over all connections (cluster-protocol §1.4).
+    /// The id for the next message, counted over all connections (cluster-protocol §1.4). Those for commands
+    /// count by themselves.
     #[must_use]
     pub fn next_message_id(&self) -> i64 {
         self.inner.next_id.fetch_add(1, Ordering::Relaxed)
