@@ -17,6 +17,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN104_$LT$beegate_wire..sbe..command..ExecuteCommandRequest$u20$as$u20$beegate_wire..sbe..layout..M*
   .text._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*
   .text._ZN105_$LT$beegate_wire..sbe..command..ExecuteCommandResponse$u20$as$u20$beegate_wire..sbe..layout..*
+  .text._ZN10actix_http6header3map9HeaderMap5clear*
   .text._ZN10actix_http8requests4head11RequestHead7upgrade*
   .text._ZN110_$LT$beegate_proto..gateway..CompleteJobRequest$u20$as$u20$beegate_api..grpc..convert..newer..*
   .text._ZN112_$LT$beegate_wire..record..process_instance..ProcessInstanceCreationRecord$u20$as$u20$core..de*
@@ -67,7 +68,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api9addresses9Addresses5enter*
   .text._ZN11beegate_net8handlers9Responder4hold*
   .text._ZN120_$LT$beegate_proto..gateway..CreateProcessInstanceRequest$u20$as$u20$beegate_api..grpc..conver*
-  .text._ZN126_$LT$arc_swap..ArcSwapAny$LT$alloc..sync..Arc$LT$serde_json..value..Value$GT$$GT$$u20$as$u20$b*
   .text._ZN12beegate_wire6record3job17JobStreamMetadata7fitting*
   .text._ZN12beegate_wire6record5newer15with_properties*
   .text._ZN12beegate_wire7msgpack4json7to_json10write_json*
@@ -87,16 +87,18 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN13beegate_model7command45_$LT$impl$u20$beegate_model..class..Class$GT$2of*
   .text._ZN13beegate_model8protocol9ValueType9from_wire*
   .text._ZN13beegate_proto7gateway13activated_job17ListenerEventType13from_str_name*
-  .text._ZN14beegate_actors10activation6shards6Shards2of*
   .text._ZN14beegate_actors10job_caller14DeliverySender7channel*
   .text._ZN14beegate_actors10job_caller9JobCaller4send*
   .text._ZN14beegate_actors4cell8Registry6remove*
   .text._ZN14beegate_actors4cell8Registry9snapshots*
   .text._ZN14beegate_actors4cell9ActorCell8snapshot*
   .text._ZN14beegate_actors4jobs4Jobs4push*
+  .text._ZN14beegate_actors6leader3mux3Mux4hear*
   .text._ZN14beegate_actors6leader3mux3Mux6encode*
   .text._ZN14beegate_actors6leader3mux3Mux6settle*
   .text._ZN14beegate_actors6leader6health11HealthCheck4sent*
+  .text._ZN14beegate_actors6leader7channel5State7receive*
+  .text._ZN14beegate_actors6leader9partition9Partition6settle*
   .text._ZN14beegate_actors6shared6Shared11leave_queue*
   .text._ZN14beegate_actors6ticket6Ticket14hold_partition*
   .text._ZN14beegate_actors6ticket6Ticket6answer*
@@ -123,7 +125,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_metrics8requests17PartitionRequests5ended*
   .text._ZN15beegate_metrics9histogram9Histogram6expose*
   .text._ZN15beegate_routing10queue_time9QueueTime4pass*
-  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*
   .text._ZN15beegate_routing11job_streams7windows65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text._ZN15beegate_routing8versions3fit*
   .text._ZN15beegate_routing9long_poll9scheduler9LongPolls5taken*
@@ -140,6 +141,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN2h25codec11framed_read12FrameDecoder6decode*
   .text._ZN2h25frame7headers7Headers6encode*
   .text._ZN2h25frame8settings8Settings6encode*
+  .text._ZN2h25proto7go_away6GoAway11go_away_now*
   .text._ZN2h25proto7streams10prioritize10Prioritize16pop_pending_open*
   .text._ZN2h25proto7streams10prioritize10Prioritize16reserve_capacity*
   .text._ZN2h25proto7streams10prioritize10Prioritize19try_assign_capacity*
@@ -173,31 +175,33 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header4name9parse_hdr*
   .text._ZN55_$LT$str$u20$as$u20$serde_json..value..index..Index$GT$15index_or_insert*
   .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*eb9eba78bd1e924c*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0493c7f8575db9e6*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*05f6f6b8a5f23cc6*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*066d6ceb8b970205*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0ad618e432ed86fc*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0f2327d277653d51*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0f79890b7d88f8ff*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*138099a7732110b1*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*17e1d54c237eb0e0*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*335cb9c2453ff7cc*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3e269ecd7d30f550*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*13cf6d9934918516*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*1fa52361682e8795*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*239033f0f0285a84*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2ce7827d428da9d6*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3391fc2a8c4337f9*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*40afe641d30fc930*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*56cb91dd81441f54*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*6a94890a438c3d73*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8242d7e5d9cf9a57*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*59df0cab408b4f61*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*67095340f449adb9*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*81a4b94a31a3bd58*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*95fd4577335d1b78*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*a9ffa46a3411f77b*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*b8389b9645bfd821*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*cd308a7be93841ec*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d9d3274183c97de9*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*ecaf35ffeaee2926*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*ed9cfd4710bc5084*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*fe9016c5535bfcd3*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*ff32cef69060b209*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*adba9d616a537665*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*b342a03fb8c56db3*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*b52bf5cda1c0abc4*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*eec133e90cc0d987*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*039d1e13f94eaf2b*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*045085244de75bbc*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*04564d84bf058cd5*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*06fc902990a414bb*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0755e737d03200b9*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*14fa444049e836f3*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*1a7d4354839ae7bc*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*210906c880aa705c*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*38ab5807d81ab0a4*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*57da947d0b27e38f*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5aa1a9ca044492ee*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5d9edc658f380853*
@@ -205,8 +209,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*818abbd6ecace5c2*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*838ea504a9b9a96e*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*8f6e25f8f44feb3a*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b69bc840cfa8ae80*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cea047b7ac2ed06b*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*bc598d3de450b9d5*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cf64a9733fd25e8b*
   .text._ZN5bytes5bytes13static_to_mut*
   .text._ZN5bytes5bytes5Bytes15copy_from_slice*
@@ -225,6 +228,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN71_$LT$beegate_metrics..polls..Waits$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN72_$LT$beegate_actors..ticket..Ticket$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN72_$LT$http..uri..scheme..Scheme$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
+  .text._ZN73_$LT$T$u20$as$u20$core..array..equality..SpecArrayEq$LT$Other$C$_$GT$$GT$7spec_eq*
   .text._ZN73_$LT$beegate_api..addresses..Counted$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN74_$LT$beegate_journal..Journal$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text._ZN74_$LT$h2..proto..streams..store..Ptr$u20$as$u20$core..ops..deref..Deref$GT$5deref*
@@ -258,6 +262,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN8foldhash15hash_bytes_long*
   .text._ZN90_$LT$alloc..borrow..Cow$LT$str$GT$$u20$as$u20$beegate_wire..record..property..Property$GT$4read*
   .text._ZN91_$LT$beegate..bootstrap..reload..ReloadMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
+  .text._ZN91_$LT$beegate_actors..job_stream..shown..Totals$u20$as$u20$beegate_actors..cell..Observe$GT$7obs*
   .text._ZN91_$LT$beegate_actors..queue_time..QueueRefusals$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
   .text._ZN91_$LT$beegate_api..grpc..transport..ClientIo$u20$as$u20$tokio..io..async_read..AsyncRead$GT$9pol*
   .text._ZN91_$LT$beegate_api..grpc..transport..SocketIo$u20$as$u20$tokio..io..async_read..AsyncRead$GT$9pol*
@@ -279,16 +284,13 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN99_$LT$beegate_wire..sbe..stream..PushStreamRequest$u20$as$u20$beegate_wire..sbe..layout..Message*
   .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*9277e614ae8ef161*
   .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*a75dff8daffb5849*
-  .text._mi_deferred_free*
-  .text._mi_os_purge_ex*
-  .text._mi_prim_decommit*
+  .text.__mi_stat_adjust_decrease*
+  .text._mi_arenas_page_try_reabandon_to_mapped*
   .text._mi_theap_page_reclaim*
   .text.closedir*
   .text.dirfd*
-  .text.madvise*
   .text.mi_abandoned_page_try_reclaim*
   .text.mi_arena_page_at_slice*
-  .text.mi_arena_purge.isra.0*
   .text.mi_arena_try_claim_abandoned*
   .text.mi_bbitmap_chunkmap_try_clear.isra.0*
   .text.mi_bitmap_clear_once_set*
@@ -297,11 +299,13 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.actix_http.*(
   .text._ZN10actix_http6header3map9HeaderMap12contai*
+  .text._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
   .text._ZN4core3ptr78drop_in_place$LT$core..cell..R*
   .text._ZN4core3ptr80drop_in_place$LT$core..option.*
   .text._ZN4core3ptr87drop_in_place$LT$alloc..collec*
 )
 *.actix_web.*(
+  .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
   .text._ZN5bytes5bytes11static_drop*
 )
 *.beegate.*(
@@ -316,7 +320,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors10job_stream8messages7enc*
   .text._ZN14beegate_actors13request_table25RequestT*
   .text._ZN14beegate_actors6leader5reply9interpret*
-  .text._ZN14beegate_actors6leader9partition9Partiti*
   .text._ZN14beegate_actors6quotas6Quotas5admit*
   .text._ZN14beegate_actors6ticket6Ticket4give*
   .text._ZN14beegate_actors7gateway13SessionHandle5q*
@@ -329,6 +332,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_routing11round_robin10RoundRobi*
   .text._ZN15futures_channel4mpsc24UnboundedSender$L*
   .text._ZN15futures_channel4mpsc26UnboundedReceiver*
+  .text._ZN4core3ops8function6FnOnce9call_once*
   .text._ZN4core3ptr100drop_in_place$LT$actix..addre*
   .text._ZN4core3ptr101drop_in_place$LT$actix..addre*
   .text._ZN4core3ptr113drop_in_place$LT$beegate_acto*
@@ -353,24 +357,23 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr84drop_in_place$LT$actix..contex*
   .text._ZN4core3ptr89drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr90drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr92drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr92drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr94drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr98drop_in_place$LT$beegate_actor*
-  .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
+  .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*6ee9415939bc71bd*
   .text._ZN58_$LT$$LP$$RP$$u20$as$u20$beegate_actors*
   .text._ZN5alloc11collections5btree3map5entry30Occu*
-  .text._ZN5alloc11collections5btree4node29Balancing*0ccdd777860bdd2b*
-  .text._ZN5alloc11collections5btree4node29Balancing*34cc17016cf648a0*
-  .text._ZN5alloc11collections5btree4node29Balancing*abeb8dfa3eb3b25e*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*264503e91b4c99f6*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*29aa010c3e775bf9*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*7438953603571f2d*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*c203c5dc29234835*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*e6a666a51d17ca28*
+  .text._ZN5alloc11collections5btree4node29Balancing*6241e5267f12e0d6*
+  .text._ZN5alloc11collections5btree4node29Balancing*d37eb90f93b48db7*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*33b1cf22cab726fd*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*79f68ce41423f202*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*8587b2f8e3f096d5*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*99d6d726eb2dc5ed*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*c67f10e2435bf480*
+  .text._ZN5bytes5bytes12static_clone*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
-  .text._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
   .text._ZN89_$LT$serde_json..value..ser..SerializeM*
-  .text._ZN8smallvec17SmallVec$LT$A$GT$21reserve_one*
   .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_api.*(
@@ -407,7 +410,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4grpc8response8Response4send*
   .text._ZN11beegate_api4http10connection8LastWord4s*
   .text._ZN11beegate_api4http13serve_guarded28_$u7b$*
-  .text._ZN11beegate_api4http2v217process_instances6*1a3093fb74707273*
+  .text._ZN11beegate_api4http2v217process_instances6*7d270eaec8214262*
   .text._ZN11beegate_api4http2v217process_instances7*
   .text._ZN11beegate_api4http4body7collect28_$u7b$$u*
   .text._ZN11beegate_api4http4json4read8document*
@@ -439,6 +442,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api5admin7leaders12by_partition*
   .text._ZN11beegate_api5admin7leaders3add*
   .text._ZN11beegate_api6limits5flood6Bucket4take*
+  .text._ZN11beegate_api6limits8lifetime8Lifetime7ve*
   .text._ZN11beegate_api7proxies7opening4more28_$u7b*
   .text._ZN11beegate_api7proxies7opening4open28_$u7b*
   .text._ZN11beegate_api9lifecycle9Lifecycle6drains2*
@@ -449,19 +453,19 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_metrics4text10Exposition6sample*
   .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*
   .text._ZN2h25codec12framed_write24FramedWrite$LT$T*
-  .text._ZN2h25proto10connection22DynConnection$LT$B*24516fb279b1fe1c*
+  .text._ZN2h25proto10connection22DynConnection$LT$B*4cc7df7edfb76342*
   .text._ZN2h25proto10connection27Connection$LT$T$C$*
-  .text._ZN2h25proto7streams10prioritize10Prioritize*22ab25fbb6a0e442*
-  .text._ZN2h25proto7streams10prioritize10Prioritize*7f092d3a9829d763*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*1d5e76f802540963*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*51069512055fa5aa*
   .text._ZN2h25proto7streams4send4Send12send_headers*
   .text._ZN2h25proto7streams7streams18StreamRef$LT$B*
   .text._ZN2h25proto7streams7streams19DynStreams$LT$*
   .text._ZN2h25proto7streams7streams7Actions33reset_*
   .text._ZN2h26server21SendResponse$LT$B$GT$13send_r*
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
-  .text._ZN4core3ops8function6FnOnce9call_once*4f142c7e36bd66eb*
-  .text._ZN4core3ops8function6FnOnce9call_once*e1c5b923f13680c5*
-  .text._ZN4core3ops8function6FnOnce9call_once*eae1bd2500e313ff*
+  .text._ZN4core3ops8function6FnOnce9call_once*03902c4b4c91faea*
+  .text._ZN4core3ops8function6FnOnce9call_once*6b9767c8adc07a53*
+  .text._ZN4core3ops8function6FnOnce9call_once*9636510ccc0424ce*
   .text._ZN4core3ptr100drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr103drop_in_place$LT$h2..proto..s*
   .text._ZN4core3ptr104drop_in_place$LT$beegate_acto*
@@ -481,6 +485,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr139drop_in_place$LT$core..result*
   .text._ZN4core3ptr140drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr140drop_in_place$LT$h2..server..*
+  .text._ZN4core3ptr145drop_in_place$LT$$LP$tokio..t*
   .text._ZN4core3ptr148drop_in_place$LT$tokio..time.*
   .text._ZN4core3ptr150drop_in_place$LT$futures_util*
   .text._ZN4core3ptr156drop_in_place$LT$futures_util*
@@ -506,6 +511,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr302drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr305drop_in_place$LT$actix_web..h*
   .text._ZN4core3ptr348drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text._ZN4core3ptr41drop_in_place$LT$http..request*
   .text._ZN4core3ptr42drop_in_place$LT$h2..share..Re*
   .text._ZN4core3ptr42drop_in_place$LT$std..io..erro*
@@ -515,8 +521,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr49drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr49drop_in_place$LT$http..header.*
   .text._ZN4core3ptr52drop_in_place$LT$beegate_api..*
-  .text._ZN4core3ptr542drop_in_place$LT$$LP$$RF$mut$*
   .text._ZN4core3ptr54drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr560drop_in_place$LT$$LP$$RF$mut$*
   .text._ZN4core3ptr56drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr56drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr57drop_in_place$LT$beegate_api..*
@@ -552,6 +558,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr92drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr93drop_in_place$LT$core..pin..Pi*
   .text._ZN4core3ptr96drop_in_place$LT$$u5b$http..he*
+  .text._ZN4core3ptr96drop_in_place$LT$actix_http..m*
   .text._ZN4core3ptr99drop_in_place$LT$beegate_api..*
   .text._ZN4core6option15Option$LT$T$GT$3map*
   .text._ZN4http6header3map15hash_elem_using*
@@ -560,27 +567,28 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header3map18HeaderMap$LT$T$GT$17try*
   .text._ZN4http6header4name14StandardHeader6as_str*
   .text._ZN4slab13Slab$LT$T$GT$9insert_at*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*9353f84841a3defc*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*967d345af61c6cf8*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*1e517d28335b1484*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*5894a46b561a1972*
   .text._ZN5alloc11collections9vec_deque21VecDeque$L*
   .text._ZN5alloc3vec16in_place_collect18from_iter_i*
+  .text._ZN5bytes5bytes12static_clone*
   .text._ZN5prost8encoding6string5merge*
   .text._ZN5prost8encoding6varint13decode_varint*
   .text._ZN5prost8encoding6varint13encode_varint*
   .text._ZN5prost8encoding6varint19decode_varint_sli*
   .text._ZN5tokio7runtime4task3raw15try_read_output*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*b2d02c07d5538aad*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*e84a731c3df59fb8*
-  .text._ZN5tokio7runtime4task3raw4poll*2ac997d9277133c3*
-  .text._ZN5tokio7runtime4task3raw4poll*57e19d5d1b909256*
-  .text._ZN5tokio7runtime4task3raw4poll*b150384bc6f3b15a*
-  .text._ZN5tokio7runtime4task3raw4poll*f9971d518541a917*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*98923ea0b4094d70*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*a3332d5354204dd0*
+  .text._ZN5tokio7runtime4task3raw4poll*4e57f4b446e4d498*
+  .text._ZN5tokio7runtime4task3raw4poll*7814130c28d5f986*
+  .text._ZN5tokio7runtime4task3raw4poll*95a40774a9f24544*
+  .text._ZN5tokio7runtime4task3raw4poll*cfcc13ded8f24c9b*
   .text._ZN5tokio7runtime4task3raw7dealloc*
   .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*15c03796200a23ac*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*43b0812cdb0eee85*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*932d37c64261957c*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*9f1f684e2c971e5e*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*123f0ec3f4c82d92*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*4dc538982857889e*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*660cefe9c7d15ec7*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*e0bf7bef14d9b46a*
   .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
   .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$*
   .text._ZN78_$LT$beegate_proto..gateway..BrokerInfo*
@@ -594,16 +602,31 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN98_$LT$$RF$mut$u20$serde_json..de..Deseri*
   .text._ZN98_$LT$beegate_api..proxies..opening..Ear*
   .text._ZN99_$LT$beegate_api..http..socket..Timeout*
-  .text._ZN9actix_web7handler15handler_service28_$u7*4dd209c31c2af024*
+  .text._ZN9actix_web7handler15handler_service28_$u7*fe419075cd1e3aea*
 )
 *.beegate_auth.*(
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5bytes5bytes12static_clone*
+)
+*.beegate_broker.*(
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.beegate_config.*(
   .text._ZN9hashbrown3raw13RawTableInner17find_inser*
 )
+*.beegate_engine.*(
+  .text._ZN5bytes5bytes12static_clone*
+)
 *.beegate_feel.*(
   .text._ZN12beegate_wire7msgpack6reader6Reader3str*
+)
+*.beegate_fleet.*(
+  .text._ZN13beegate_fleet4view11FleetMember5shape*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_model*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_fleet*
+  .text._ZN4core3ptr62drop_in_place$LT$beegate_fleet*
+  .text._ZN4core5tuple72_$LT$impl$u20$core..cmp..Par*
+  .text._ZN82_$LT$beegate_fleet..announcement..Annou*
 )
 *.beegate_journal.*(
   .text._ZN15beegate_journal4call4Call6finish*
@@ -629,6 +652,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN91_$LT$beegate_metrics..requests..Request*
   .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
+*.beegate_otlp.*(
+  .text._ZN5bytes5bytes12static_clone*
+)
 *.beegate_routing.*(
   .text._ZN15beegate_routing11job_streams7windows65_*
   .text._ZN15beegate_routing9long_poll4pass66_$LT$im*
@@ -651,8 +677,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*d25c27c7d674aca2*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*fd5e44b86bf28277*
   .text._ZN5alloc11collections5btree3map5entry28Vaca*
+  .text._ZN5alloc11collections5btree4node29Balancing*023ced1d16180607*
   .text._ZN5alloc11collections5btree4node29Balancing*0816c3e63072a09c*
   .text._ZN5alloc11collections5btree4node29Balancing*162a234340932d5b*
+  .text._ZN5alloc11collections5btree4node29Balancing*1a8e269241d48d5b*
   .text._ZN5alloc11collections5btree4node29Balancing*618b0055e82dc86d*
   .text._ZN5alloc11collections5btree4node29Balancing*c5f1ba2f9bf23516*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*42361502bf052a02*
@@ -669,6 +697,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
   .text._ZN72_$LT$beegate_model..jobs..StreamJobs$u2*
+)
+*.beegate_tools.*(
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.beegate_wire.*(
   .text._ZN12beegate_wire3sbe6layout4Body3var*
@@ -701,6 +732,10 @@ OVERWRITE_SECTIONS { .text : {
 *.core.*(
   .text._RINvNtNtCsgEmfK2I1SDS_4core3fmt5float32floa*
   .text._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Forma*
+)
+*.crossbeam_utils.*(
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$14gro*
 )
 *.h2.*(
   .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
@@ -758,9 +793,14 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.http.*(
   .text._ZN4http6header4name14StandardHeader6as_str*
+  .text._ZN5bytes5bytes11static_drop*
 )
 *.hyper.*(
   .text._ZN4http6header4name14StandardHeader6as_str*
+  .text._ZN5bytes5bytes12static_clone*
+)
+*.hyper_util.*(
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.jiff.*(
   .text._ZN4jiff3fmt8temporal7printer11SpanPrinter28*
@@ -775,6 +815,7 @@ OVERWRITE_SECTIONS { .text : {
 *.serde_json.*(
   .text._ZN10serde_json4read9SliceRead14skip_to_esca*
   .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*
 )
 *.tokio.*(
   .text._ZN5tokio4sync15batch_semaphore9Semaphore5cl*
@@ -787,6 +828,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr75drop_in_place$LT$tokio_util..s*
 )
 *.tonic_reflection.*(
+  .text._ZN5bytes5bytes12static_clone*
   .text._ZN5prost8encoding6varint19decode_varint_sli*
 )
 *.tracing.*(
@@ -839,7 +881,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvXss_NtNtCsjrHSEGnQ3l9_3std2io5stdioNtB5_10StderrLockNtB7_5Write9write_all*
   .text._ZN108_$LT$jiff..fmt..strtime..BrokenDownTime$u20$as$u20$core..convert..From$LT$jiff..timestamp..Tim*
   .text._ZN10actix_http2h15timer10TimerState12set_and_init*
-  .text._ZN10actix_http6header3map9HeaderMap5clear*
   .text._ZN10actix_http6header3map9HeaderMap6append*
   .text._ZN10actix_http6header3map9HeaderMap6insert*
   .text._ZN10actix_http9responses4head17BoxedResponseHead3new*
@@ -863,9 +904,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_net8handlers8Handlers3get*
   .text._ZN11beegate_net8handlers9Responder4send*
   .text._ZN11beegate_net9messaging9Messenger7enqueue*
-  .text._ZN11parking_lot7condvar7Condvar15notify_one_slow*
-  .text._ZN11parking_lot7condvar7Condvar19wait_until_internal*
-  .text._ZN11parking_lot9raw_mutex8RawMutex11unlock_slow*
   .text._ZN12actix_router6quoter6Quoter17requote_str_lossy*
   .text._ZN12actix_router6quoter6Quoter3new*
   .text._ZN12actix_router6quoter6Quoter7requote*
@@ -893,8 +931,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN13beegate_model7release7Release2of*
   .text._ZN14beegate_actors4cell8Registry5cells*
   .text._ZN14beegate_actors4cell8Registry8register*
-  .text._ZN14beegate_actors6leader3mux3Mux7receive*
-  .text._ZN14beegate_actors6leader6health11HealthCheck8received*
+  .text._ZN14beegate_actors6leader7channel5State3due*
+  .text._ZN14beegate_actors6leader7channel7Channel4open*
   .text._ZN14beegate_actors6shared6Shared8register*
   .text._ZN14beegate_actors7spawner7Spawner12for_operator*
   .text._ZN14beegate_actors7spawner9of_thread*
@@ -902,6 +940,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_gossip16broker_directory10partitions10Partitions5views*
   .text._ZN14beegate_gossip16broker_directory11member_view*
   .text._ZN14beegate_gossip16broker_directory15BrokerDirectory11broker_view*
+  .text._ZN14beegate_gossip4swim4Swim11has_met_all*
   .text._ZN14beegate_gossip4swim4Swim12poll_timeout*
   .text._ZN14beegate_gossip4swim4Swim6handle*
   .text._ZN14beegate_gossip6groups6Groups6forget*
@@ -911,6 +950,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_metrics8requests14RequestMetrics9partition*
   .text._ZN15beegate_metrics9messaging5Asked5ended*
   .text._ZN15beegate_metrics9messaging7Traffic3row*
+  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*
   .text._ZN15beegate_routing11job_streams7brokers65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text._ZN15beegate_routing8versions7subject*
   .text._ZN164_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
@@ -920,9 +960,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN38_$LT$u64$u20$as$u20$itoa..Unsigned$GT$3fmt*
   .text._ZN3mio3net3tcp6stream9TcpStream7connect*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*07db1b90a324f8f5*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*6215a805dc9f6fdb*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*66c0914983021a35*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8f52ad349b1b37b4*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*74b5b73c69590f43*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8441510f7f3cf955*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8e63ad1eeb53192f*
   .text._ZN49_$LT$log..Level$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$12strip_prefix*
   .text._ZN4http3uri3Uri11from_shared*
@@ -939,24 +979,25 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN59_$LT$actix_http..date..Date$u20$as$u20$core..fmt..Write$GT$9write_str*
   .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*
   .text._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0acfc4011eb4fc1b*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0c7ce701553b1de9*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*16ceba9d3828fb28*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*299c7953621fb685*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*322ac7a6f53031d1*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*416f172005b01372*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4318ca6e11c5c067*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*49810b4cce0a4342*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4ab51499d4244e7b*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4c260aa4a6511888*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4f377cb08e271754*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5b58d583a0affb97*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*638425ef40be7a0c*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8dbc7f6dd5c9b678*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d235971e04202429*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d45e554d58365a75*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*73de1c3e3434d789*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*04b1d0ad6641df10*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0562665efd0b26d4*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2c10ad48a1b9ffdc*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2e39a186a5a0b363*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3069417e9b3ccbd4*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3619bc2e602fc90d*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*442c0b1d52cef7b7*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*4838ca35209e43e6*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5fa2ca4e41b00e8a*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9ddd1bd634513aa9*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb14719d93a8473f*
@@ -979,7 +1020,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4time5sleep5sleep*
   .text._ZN5tokio4time7timeout10poll_delay*
   .text._ZN5tokio4time8interval8Interval9poll_tick*
-  .text._ZN5tokio6signal8RxFuture9poll_recv*
   .text._ZN5tokio7runtime2io12registration12Registration10poll_ready*
   .text._ZN5tokio7runtime2io16registration_set15RegistrationSet8allocate*
   .text._ZN5tokio7runtime4task5waker10drop_waker*
@@ -989,7 +1029,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio7runtime4task7harness15can_read_output*
   .text._ZN5tokio7runtime4time5entry1_91_$LT$impl$u20$core..ops..drop..Drop$u20$for$u20$tokio..runtime..time*
   .text._ZN5tokio7runtime7metrics5batch12MetricsBatch30end_processing_scheduled_tasks*
-  .text._ZN5tokio7runtime8blocking4pool7Spawner10spawn_task*
   .text._ZN5tokio7runtime9scheduler14current_thread134_$LT$impl$u20$tokio..runtime..task..Schedule$u20$for$u*
   .text._ZN5tokio7runtime9scheduler14current_thread4Core9next_task*
   .text._ZN5tokio7runtime9scheduler14current_thread7Context10park_yield*
@@ -1004,7 +1043,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN70_$LT$beegate_model..ids..PartitionId$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN72_$LT$alloc..sync..Weak$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
-  .text._ZN73_$LT$T$u20$as$u20$core..array..equality..SpecArrayEq$LT$Other$C$_$GT$$GT$7spec_eq*
   .text._ZN73_$LT$actix_web..request..HttpRequest$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$u20$bytes..buf..buf_mut..BufMut$GT$9put_slice*
   .text._ZN74_$LT$tokio..time..sleep..Sleep$u20$as$u20$core..future..future..Future$GT$4poll*
@@ -1013,6 +1051,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN77_$LT$tokio..task..coop..RestoreOnPending$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN79_$LT$tokio..sync..batch_semaphore..Acquire$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN7beegate9bootstrap3run*
+  .text._ZN7beegate9bootstrap6reload4Seen14is_outdated_by*
   .text._ZN7socket26socket6Socket17set_tcp_keepalive*
   .text._ZN80_$LT$tokio..sync..notify..NotifyWaitersList$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN81_$LT$actix_rt..arbiter..ArbiterRunner$u20$as$u20$core..future..future..Future$GT$4poll*
@@ -1022,7 +1061,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN83_$LT$beegate_net..stream..Writing$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$10poll_flush*
   .text._ZN83_$LT$beegate_net..stream..Writing$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$10poll_write*
   .text._ZN84_$LT$actix_http..h1..codec..Codec$u20$as$u20$tokio_util..codec..decoder..Decoder$GT$6decode*
-  .text._ZN84_$LT$tokio..task..coop..with_budget..ResetGuard$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN86_$LT$tokio..sync..batch_semaphore..Acquire$u20$as$u20$core..future..future..Future$GT$4poll*
   .text._ZN88_$LT$actix_http..responses..head..BoxedResponseHead$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN88_$LT$tokio..runtime..io..registration..Registration$u20$as$u20$core..ops..drop..Drop$GT$4drop*
@@ -1058,6 +1096,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._mi_bitmap_forall_setc_ranges*
   .text._mi_bitmap_forall_setc_rangesn*
   .text._mi_clock_now*
+  .text._mi_deferred_free*
   .text._mi_is_heap_main*
   .text._mi_malloc_generic*
   .text._mi_option_get_fast*
@@ -1065,6 +1104,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._mi_os_has_overcommit*
   .text._mi_os_minimal_purge_size*
   .text._mi_os_page_size*
+  .text._mi_os_purge_ex*
   .text._mi_os_reuse*
   .text._mi_page_abandon*
   .text._mi_page_free*
@@ -1077,6 +1117,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._mi_page_stats_bin*
   .text._mi_preloading*
   .text._mi_prim_clock_now*
+  .text._mi_prim_decommit*
   .text._mi_prim_reuse*
   .text._mi_subproc*
   .text._mi_subproc_heap_main*
@@ -1092,9 +1133,11 @@ OVERWRITE_SECTIONS { .text : {
   .text.getpeername*
   .text.getsockname*
   .text.getsockopt*
+  .text.madvise*
   .text.main*
   .text.malloc*
   .text.mi_arena_from_index*
+  .text.mi_arena_purge.isra.0*
   .text.mi_arena_slice_start*
   .text.mi_arena_try_alloc_at*
   .text.mi_arena_try_purge_visitor*
@@ -1149,7 +1192,6 @@ OVERWRITE_SECTIONS { .text : {
   .text.shutdown*
   .text.socket*
   .text.statx*
-  .text.syscall*
   .text.write*
 )
 *.actix_http.*(
@@ -1158,7 +1200,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN10actix_http4date11DateService3new*
   .text._ZN10actix_http4date11DateService3new28_$u7b*
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
-  .text._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
   .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
   .text._ZN4core3ptr70drop_in_place$LT$core..option.*
@@ -1194,7 +1235,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr177drop_in_place$LT$$LT$actix_we*
   .text._ZN4core3ptr195drop_in_place$LT$$LT$actix_we*
   .text._ZN4core3ptr332drop_in_place$LT$core..pin..P*
-  .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
   .text._ZN4core3ptr627drop_in_place$LT$alloc..vec..*
   .text._ZN4core3ptr782drop_in_place$LT$core..iter..*
 )
@@ -1209,23 +1249,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._ZN3std2rt10lang_start28_$u7b$$u7b$closure$u*
   .text._ZN3std3sys9backtrace28__rust_begin_short_ba*
-  .text._ZN4core3ptr204drop_in_place$LT$tokio..runti*
-  .text._ZN4core3ptr258drop_in_place$LT$tokio..runti*
-  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
-  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
-  .text._ZN5tokio4task5local8LocalSet9run_until28_$u*
-  .text._ZN5tokio7runtime4task3raw15try_read_output*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
-  .text._ZN5tokio7runtime4task3raw4poll*
-  .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
   .text._ZN7beegate4main*
-  .text._ZN7beegate9bootstrap5serve28_$u7b$$u7b$clos*
-  .text._ZN7beegate9bootstrap6reload4text28_$u7b$$u7*
-  .text._ZN7beegate9bootstrap6reload5start28_$u7b$$u*
-  .text._ZN7beegate9bootstrap7Signals4next28_$u7b$$u*
 )
 *.beegate_actors.*(
   .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
@@ -1253,16 +1280,18 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors10job_stream7brokers60_$L*
   .text._ZN14beegate_actors11idempotency5sweep28_$u7*
   .text._ZN14beegate_actors5fleet10FleetActor4look*
-  .text._ZN14beegate_actors6leader10connection10spaw*
+  .text._ZN14beegate_actors5fleet5start28_$u7b$$u7b$*
   .text._ZN14beegate_actors6leader10connection14Open*
   .text._ZN14beegate_actors6leader16LeaderConnection*
+  .text._ZN14beegate_actors6leader4pool4dial28_$u7b$*
   .text._ZN14beegate_actors6leader6health11HealthChe*
   .text._ZN14beegate_actors6leader6timers58_$LT$impl*
+  .text._ZN14beegate_actors6leader7channel5State4pum*
   .text._ZN14beegate_actors6leader7dialing58_$LT$imp*
   .text._ZN14beegate_actors7mailbox16Mailbox$LT$A$GT*
   .text._ZN14beegate_actors8topology4join5serve28_$u*
   .text._ZN14beegate_actors8topology6groups52_$LT$im*
-  .text._ZN14beegate_actors9supervise5start28_$u7b$$*
+  .text._ZN14beegate_actors9supervise7prepare28_$u7b*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
   .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
   .text._ZN4core3ptr102drop_in_place$LT$alloc..colle*
@@ -1289,23 +1318,22 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr178drop_in_place$LT$tokio..time.*
   .text._ZN4core3ptr196drop_in_place$LT$$LT$alloc..c*
   .text._ZN4core3ptr197drop_in_place$LT$tokio..runti*
-  .text._ZN4core3ptr227drop_in_place$LT$actix..fut..*
   .text._ZN4core3ptr230drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr231drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr251drop_in_place$LT$$LP$tokio..s*
   .text._ZN4core3ptr259drop_in_place$LT$$LP$tokio_ut*
   .text._ZN4core3ptr261drop_in_place$LT$smallvec..Dr*
-  .text._ZN4core3ptr262drop_in_place$LT$actix_rt..ar*
-  .text._ZN4core3ptr270drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr264drop_in_place$LT$actix_rt..ar*
   .text._ZN4core3ptr370drop_in_place$LT$beegate_net.*
-  .text._ZN4core3ptr391drop_in_place$LT$actix..fut..*
   .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
+  .text._ZN4core3ptr516drop_in_place$LT$actix..fut..*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr55drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr56drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
   .text._ZN4core3ptr612drop_in_place$LT$$LP$tokio..s*
   .text._ZN4core3ptr61drop_in_place$LT$$u5b$beegate_*
+  .text._ZN4core3ptr65drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr70drop_in_place$LT$core..option.*
   .text._ZN4core3ptr71drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
@@ -1315,22 +1343,25 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr81drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr81drop_in_place$LT$core..option.*
   .text._ZN4core3ptr83drop_in_place$LT$beegate_net..*
-  .text._ZN4core3ptr86drop_in_place$LT$actix..utils.*
+  .text._ZN4core3ptr84drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr85drop_in_place$LT$actix..utils.*
+  .text._ZN4core3ptr86drop_in_place$LT$core..option.*
   .text._ZN4core3ptr87drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr91drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr98drop_in_place$LT$alloc..collec*
   .text._ZN4core3ptr99drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core4hash11BuildHasher8hash_one*
   .text._ZN4core5slice4sort6shared9smallsort25insert*
   .text._ZN5actix12context_impl21ContextParts$LT$A$G*
   .text._ZN5actix12context_impl23ContextFut$LT$A$C$C*
   .text._ZN5actix7address5queue14Queue$LT$T$GT$8pop_*
   .text._ZN5actix7address7channel24AddressReceiver$L*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*00373a71ef96d69e*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*22cc28829345c5ad*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*591b7ee82ccb0751*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*e4fcb6e37cc5b56c*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*062b0c6320eccecd*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*2b10178d6334e794*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*472532486ca0599d*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*660d85d7779284fc*
   .text._ZN5alloc11collections5btree3map5entry22Entr*
   .text._ZN5alloc11collections5btree3set21BTreeSet$L*
   .text._ZN5alloc3str17join_generic_copy*
@@ -1350,14 +1381,13 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio7runtime4task3raw15try_read_output*
   .text._ZN5tokio7runtime4task3raw17drop_abort_handl*
   .text._ZN5tokio7runtime4task3raw21drop_join_handle*
-  .text._ZN5tokio7runtime4task3raw4poll*7d4ccf7c47e2db7f*
-  .text._ZN5tokio7runtime4task3raw4poll*e8e26eb41a3eca00*
+  .text._ZN5tokio7runtime4task3raw4poll*5d08e1711e5f36b2*
+  .text._ZN5tokio7runtime4task3raw4poll*8f440520f5614ff6*
   .text._ZN5tokio7runtime4task3raw8schedule*
   .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
   .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
   .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
   .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
-  .text._ZN73_$LT$beegate_actors..fleet..FleetActor$*
   .text._ZN80_$LT$beegate_fleet..announcement..Annou*
   .text._ZN87_$LT$tokio..time..timeout..Timeout$LT$T*
   .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
@@ -1365,6 +1395,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN8arc_swap4debt4list9LocalNode4with*
   .text._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text._ZN8chacha208backends4avx29rng_inner*
+  .text._ZN8smallvec17SmallVec$LT$A$GT$21reserve_one*
   .text._ZN93_$LT$actix..context_impl..ContextFut$LT*
   .text._ZN93_$LT$actix..utils..TimerFunc$LT$A$GT$$u*
   .text._ZN94_$LT$tokio..io..util..write_all..WriteA*
@@ -1395,7 +1426,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN115_$LT$core..iter..adapters..filter_map.*
   .text._ZN11beegate_api4grpc6server13serve_guarded2*
   .text._ZN11beegate_api5admin10monitoring10Monitori*
-  .text._ZN11beegate_api5admin10monitoring14serve_in*
   .text._ZN11beegate_api5admin10monitoring52_$LT$imp*
   .text._ZN11beegate_api5admin6health6Health6report*
   .text._ZN11beegate_api5admin6health6Health9compone*
@@ -1440,7 +1470,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr245drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr277drop_in_place$LT$futures_util*
   .text._ZN4core3ptr313drop_in_place$LT$actix_web..h*
-  .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
   .text._ZN4core3ptr460drop_in_place$LT$$LT$actix_we*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
@@ -1453,7 +1482,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr849drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr88drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr89drop_in_place$LT$tokio_util..s*
-  .text._ZN4core3ptr96drop_in_place$LT$actix_http..m*
   .text._ZN4core3ptr98drop_in_place$LT$tokio..sync..*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
   .text._ZN4core4iter6traits8iterator8Iterator8try_f*
@@ -1474,18 +1502,18 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4sync9semaphore9Semaphore13acquire_*
   .text._ZN5tokio4task5local11spawn_local*
   .text._ZN5tokio4task5local7Context5spawn*
-  .text._ZN5tokio7runtime4task3raw4poll*1862cc4e04764b65*
+  .text._ZN5tokio7runtime4task3raw4poll*2292173f29b7791b*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*2157132c69d49aa9*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*4dc495cb6c4db11d*
   .text._ZN72_$LT$core..pin..Pin$LT$P$GT$$u20$as$u20*
   .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
-  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*22883c72549d8557*
-  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*ef4b67a666925f05*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*27f0b1c257ba3eec*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*e35c3c664a361a86*
   .text._ZN92_$LT$tokio_util..either..Either$LT$L$C$*
   .text._ZN94_$LT$tokio_util..either..Either$LT$L$C$*
   .text._ZN99_$LT$actix_service..boxed..ServiceWrapp*
   .text._ZN99_$LT$alloc..collections..btree..map..BT*
-  .text._ZN9actix_web7handler15handler_service28_$u7*be3c90cc83d7a1e0*
+  .text._ZN9actix_web7handler15handler_service28_$u7*3f56b33b14c3d5a7*
   .text._ZN9actix_web8response7builder19HttpResponse*
   .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
@@ -1543,19 +1571,13 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_new_un*
   .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
   .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
-  .text._ZN13beegate_fleet4view11FleetMember5shape*
   .text._ZN13beegate_fleet4view5Fleet7replace28_$u7b*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_fleet*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_fleet*
-  .text._ZN4core3ptr62drop_in_place$LT$beegate_fleet*
   .text._ZN4core3ptr73drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr75drop_in_place$LT$alloc..sync..*
   .text._ZN4core3ptr76drop_in_place$LT$alloc..vec..V*
-  .text._ZN4core5tuple72_$LT$impl$u20$core..cmp..Par*
   .text._ZN5alloc4sync12Arc$LT$T$GT$3new*
   .text._ZN80_$LT$beegate_fleet..announcement..Annou*
-  .text._ZN82_$LT$beegate_fleet..announcement..Annou*
 )
 *.beegate_gossip.*(
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
@@ -1735,7 +1757,6 @@ OVERWRITE_SECTIONS { .text : {
 *.http.*(
   .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
   .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
-  .text._ZN5bytes5bytes11static_drop*
   .text._ZN5bytes5bytes12static_clone*
 )
 *.httparse.*(
@@ -1764,9 +1785,6 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.oid_registry.*(
   .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
-)
-*.parking_lot.*(
-  .text._ZN16parking_lot_core11parking_lot16lock_buc*
 )
 *.regex_syntax.*(
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
@@ -1810,7 +1828,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
   .text._ZN4core3ptr129drop_in_place$LT$alloc..vec..*
   .text._ZN4core3ptr67drop_in_place$LT$tokio..runtim*
   .text._ZN4core3ptr70drop_in_place$LT$core..option.*
@@ -1827,7 +1844,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4util4wake12drop_arc_raw*
   .text._ZN5tokio4util4wake12wake_arc_raw*
   .text._ZN5tokio4util4wake13clone_arc_raw*
-  .text._ZN5tokio6signal11make_future28_$u7b$$u7b$cl*
   .text._ZN5tokio7runtime2io12scheduled_io11Schedule*
   .text._ZN5tokio7runtime2io6driver6Driver4turn*
   .text._ZN5tokio7runtime2io6driver6Handle17deregist*
@@ -1862,7 +1878,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh11starts_withCs4X4t9plMPHF_9addr2line*
   .text._RNvMNtCsgEmfK2I1SDS_4core5sliceSh9ends_withCs4X4t9plMPHF_9addr2line*
   .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc7contextNtB2_7Context3new*
-  .text._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync5mutex5futexNtB2_5Mutex14lock_contended*
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6thread4unixNtB5_6Thread3new*
   .text._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVecTNtNtNtCsjrHSEGnQ3l9_3std3ffi6os_str8OsStringBN_E*
   .text._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner11finish_growCsduwmD7cSIQq_5gimli*
@@ -1963,10 +1978,12 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_net10membership6driver6Driver3new*
   .text._ZN11beegate_net10membership9Candidate3new*
   .text._ZN11beegate_net10membership9Candidate8register*
+  .text._ZN11beegate_net6listen8Listener9helped_by*
   .text._ZN11beegate_net8endpoint8Endpoint3new*
   .text._ZN11beegate_tls5check*
   .text._ZN11beegate_tls6server9ServerTls4load*
   .text._ZN11beegate_tls7cluster10ClusterTls4load*
+  .text._ZN11parking_lot7condvar7Condvar19wait_until_internal*
   .text._ZN11parking_lot9raw_mutex8RawMutex9lock_slow*
   .text._ZN11toml_parser5lexer5Lexer8into_vec*
   .text._ZN11toml_parser6parser8document14parse_document*
@@ -2031,7 +2048,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors10activation6shards6Shards5start*
   .text._ZN14beegate_actors10activation9give_back8GiveBack3new*
   .text._ZN14beegate_actors10dispatcher5start*
-  .text._ZN14beegate_actors10job_stream5start*
+  .text._ZN14beegate_actors10job_stream6shards6Shards5start*
   .text._ZN14beegate_actors10management5start*
   .text._ZN14beegate_actors11idempotency11Idempotency8register*
   .text._ZN14beegate_actors11idempotency5peers5Peers3new*
@@ -2045,7 +2062,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors5start5share*
   .text._ZN14beegate_actors6shared6Shared12on_late_jobs*
   .text._ZN14beegate_actors6shared6Shared3new*
-  .text._ZN14beegate_actors7gateway7Gateway10unanswered*
   .text._ZN14beegate_actors7spawner7Spawner5start*
   .text._ZN14beegate_actors8topology4join13MemberOptions10configured*
   .text._ZN14beegate_actors8topology4join5serve*
@@ -2187,8 +2203,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN241_$LT$$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_confi*
   .text._ZN3mio3net3tcp8listener11TcpListener4bind*
   .text._ZN3mio3net3udp9UdpSocket4bind*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*2e68dc4d29eab12d*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*3e9af41877020609*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*5aa145518bc89f2b*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8f52ad349b1b37b4*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*99a14f898e33fcb9*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*ca9070aea981de85*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10initialize*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*4e71209fcae3d4dc*
@@ -2213,11 +2231,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core5slice4sort6shared9smallsort25insertion_sort_shift_left*f7d5a05f884d14ec*
   .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*
   .text._ZN4core5slice4sort6stable14driftsort_main*0c6f3b3502cf1507*
-  .text._ZN4core5slice4sort6stable14driftsort_main*111b37688a455ecc*
+  .text._ZN4core5slice4sort6stable14driftsort_main*38c51307f6ea3b16*
   .text._ZN4core5slice4sort6stable5drift10create_run*
   .text._ZN4core5slice4sort6stable5drift4sort*cad0c8fc56c770d3*
+  .text._ZN4core5slice4sort6stable9quicksort9quicksort*070ab20d4ab18fc5*
   .text._ZN4core5slice4sort6stable9quicksort9quicksort*80f48e3ef865cd25*
-  .text._ZN4core5slice4sort6stable9quicksort9quicksort*e7a6affbd6e923b6*
   .text._ZN4core5slice4sort8unstable7ipnsort*ea30bc48e243d6b8*
   .text._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*
   .text._ZN4core5slice4sort8unstable9quicksort9partition*
@@ -2287,9 +2305,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*25b309c1b7c350cf*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2793fdca1a4189e4*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*28fb85a50eb10ecf*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*51cd29d776faf2fb*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*542e85f56758b07a*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*56a5871ef940c239*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5b952e45c5174201*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5d6ca610bbb2754f*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a2f93ddb7a5cb38*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*cda7ac1dcc233f08*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*e1dfbc4ba1c0f70e*
@@ -2297,6 +2316,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$17try_new_uninit_in*
   .text._ZN5alloc6borrow12Cow$LT$B$GT$10into_owned*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*06b81485cfec3950*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*1e15661bb0299ad1*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*1fb4e17481a18751*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*23d964a1d69f02e5*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*25b38b44d435e9db*
@@ -2308,7 +2328,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*4bd330d35bace767*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*599f5d57ba493fc4*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*59b0379594ba256e*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*626e4017c81daed7*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*644ef81b1e5ccdb4*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*649ca45734282836*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*6649e9eeb8cafad5*
@@ -2319,15 +2338,17 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b95d14cd433100b1*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb19ae16bf800205*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*d8dd443ec3d3a7f3*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*eaaaf7bf4e928e6b*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*e3895cba75c9d97c*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*f5bd372089b40057*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*f96a3c24df9bb1f2*
   .text._ZN5tokio4task5local8LocalSet3new*
   .text._ZN5tokio4util4rand2rt16RngSeedGenerator9next_seed*
   .text._ZN5tokio6signal4unix6signal*
+  .text._ZN5tokio6signal8RxFuture9poll_recv*
   .text._ZN5tokio7runtime7builder7Builder5build*
   .text._ZN5tokio7runtime7context7current50_$LT$impl$u20$tokio..runtime..context..Context$GT$11set_current*
   .text._ZN5tokio7runtime7metrics6worker13WorkerMetrics13set_thread_id*
+  .text._ZN5tokio7runtime8blocking4pool7Spawner10spawn_task*
   .text._ZN63_$LT$log..LevelFilter$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
   .text._ZN66_$LT$alloc..borrow..Cow$LT$B$GT$$u20$as$u20$core..clone..Clone$GT$5clone*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*1be5bb4aa4e2ae69*
@@ -2429,7 +2450,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$15possible_values*
   .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$7type_id*
   .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$9clone_any*
-  .text._ZN73_$LT$beegate_actors..fleet..FleetActor$u20$as$u20$actix..actor..Actor$GT$7started*
   .text._ZN73_$LT$tokio..signal..unix..OsStorage$u20$as$u20$core..default..Default$GT$7default*
   .text._ZN74_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..actor..Actor$GT$7started*
   .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$13next_key_seed*
@@ -2516,6 +2536,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN84_$LT$beegate_config..cli..GatewayArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_a*
   .text._ZN84_$LT$beegate_config..cli..PublishArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_a*
   .text._ZN84_$LT$beegate_config..cli..ResolveArguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_a*
+  .text._ZN84_$LT$tokio..task..coop..with_budget..ResetGuard$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN84_$LT$toml_parser..lexer..Lexer$u20$as$u20$core..iter..traits..iterator..Iterator$GT$4next*
   .text._ZN85_$LT$alloc..borrow..Cow$LT$str$GT$$u20$as$u20$toml_parser..decoder..StringBuilder$GT$5clear*
   .text._ZN85_$LT$alloc..borrow..Cow$LT$str$GT$$u20$as$u20$toml_parser..decoder..StringBuilder$GT$8push_str*
@@ -2573,6 +2594,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._mi_getenv*
   .text._mi_is_main_thread*
   .text._mi_is_redirected*
+  .text._mi_meta_free*
   .text._mi_meta_zalloc*
   .text._mi_options_init*
   .text._mi_options_post_init*
@@ -2603,20 +2625,27 @@ OVERWRITE_SECTIONS { .text : {
   .text._mi_random_reinit_if_weak*
   .text._mi_snprintf*
   .text._mi_stats_init*
+  .text._mi_stats_merge_into*
   .text._mi_strlcat*
   .text._mi_strlcpy*
   .text._mi_strlen*
   .text._mi_strnicmp*
   .text._mi_strnlen*
   .text._mi_strnstr*
+  .text._mi_theap_cached_set*
+  .text._mi_theap_collect_abandon*
   .text._mi_theap_create*
+  .text._mi_theap_decref*
   .text._mi_theap_default_set*
+  .text._mi_theap_free*
   .text._mi_theap_guarded_init*
   .text._mi_theap_init*
   .text._mi_theap_options_init*
   .text._mi_theap_random_next*
+  .text._mi_thread_done*
   .text._mi_thread_id*
   .text._mi_thread_locals_init*
+  .text._mi_thread_locals_thread_done*
   .text._mi_toupper*
   .text._mi_verbose_message*
   .text._mi_vsnprintf*
@@ -2651,9 +2680,13 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_out_num*
   .text.mi_process_attach*
   .text.mi_process_init*
+  .text.mi_pthread_done*
   .text.mi_random_init_ex*
   .text.mi_reserve_os_memory_ex2*
+  .text.mi_stats_add.part.0*
+  .text.mi_theap_collect_ex*
   .text.mi_thread_init*
+  .text.mi_tld_free*
   .text.mmap*
   .text.mprotect*
   .text.munmap*
@@ -2674,6 +2707,7 @@ OVERWRITE_SECTIONS { .text : {
   .text.strlen*
   .text.strncmp*
   .text.strspn*
+  .text.syscall*
   .text.sysconf*
   .text.sysinfo*
   .text.time*
@@ -2712,7 +2746,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr162drop_in_place$LT$std..sync..p*
   .text._ZN4core3ptr187drop_in_place$LT$beegate_acto*
   .text._ZN4core3ptr206drop_in_place$LT$tokio..sync.*
+  .text._ZN4core3ptr211drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr231drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr265drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr41drop_in_place$LT$beegate_confi*
   .text._ZN4core3ptr42drop_in_place$LT$beegate_confi*
   .text._ZN4core3ptr43drop_in_place$LT$beegate_confi*
@@ -2729,34 +2765,45 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr73drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr75drop_in_place$LT$clap_builder.*
   .text._ZN4core3ptr79drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core3ptr79drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr81drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr83drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr85drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr86drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr97drop_in_place$LT$beegate_actor*
+  .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
   .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
+  .text._ZN5tokio4sync4mpsc9unbounded24UnboundedSend*
   .text._ZN5tokio4task5local11spawn_local*
   .text._ZN5tokio4task5local7Context5spawn*
+  .text._ZN5tokio4task5local8LocalSet9run_until28_$u*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
+  .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task3raw7dealloc*
+  .text._ZN5tokio7runtime4task3raw8schedule*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
   .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
+  .text._ZN7beegate9bootstrap5serve28_$u7b$$u7b$clos*
+  .text._ZN7beegate9bootstrap6reload4Seen5renew28_$u*
+  .text._ZN7beegate9bootstrap6reload5start28_$u7b$$u*
+  .text._ZN7beegate9bootstrap7Signals4next28_$u7b$$u*
   .text._ZN7beegate9bootstrap9Frontends9addresses28_*
   .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
 )
 *.beegate_actors.*(
   .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
-  .text._ZN106_$LT$core..iter..adapters..GenericShun*
+  .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u*
   .text._ZN119_$LT$alloc..collections..btree..set..B*
   .text._ZN14beegate_actors10activation6shards6Shard*
   .text._ZN14beegate_actors10dispatcher10Dispatcher1*
-  .text._ZN14beegate_actors10dispatcher10Dispatcher3*
-  .text._ZN14beegate_actors10job_stream5start28_$u7b*
+  .text._ZN14beegate_actors10job_stream6shards6Shard*
   .text._ZN14beegate_actors11idempotency5sweep*
   .text._ZN14beegate_actors11idempotency9Creations3n*
   .text._ZN14beegate_actors5fleet10FleetActor3new*
-  .text._ZN14beegate_actors5fleet5start28_$u7b$$u7b$*
   .text._ZN14beegate_actors5start6Around9data_path*
   .text._ZN14beegate_actors5start8commands*
   .text._ZN14beegate_actors5start8commands28_$u7b$$u*
@@ -2774,30 +2821,30 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN3std4sync4once4Once9call_once28_$u7b$$u7b*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
-  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*6b29ea10d56de835*
-  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*915bbce46dc93c98*
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*52c7a10a4e677138*
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*eee23003ba65d18a*
   .text._ZN4core3ptr110drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr128drop_in_place$LT$tokio..sync.*
   .text._ZN4core3ptr131drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr138drop_in_place$LT$std..sync..m*
-  .text._ZN4core3ptr143drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr144drop_in_place$LT$alloc..vec..*
   .text._ZN4core3ptr203drop_in_place$LT$$u5b$$LP$all*
-  .text._ZN4core3ptr266drop_in_place$LT$actix_rt..ar*
-  .text._ZN4core3ptr272drop_in_place$LT$actix_rt..ar*
-  .text._ZN4core3ptr273drop_in_place$LT$actix_rt..ar*
-  .text._ZN4core3ptr276drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr268drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr274drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr275drop_in_place$LT$actix_rt..ar*
   .text._ZN4core3ptr295drop_in_place$LT$beegate_acto*
-  .text._ZN4core3ptr301drop_in_place$LT$actix_rt..ar*
-  .text._ZN4core3ptr320drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr303drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr322drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr323drop_in_place$LT$actix_rt..ar*
   .text._ZN4core3ptr47drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
   .text._ZN4core3ptr56drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr63drop_in_place$LT$$u5b$actix_rt*
   .text._ZN4core3ptr82drop_in_place$LT$alloc..vec..d*
   .text._ZN4core3ptr86drop_in_place$LT$beegate_actor*
-  .text._ZN4core4hash11BuildHasher8hash_one*
+  .text._ZN4core3ptr97drop_in_place$LT$$u5b$alloc..v*
   .text._ZN5alloc11collections5btree3fix178_$LT$impl*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*e1c5cf3b8eb04b48*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*fd3673bebf86974b*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*e2171cf6d809d051*
   .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
   .text._ZN77_$LT$beegate_gossip..broker_directory..*
   .text._ZN79_$LT$beegate_actors..idempotency..Idemp*
@@ -2810,6 +2857,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api10handshakes7Secured4load*
   .text._ZN11beegate_api4http5sweep28_$u7b$$u7b$clos*
   .text._ZN11beegate_api4http8frontend8Frontend3new*
+  .text._ZN11beegate_api5admin10monitoring14serve_in*
   .text._ZN11beegate_api5admin6listen5serve*
   .text._ZN11beegate_api5pages5Pages3new*
   .text._ZN11beegate_api6limits8shedding4Pool7balanc*
@@ -2840,11 +2888,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core4iter8adapters11try_process*
   .text._ZN4core5slice4sort6shared5pivot11median3_re*
   .text._ZN4core5slice4sort6shared9smallsort12sort4_*
-  .text._ZN4core5slice4sort6stable5drift4sort*76babeeff5d18f0e*
+  .text._ZN4core5slice4sort6stable5drift4sort*05d24e91c9f04909*
   .text._ZN5tokio4task5spawn5spawn*
-  .text._ZN5tokio7runtime4task3raw4poll*375ab28fde0876f2*
+  .text._ZN5tokio7runtime4task3raw4poll*f04dad87809b90ff*
   .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*3eacb2e3d92bbd70*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*0fab755e2436b622*
   .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
@@ -3071,6 +3119,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_routing11job_streams7brokers65_*
   .text._ZN15beegate_routing5quota7account7Account3n*
   .text._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*29d7559ac5b32910*
 )
 *.beegate_tls.*(
   .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
@@ -3192,6 +3241,7 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.parking_lot.*(
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
+  .text._ZN3std3sys12thread_local6native4lazy7destro*
 )
 *.parking_lot_core.*(
   .text._ZN16parking_lot_core11parking_lot9HashTable*
@@ -3217,28 +3267,35 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$14gro*
 )
 *.std.*(
+  .text._RINvMs_NtNtNtCslNYArtu3iFV_5alloc11collecti*
   .text._RINvNtCsgEmfK2I1SDS_4core3ptr13drop_in_plac*
+  .text._RINvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thread_*
   .text._RNCNvNtNtNtCsjrHSEGnQ3l9_3std3sys3env4unix6*
   .text._RNvMNtNtNtNtNtCsjrHSEGnQ3l9_3std3sys3net10c*
   .text._RNvNtNtCsjrHSEGnQ3l9_3std6thread7current12i*
   .text._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys6random5linu*
   .text._RNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thread_l*
   .text._RNvNtNtNtNtNtCsjrHSEGnQ3l9_3std3sys3pal4uni*
+  .text._RNvNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thread*
 )
 *.std_detect.*(
   .text._RNvNtNtNtCsgEmfK2I1SDS_4core9core_arch3x865*
 )
 *.tokio.*(
+  .text._ZN3std3sys12thread_local6native5eager7destr*
   .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
   .text._ZN4core4hash11BuildHasher8hash_one*
   .text._ZN5tokio3net3udp9UdpSocket3new*
   .text._ZN5tokio4util4rand7RngSeed3new*
   .text._ZN5tokio4util4wake19wake_by_ref_arc_raw*
+  .text._ZN5tokio6signal11make_future28_$u7b$$u7b$cl*
   .text._ZN5tokio7runtime6driver6Driver3new*
   .text._ZN5tokio7runtime7builder7Builder3new*
   .text._ZN5tokio7runtime7builder7Builder3new28_$u7b*
   .text._ZN5tokio7runtime8blocking20create_blocking_*
+  .text._ZN5tokio7runtime8blocking4pool21ThreadManag*
   .text._ZN5tokio7runtime8blocking4pool7Spawner10spa*
 )
 *.tokio_util.*(
@@ -3335,6 +3392,7 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.beegate_actors.*(
   .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
+  .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*
   .text._ZN5alloc11collections5btree4node29Balancing*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*
