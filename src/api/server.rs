@@ -1,6 +1,6 @@
 //! Accepts connections for actix services, and has them served on the gateway's own threads.
 //!
-//! Each of the threads has a service; a connection goes to the thread with the fewest and stays there.
+//! Each thread with connections has a service; a connection goes to the thread with the fewest and stays there.
 //! Whoever connected before the end is served: a client must not be reset because the gateway had not
 //! looked at it yet.
 
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use actix_service::{Service as _, ServiceFactory};
+use actix_service::{Service, ServiceFactory};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
@@ -23,6 +23,8 @@ use beegate_actors::gateway::{Gateway, ServingThread};
 
 /// Pause after a failed accept, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// A service without connections is dropped after this long: its clock wakes the thread twice a second.
+const LINGER: Duration = Duration::from_secs(1);
 
 /// Where a port is served.
 #[derive(Clone, Copy, Debug)]
@@ -114,7 +116,7 @@ impl ServerHandle {
 type Accepted = (std::net::TcpStream, ServingThread, OwnedSemaphorePermit);
 
 impl Server {
-    /// Serves the port with what `service` makes, once on each thread.
+    /// Serves the port with what `service` makes on each thread.
     pub(super) fn start<S>(
         port: Port,
         gateway: &Gateway,
@@ -240,7 +242,7 @@ impl Accept {
             let (service, tasks) = (service.clone(), self.tasks.clone());
             let (abort, own) = (self.handle.abort.clone(), tasks.token());
             thread.place.spawn(move || async move {
-                work(service(serves), connections, tasks, abort).await;
+                work(|| service(serves.clone()), connections, tasks, abort).await;
                 drop(own);
             });
             sender
@@ -252,39 +254,48 @@ impl Accept {
 
 /// Serves the connections of a thread.
 async fn work<S>(
-    factory: S,
+    factory: impl Fn() -> S,
     mut connections: mpsc::UnboundedReceiver<Accepted>,
     tasks: TaskTracker,
     abort: CancellationToken,
 ) where
     S: ServiceFactory<TcpStream, Config = ()> + 'static,
 {
-    let Ok(service) = factory.new_service(()).await else {
-        return log::error!("event=http_service_not_made");
+    let open = TaskTracker::new();
+    // Closed, it tells whenever it is empty.
+    open.close();
+    while let Some(first) = connections.recv().await {
+        let Ok(service) = factory().new_service(()).await else {
+            return log::error!("event=http_service_not_made");
+        };
+        let (service, mut next) = (Rc::new(service), Some(first));
+        while let Some((stream, thread, place)) = next {
+            let serving =
+                abort.clone().run_until_cancelled_owned(serve(Rc::clone(&service), stream));
+            let (here, counted) = (thread.place.clone(), open.token());
+            here.keep(tasks.track_future(async move {
+                serving.await;
+                drop((thread, place, counted));
+            }));
+            let unused = async {
+                open.wait().await;
+                tokio::time::sleep(LINGER).await;
+            };
+            next = tokio::select! {
+                next = connections.recv() => next,
+                () = unused => None,
+            };
+        }
+    }
+}
+
+async fn serve(service: Rc<impl Service<TcpStream>>, stream: std::net::TcpStream) {
+    let stream = match TcpStream::from_std(stream) {
+        Ok(stream) => stream,
+        Err(error) => return log::warn!("event=http_not_accepted cause=\"{error}\""),
     };
-    let service = Rc::new(service);
-    while let Some((stream, thread, place)) = connections.recv().await {
-        let stream = match TcpStream::from_std(stream) {
-            Ok(stream) => stream,
-            Err(error) => {
-                log::warn!("event=http_not_accepted cause=\"{error}\"");
-                continue;
-            }
-        };
-        let (service, abort) = (Rc::clone(&service), abort.clone());
-        let serving = async move {
-            if std::future::poll_fn(|cx| service.poll_ready(cx)).await.is_ok() {
-                // How it ended, the service tells.
-                drop(service.call(stream).await);
-            }
-        };
-        let here = thread.place.clone();
-        here.keep(tasks.track_future(async move {
-            tokio::select! {
-                () = serving => {}
-                () = abort.cancelled() => {}
-            }
-            drop((thread, place));
-        }));
+    if std::future::poll_fn(|cx| service.poll_ready(cx)).await.is_ok() {
+        // How it ended, the service tells.
+        drop(service.call(stream).await);
     }
 }

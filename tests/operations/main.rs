@@ -4,6 +4,7 @@ mod actors;
 mod commands;
 mod embedded;
 mod exposition;
+mod idle;
 mod jvm_metrics;
 mod metrics;
 #[path = "../support/process.rs"]
