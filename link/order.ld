@@ -15,14 +15,16 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN102_$LT$beegate_wire..record..job..JobBatchRecord$u20$as$u20$beegate_wire..record..property..Prop*
   .text._ZN102_$LT$beegate_wire..record..newer..CreatedNames$u20$as$u20$beegate_wire..record..property..Prop*
   .text._ZN104_$LT$beegate_wire..sbe..command..ExecuteCommandRequest$u20$as$u20$beegate_wire..sbe..layout..M*
-  .text._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*
+  .text._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*9a1aa3818fb6c180*
+  .text._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*c25f2314139b5759*
+  .text._ZN105_$LT$beegate_wire..record..message..MessageRecord$u20$as$u20$beegate_wire..record..property..P*
   .text._ZN105_$LT$beegate_wire..sbe..command..ExecuteCommandResponse$u20$as$u20$beegate_wire..sbe..layout..*
-  .text._ZN10actix_http6header3map9HeaderMap5clear*
   .text._ZN10actix_http8requests4head11RequestHead7upgrade*
   .text._ZN110_$LT$beegate_proto..gateway..CompleteJobRequest$u20$as$u20$beegate_api..grpc..convert..newer..*
   .text._ZN112_$LT$beegate_wire..record..process_instance..ProcessInstanceCreationRecord$u20$as$u20$core..de*
   .text._ZN113_$LT$tokio_util..codec..length_delimited..LengthDelimitedCodec$u20$as$u20$tokio_util..codec..d*
   .text._ZN115_$LT$beegate_api..http..v2..process_instances..CreateRequest$u20$as$u20$beegate_api..http..jso*
+  .text._ZN115_$LT$beegate_wire..record..variable..VariableDocumentRecord$u20$as$u20$beegate_wire..record..p*bd7cc9ba384adba1*
   .text._ZN11beegate_api15physical_tenant4find*
   .text._ZN11beegate_api4call6caller6Caller15tenants_of_jobs*
   .text._ZN11beegate_api4call6caller6Caller21authorization_of_jobs*
@@ -45,6 +47,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4grpc9transport12ClientSocket4left*
   .text._ZN11beegate_api4grpc9transport12ClientSocket7flushed*
   .text._ZN11beegate_api4grpc9transport12ClientSocket9poll_send*
+  .text._ZN11beegate_api4http2v28topology8topology*
   .text._ZN11beegate_api4http4json5write6Object4name*
   .text._ZN11beegate_api4http4json6cursor6Cursor5value*
   .text._ZN11beegate_api4http4page6handle*
@@ -55,6 +58,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4http6router6Router4find*
   .text._ZN11beegate_api4http7charset7to_utf8*
   .text._ZN11beegate_api4http7upgrade5offer*
+  .text._ZN11beegate_api4http8dispatch4Call4peer*
   .text._ZN11beegate_api4http8dispatch4Call7session*
   .text._ZN11beegate_api4http8dispatch5begin*
   .text._ZN11beegate_api4http8dispatch5named*
@@ -68,6 +72,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api9addresses9Addresses5enter*
   .text._ZN11beegate_net8handlers9Responder4hold*
   .text._ZN120_$LT$beegate_proto..gateway..CreateProcessInstanceRequest$u20$as$u20$beegate_api..grpc..conver*
+  .text._ZN122_$LT$beegate_wire..record..process_instance..ProcessInstanceRecord$u20$as$u20$beegate_wire..re*2834fa1607bee76a*
+  .text._ZN122_$LT$beegate_wire..record..process_instance..ProcessInstanceRecord$u20$as$u20$beegate_wire..re*7f3a8df8c9672224*
   .text._ZN12beegate_wire6record3job17JobStreamMetadata7fitting*
   .text._ZN12beegate_wire6record5newer15with_properties*
   .text._ZN12beegate_wire7msgpack4json7to_json10write_json*
@@ -125,12 +131,15 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_metrics8requests17PartitionRequests5ended*
   .text._ZN15beegate_metrics9histogram9Histogram6expose*
   .text._ZN15beegate_routing10queue_time9QueueTime4pass*
+  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*1207931e2495cdee*
+  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*bbb50907dfd2854c*
   .text._ZN15beegate_routing11job_streams7windows65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text._ZN15beegate_routing8versions3fit*
   .text._ZN15beegate_routing9long_poll9scheduler9LongPolls5taken*
   .text._ZN15beegate_routing9long_poll9scheduler9LongPolls6arrive*
   .text._ZN15beegate_routing9long_poll9scheduler9LongPolls7on_time*
   .text._ZN15beegate_routing9long_poll9scheduler9LongPolls8answered*
+  .text._ZN15beegate_routing9partition14by_correlation*
   .text._ZN161_$LT$beegate_actors..leader..LeaderConnection$u20$as$u20$actix..handler..Handler$LT$beegate_ac*
   .text._ZN163_$LT$beegate_actors..dispatcher..Dispatcher$u20$as$u20$actix..handler..Handler$LT$beegate_acto*
   .text._ZN163_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
@@ -141,17 +150,16 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN2h25codec11framed_read12FrameDecoder6decode*
   .text._ZN2h25frame7headers7Headers6encode*
   .text._ZN2h25frame8settings8Settings6encode*
-  .text._ZN2h25proto7go_away6GoAway11go_away_now*
   .text._ZN2h25proto7streams10prioritize10Prioritize16pop_pending_open*
   .text._ZN2h25proto7streams10prioritize10Prioritize16reserve_capacity*
   .text._ZN2h25proto7streams10prioritize10Prioritize19try_assign_capacity*
   .text._ZN2h25proto7streams12flow_control11FlowControl9send_data*
-  .text._ZN2h25proto7streams4recv4Recv12recv_headers*
+  .text._ZN2h25proto7streams4recv4Recv12recv_headers*506104f350724966*
   .text._ZN2h25proto7streams4recv4Recv12take_request*
   .text._ZN2h25proto7streams4recv4Recv20apply_local_settings*
   .text._ZN2h25proto7streams4recv4Recv27clear_expired_reset_streams*
   .text._ZN2h25proto7streams4recv4Recv4open*
-  .text._ZN2h25proto7streams4recv4Recv9recv_data*
+  .text._ZN2h25proto7streams4recv4Recv9recv_data*cb551700c894f336*
   .text._ZN2h25proto7streams4send4Send10poll_reset*
   .text._ZN2h25proto7streams4send4Send12recv_go_away*
   .text._ZN2h25proto7streams4send4Send13check_headers*
@@ -175,6 +183,14 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header4name9parse_hdr*
   .text._ZN55_$LT$str$u20$as$u20$serde_json..value..index..Index$GT$15index_or_insert*
   .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*eb9eba78bd1e924c*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*0836eccd00cd45f5*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*42e0e6c9c66a69d0*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*53a0242288c49cf8*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*641efa4bc9a32544*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*7cdabd7b2204b5aa*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*9d101c551b7acfca*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*b0dd70a10200187a*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*d6889a45ec2a517a*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0493c7f8575db9e6*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*05f6f6b8a5f23cc6*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*066d6ceb8b970205*
@@ -228,7 +244,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN71_$LT$beegate_metrics..polls..Waits$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN72_$LT$beegate_actors..ticket..Ticket$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN72_$LT$http..uri..scheme..Scheme$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
-  .text._ZN73_$LT$T$u20$as$u20$core..array..equality..SpecArrayEq$LT$Other$C$_$GT$$GT$7spec_eq*
   .text._ZN73_$LT$beegate_api..addresses..Counted$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN74_$LT$beegate_journal..Journal$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text._ZN74_$LT$h2..proto..streams..store..Ptr$u20$as$u20$core..ops..deref..Deref$GT$5deref*
@@ -284,28 +299,23 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN99_$LT$beegate_wire..sbe..stream..PushStreamRequest$u20$as$u20$beegate_wire..sbe..layout..Message*
   .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*9277e614ae8ef161*
   .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*a75dff8daffb5849*
-  .text.__mi_stat_adjust_decrease*
-  .text._mi_arenas_page_try_reabandon_to_mapped*
   .text._mi_theap_page_reclaim*
   .text.closedir*
   .text.dirfd*
   .text.mi_abandoned_page_try_reclaim*
   .text.mi_arena_page_at_slice*
   .text.mi_arena_try_claim_abandoned*
-  .text.mi_bbitmap_chunkmap_try_clear.isra.0*
   .text.mi_bitmap_clear_once_set*
   .text.mi_bitmap_try_find_and_claim*
   .text.opendir*
 )
 *.actix_http.*(
   .text._ZN10actix_http6header3map9HeaderMap12contai*
-  .text._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
   .text._ZN4core3ptr78drop_in_place$LT$core..cell..R*
   .text._ZN4core3ptr80drop_in_place$LT$core..option.*
   .text._ZN4core3ptr87drop_in_place$LT$alloc..collec*
 )
 *.actix_web.*(
-  .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
   .text._ZN5bytes5bytes11static_drop*
 )
 *.beegate.*(
@@ -314,11 +324,28 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr154drop_in_place$LT$actix..addre*
 )
 *.beegate_actors.*(
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*87ba8bad7cf3adb0*
   .text._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text._ZN10serde_json5value8to_value*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*0521d5e95e8328e8*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*232b438a54f6b0fb*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3ba3ffd10dd5070a*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3e5a3c066dcddf38*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*506bf3e967b09e81*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*adb6604a831f85a8*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*d3eeab8b567095cc*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*e10d087a34f65bad*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*fcf84f15925a4bb7*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*8249d31a3b56376a*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*8d80d307007a0efd*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*adfbe44bfc29c5a9*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*cf9edc68cedca677*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*fe82ac1efd24ecd9*
   .text._ZN14beegate_actors10dispatcher10Dispatcher8*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*1ae88284f49aae97*
   .text._ZN14beegate_actors10job_stream8messages7enc*
-  .text._ZN14beegate_actors13request_table25RequestT*
+  .text._ZN14beegate_actors13request_table25RequestT*2a3be28e7906a44f*
+  .text._ZN14beegate_actors6leader10connection14Open*98eb4a8176e3381f*
   .text._ZN14beegate_actors6leader5reply9interpret*
   .text._ZN14beegate_actors6quotas6Quotas5admit*
   .text._ZN14beegate_actors6ticket6Ticket4give*
@@ -332,6 +359,13 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_routing11round_robin10RoundRobi*
   .text._ZN15futures_channel4mpsc24UnboundedSender$L*
   .text._ZN15futures_channel4mpsc26UnboundedReceiver*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*380d4499f3fa86f9*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*4bb9b9c0376c0192*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*73869dbb25c96a1d*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*b5271da34042c3ef*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*bb980d6c189ab0f1*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*bf9a408768fc8082*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*f02bd6cee795c0ed*
   .text._ZN4core3ops8function6FnOnce9call_once*
   .text._ZN4core3ptr100drop_in_place$LT$actix..addre*
   .text._ZN4core3ptr101drop_in_place$LT$actix..addre*
@@ -363,7 +397,12 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr98drop_in_place$LT$beegate_actor*
   .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*6ee9415939bc71bd*
   .text._ZN58_$LT$$LP$$RP$$u20$as$u20$beegate_actors*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*317412ddbfbd76a3*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*7e33439458dc39bd*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*ab3c34efb90ca6f2*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*eafc463c7d761961*
   .text._ZN5alloc11collections5btree3map5entry30Occu*
+  .text._ZN5alloc11collections5btree4node29Balancing*4ca807474916b819*
   .text._ZN5alloc11collections5btree4node29Balancing*6241e5267f12e0d6*
   .text._ZN5alloc11collections5btree4node29Balancing*d37eb90f93b48db7*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*33b1cf22cab726fd*
@@ -371,17 +410,24 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree6remove259_$LT$i*8587b2f8e3f096d5*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*99d6d726eb2dc5ed*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*c67f10e2435bf480*
-  .text._ZN5bytes5bytes12static_clone*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN89_$LT$serde_json..value..ser..SerializeM*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*13f7aa204e6b2e73*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*6e82e83766fe0863*
   .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_api.*(
   .text._RNvMNtCsgEmfK2I1SDS_4core4timeNtB2_8Duratio*
+  .text._RNvXs1H_NtCslNYArtu3iFV_5alloc6stringxNtB6_*
   .text._ZN100_$LT$beegate_api..proxies..opening..Ea*
   .text._ZN106_$LT$beegate_api..limits..frame_guard.*
   .text._ZN108_$LT$beegate_api..limits..frame_guard.*
   .text._ZN10actix_http12http_message11HttpMessage7c*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*8789b515e45e5b1d*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*a247bb2cbc03ee7d*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*b058fd4b72362dac*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*c84e4cd7eb2b23c1*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*d712137ecd156adf*
   .text._ZN10actix_http2h17payload13PayloadSender8fe*
   .text._ZN10actix_http2h17payload13PayloadSender9fe*
   .text._ZN115_$LT$beegate_api..http..v2..process_in*
@@ -393,7 +439,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4call6caller6Caller6tenant*
   .text._ZN11beegate_api4call6caller8is_blank*
   .text._ZN11beegate_api4call7execute10execute_as28_*
-  .text._ZN11beegate_api4call9user_task8UserTask2of*
+  .text._ZN11beegate_api4call9user_task8UserTask2of*46e59a640532a024*
   .text._ZN11beegate_api4grpc10connection10Connectio*
   .text._ZN11beegate_api4grpc4rpcs5Input7request*
   .text._ZN11beegate_api4grpc4rpcs5empty*
@@ -411,7 +457,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4http10connection8LastWord4s*
   .text._ZN11beegate_api4http13serve_guarded28_$u7b$*
   .text._ZN11beegate_api4http2v217process_instances6*7d270eaec8214262*
-  .text._ZN11beegate_api4http2v217process_instances7*
+  .text._ZN11beegate_api4http2v217process_instances7*293cf5f10441f796*
   .text._ZN11beegate_api4http4body7collect28_$u7b$$u*
   .text._ZN11beegate_api4http4json4read8document*
   .text._ZN11beegate_api4http4json4read8unescape*
@@ -432,6 +478,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4http7problem10Violations19o*
   .text._ZN11beegate_api4http7problem10Violations5ch*
   .text._ZN11beegate_api4http8dispatch4Call3run28_$u*
+  .text._ZN11beegate_api4http8dispatch4Call4json*ebaa2c715186cf28*
   .text._ZN11beegate_api4http8dispatch4Call7command2*
   .text._ZN11beegate_api4http8dispatch5serve28_$u7b$*
   .text._ZN11beegate_api4http8frontend8Frontend4read*
@@ -441,6 +488,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api5admin6health7Delayed9compon*
   .text._ZN11beegate_api5admin7leaders12by_partition*
   .text._ZN11beegate_api5admin7leaders3add*
+  .text._ZN11beegate_api6assets4Page4find*
   .text._ZN11beegate_api6limits5flood6Bucket4take*
   .text._ZN11beegate_api6limits8lifetime8Lifetime7ve*
   .text._ZN11beegate_api7proxies7opening4more28_$u7b*
@@ -451,21 +499,27 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors7gateway13SessionHandle14*
   .text._ZN15beegate_journal5entry5About7Process*
   .text._ZN15beegate_metrics4text10Exposition6sample*
-  .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*
-  .text._ZN2h25codec12framed_write24FramedWrite$LT$T*
+  .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*2f09a0b479b16b94*
+  .text._ZN2h25codec12framed_write24FramedWrite$LT$T*cad1a02f1b7c54c4*
   .text._ZN2h25proto10connection22DynConnection$LT$B*4cc7df7edfb76342*
   .text._ZN2h25proto10connection27Connection$LT$T$C$*
   .text._ZN2h25proto7streams10prioritize10Prioritize*1d5e76f802540963*
   .text._ZN2h25proto7streams10prioritize10Prioritize*51069512055fa5aa*
   .text._ZN2h25proto7streams4send4Send12send_headers*
   .text._ZN2h25proto7streams7streams18StreamRef$LT$B*
-  .text._ZN2h25proto7streams7streams19DynStreams$LT$*
+  .text._ZN2h25proto7streams7streams19DynStreams$LT$*8cc2854626eb06b1*
   .text._ZN2h25proto7streams7streams7Actions33reset_*
   .text._ZN2h26server21SendResponse$LT$B$GT$13send_r*
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
   .text._ZN4core3ops8function6FnOnce9call_once*03902c4b4c91faea*
+  .text._ZN4core3ops8function6FnOnce9call_once*12dfcd18d480ca63*
   .text._ZN4core3ops8function6FnOnce9call_once*6b9767c8adc07a53*
+  .text._ZN4core3ops8function6FnOnce9call_once*706e2607a18138d3*
+  .text._ZN4core3ops8function6FnOnce9call_once*724b337a7b13fa4a*
   .text._ZN4core3ops8function6FnOnce9call_once*9636510ccc0424ce*
+  .text._ZN4core3ops8function6FnOnce9call_once*aef4108bc1d7319c*
+  .text._ZN4core3ops8function6FnOnce9call_once*bf81b1c253ed8433*
+  .text._ZN4core3ops8function6FnOnce9call_once*f0372710d01a34cd*
   .text._ZN4core3ptr100drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr103drop_in_place$LT$h2..proto..s*
   .text._ZN4core3ptr104drop_in_place$LT$beegate_acto*
@@ -476,10 +530,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr111drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr113drop_in_place$LT$alloc..vec..*
   .text._ZN4core3ptr119drop_in_place$LT$tokio..time.*
-  .text._ZN4core3ptr1213drop_in_place$LT$beegate_api*
   .text._ZN4core3ptr121drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr122drop_in_place$LT$alloc..colle*
-  .text._ZN4core3ptr1266drop_in_place$LT$tokio_util.*
   .text._ZN4core3ptr131drop_in_place$LT$h2..codec..f*
   .text._ZN4core3ptr135drop_in_place$LT$core..option*
   .text._ZN4core3ptr139drop_in_place$LT$core..result*
@@ -502,6 +554,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr232drop_in_place$LT$$LT$futures_*
   .text._ZN4core3ptr239drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr242drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr2591drop_in_place$LT$tokio_util.*
   .text._ZN4core3ptr270drop_in_place$LT$h2..codec..f*
   .text._ZN4core3ptr2734drop_in_place$LT$actix_rt..a*
   .text._ZN4core3ptr278drop_in_place$LT$tokio..runti*
@@ -510,8 +563,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr300drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr302drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr305drop_in_place$LT$actix_web..h*
+  .text._ZN4core3ptr317drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr348drop_in_place$LT$actix_rt..ar*
-  .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text._ZN4core3ptr41drop_in_place$LT$http..request*
   .text._ZN4core3ptr42drop_in_place$LT$h2..share..Re*
   .text._ZN4core3ptr42drop_in_place$LT$std..io..erro*
@@ -533,7 +586,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr61drop_in_place$LT$beegate_proto*
   .text._ZN4core3ptr62drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr63drop_in_place$LT$beegate_api..*
-  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr65drop_in_place$LT$beegate_wire.*
   .text._ZN4core3ptr739drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr73drop_in_place$LT$tokio..sync..*
   .text._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
@@ -547,9 +600,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr82drop_in_place$LT$core..option.*
   .text._ZN4core3ptr83drop_in_place$LT$h2..proto..co*
   .text._ZN4core3ptr84drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr859drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr85drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr86drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr86drop_in_place$LT$h2..proto..st*
+  .text._ZN4core3ptr87drop_in_place$LT$actix_web..da*
   .text._ZN4core3ptr87drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr87drop_in_place$LT$h2..proto..st*
   .text._ZN4core3ptr90drop_in_place$LT$beegate_wire.*
@@ -558,8 +613,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr92drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr93drop_in_place$LT$core..pin..Pi*
   .text._ZN4core3ptr96drop_in_place$LT$$u5b$http..he*
-  .text._ZN4core3ptr96drop_in_place$LT$actix_http..m*
+  .text._ZN4core3ptr972drop_in_place$LT$tokio_util..*
+  .text._ZN4core3ptr978drop_in_place$LT$tokio_util..*
   .text._ZN4core3ptr99drop_in_place$LT$beegate_api..*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*ae655fe08991139a*
   .text._ZN4core6option15Option$LT$T$GT$3map*
   .text._ZN4http6header3map15hash_elem_using*
   .text._ZN4http6header3map18HeaderMap$LT$T$GT$11try*
@@ -567,16 +624,23 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header3map18HeaderMap$LT$T$GT$17try*
   .text._ZN4http6header4name14StandardHeader6as_str*
   .text._ZN4slab13Slab$LT$T$GT$9insert_at*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*09ee1e95e8ab91c2*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*0bcdf504daa0cb0e*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*fbc943b1588cad26*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*1e517d28335b1484*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*5894a46b561a1972*
   .text._ZN5alloc11collections9vec_deque21VecDeque$L*
   .text._ZN5alloc3vec16in_place_collect18from_iter_i*
-  .text._ZN5bytes5bytes12static_clone*
   .text._ZN5prost8encoding6string5merge*
   .text._ZN5prost8encoding6varint13decode_varint*
   .text._ZN5prost8encoding6varint13encode_varint*
   .text._ZN5prost8encoding6varint19decode_varint_sli*
-  .text._ZN5tokio7runtime4task3raw15try_read_output*
+  .text._ZN5tokio4task5local7Context5spawn*2cd6b4fa8f80fdf5*
+  .text._ZN5tokio4task5local7Context5spawn*489121c15fb79a91*
+  .text._ZN5tokio4task5local7Context5spawn*7c433af5b9e65210*
+  .text._ZN5tokio4task5local7Context5spawn*d0508debf182aee8*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*af0f5ca64430698f*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*d919b53814303891*
   .text._ZN5tokio7runtime4task3raw21drop_join_handle*98923ea0b4094d70*
   .text._ZN5tokio7runtime4task3raw21drop_join_handle*a3332d5354204dd0*
   .text._ZN5tokio7runtime4task3raw4poll*4e57f4b446e4d498*
@@ -606,27 +670,15 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.beegate_auth.*(
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
-  .text._ZN5bytes5bytes12static_clone*
 )
 *.beegate_broker.*(
-  .text._ZN5bytes5bytes12static_clone*
+  .text._RNvXs1H_NtCslNYArtu3iFV_5alloc6stringxNtB6_*
 )
 *.beegate_config.*(
   .text._ZN9hashbrown3raw13RawTableInner17find_inser*
 )
-*.beegate_engine.*(
-  .text._ZN5bytes5bytes12static_clone*
-)
 *.beegate_feel.*(
   .text._ZN12beegate_wire7msgpack6reader6Reader3str*
-)
-*.beegate_fleet.*(
-  .text._ZN13beegate_fleet4view11FleetMember5shape*
-  .text._ZN4core3ptr49drop_in_place$LT$beegate_model*
-  .text._ZN4core3ptr53drop_in_place$LT$beegate_fleet*
-  .text._ZN4core3ptr62drop_in_place$LT$beegate_fleet*
-  .text._ZN4core5tuple72_$LT$impl$u20$core..cmp..Par*
-  .text._ZN82_$LT$beegate_fleet..announcement..Annou*
 )
 *.beegate_journal.*(
   .text._ZN15beegate_journal4call4Call6finish*
@@ -652,12 +704,12 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN91_$LT$beegate_metrics..requests..Request*
   .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
-*.beegate_otlp.*(
-  .text._ZN5bytes5bytes12static_clone*
-)
 *.beegate_routing.*(
   .text._ZN15beegate_routing11job_streams7windows65_*
-  .text._ZN15beegate_routing9long_poll4pass66_$LT$im*
+  .text._ZN15beegate_routing9long_poll4pass66_$LT$im*2182bf5c64d343b4*
+  .text._ZN15beegate_routing9long_poll4pass66_$LT$im*242c0eb2f25b7c46*
+  .text._ZN15beegate_routing9long_poll4pass66_$LT$im*5da979bc9a1256bb*
+  .text._ZN15beegate_routing9long_poll4pass66_$LT$im*9d5a203701958e90*
   .text._ZN15beegate_routing9long_poll5queue5Queue9k*
   .text._ZN15beegate_routing9long_poll9scheduler9Lon*
   .text._ZN4core3ptr103drop_in_place$LT$alloc..colle*
@@ -676,7 +728,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*b8318ca09d4c203a*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*d25c27c7d674aca2*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*fd5e44b86bf28277*
-  .text._ZN5alloc11collections5btree3map5entry28Vaca*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*14d9366bd05ef26a*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*1fe77cdf891b92e0*
   .text._ZN5alloc11collections5btree4node29Balancing*023ced1d16180607*
   .text._ZN5alloc11collections5btree4node29Balancing*0816c3e63072a09c*
   .text._ZN5alloc11collections5btree4node29Balancing*162a234340932d5b*
@@ -698,15 +751,14 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
   .text._ZN72_$LT$beegate_model..jobs..StreamJobs$u2*
 )
-*.beegate_tools.*(
-  .text._ZN5bytes5bytes12static_clone*
-)
 *.beegate_wire.*(
   .text._ZN12beegate_wire3sbe6layout4Body3var*
   .text._ZN12beegate_wire3sbe6layout4Body4text*
   .text._ZN12beegate_wire7msgpack4json6output9make_r*
   .text._ZN12beegate_wire7msgpack4json7to_json5print*
-  .text._ZN12beegate_wire7msgpack4json7to_json8AnyVa*
+  .text._ZN12beegate_wire7msgpack4json7to_json8AnyVa*3befff917801b2da*
+  .text._ZN12beegate_wire7msgpack4json7to_json8AnyVa*7230482be0059741*
+  .text._ZN12beegate_wire7msgpack4json7to_json8AnyVa*c7b5f42ed279af4c*
   .text._ZN12beegate_wire7msgpack4json9from_json10pu*
   .text._ZN12beegate_wire7msgpack4json9from_json7con*
   .text._ZN12beegate_wire7msgpack6reader6Reader3int*
@@ -741,8 +793,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text._ZN2h25frame4head4Head6encode*
   .text._ZN2h25frame7headers11HeaderBlock13into_enco*cdf139e913245be4*
-  .text._ZN2h25frame7headers11HeaderBlock4load*
-  .text._ZN2h25frame7headers11HeaderBlock4load28_$u7*
+  .text._ZN2h25frame7headers11HeaderBlock4load*77ba74d02601410d*
+  .text._ZN2h25frame7headers11HeaderBlock4load28_$u7*933919d93306cffa*
   .text._ZN2h25frame7headers24calculate_headermap_si*
   .text._ZN2h25hpack5table5Table12index_vacant*
   .text._ZN2h25hpack5table5Table8converge*
@@ -750,7 +802,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN2h25hpack7decoder12StringMarker7consume*
   .text._ZN2h25hpack7decoder4take*
   .text._ZN2h25hpack7decoder5Table3get*
-  .text._ZN2h25hpack7decoder7Decoder14decode_literal*
+  .text._ZN2h25hpack7decoder7Decoder14decode_literal*d52f35cf2b992a36*
   .text._ZN2h25hpack7decoder7Decoder17try_decode_str*
   .text._ZN2h25hpack7encoder10encode_str*
   .text._ZN2h25proto4peer3Dyn20convert_poll_message*
@@ -781,7 +833,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core4hash11BuildHasher8hash_one*
   .text._ZN4http3uri4path12PathAndQuery17from_maybe_*
   .text._ZN4http6header3map15hash_elem_using*
-  .text._ZN4http6header3map18HeaderMap$LT$T$GT$11try*
+  .text._ZN4http6header3map18HeaderMap$LT$T$GT$11try*28041fc8d132a1d0*
   .text._ZN4http6header3map18HeaderMap$LT$T$GT$12con*
   .text._ZN4http6header4name14StandardHeader6as_str*
   .text._ZN4slab13Slab$LT$T$GT$9insert_at*
@@ -793,14 +845,9 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.http.*(
   .text._ZN4http6header4name14StandardHeader6as_str*
-  .text._ZN5bytes5bytes11static_drop*
 )
 *.hyper.*(
   .text._ZN4http6header4name14StandardHeader6as_str*
-  .text._ZN5bytes5bytes12static_clone*
-)
-*.hyper_util.*(
-  .text._ZN5bytes5bytes12static_clone*
 )
 *.jiff.*(
   .text._ZN4jiff3fmt8temporal7printer11SpanPrinter28*
@@ -828,7 +875,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr75drop_in_place$LT$tokio_util..s*
 )
 *.tonic_reflection.*(
-  .text._ZN5bytes5bytes12static_clone*
   .text._ZN5prost8encoding6varint19decode_varint_sli*
 )
 *.tracing.*(
@@ -880,11 +926,14 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvXsj_NtCsjrHSEGnQ3l9_3std4pathNtB5_10ComponentsNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits12double_en*
   .text._RNvXss_NtNtCsjrHSEGnQ3l9_3std2io5stdioNtB5_10StderrLockNtB7_5Write9write_all*
   .text._ZN108_$LT$jiff..fmt..strtime..BrokenDownTime$u20$as$u20$core..convert..From$LT$jiff..timestamp..Tim*
+  .text._ZN10actix_http10extensions10Extensions6extend*
   .text._ZN10actix_http2h15timer10TimerState12set_and_init*
+  .text._ZN10actix_http6header3map9HeaderMap5clear*
   .text._ZN10actix_http6header3map9HeaderMap6append*
   .text._ZN10actix_http6header3map9HeaderMap6insert*
   .text._ZN10actix_http9responses4head17BoxedResponseHead3new*
   .text._ZN10tokio_util4sync18cancellation_token17CancellationToken12is_cancelled*
+  .text._ZN10tokio_util4task12task_tracker16TaskTrackerInner10notify_now*
   .text._ZN112_$LT$tokio_util..sync..cancellation_token..WaitForCancellationFuture$u20$as$u20$core..future..*
   .text._ZN114_$LT$actix_http..responses..response..Response$LT$$LP$$RP$$GT$$u20$as$u20$actix_http..h1..enco*
   .text._ZN117_$LT$tokio_util..sync..cancellation_token..WaitForCancellationFutureOwned$u20$as$u20$core..fut*
@@ -950,7 +999,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_metrics8requests14RequestMetrics9partition*
   .text._ZN15beegate_metrics9messaging5Asked5ended*
   .text._ZN15beegate_metrics9messaging7Traffic3row*
-  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*
   .text._ZN15beegate_routing11job_streams7brokers65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text._ZN15beegate_routing8versions7subject*
   .text._ZN164_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
@@ -965,11 +1013,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8e63ad1eeb53192f*
   .text._ZN49_$LT$log..Level$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$12strip_prefix*
-  .text._ZN4http3uri3Uri11from_shared*
+  .text._ZN4http3uri3Uri11from_shared*b6216d9b8f80ef6f*
   .text._ZN4http3uri4path12PathAndQuery11from_shared*
   .text._ZN4http6header4name10HeaderName10from_bytes*
   .text._ZN4http6header4name14StandardHeader10from_bytes*
-  .text._ZN4http6method6Method10from_bytes*
+  .text._ZN4http6method6Method10from_bytes*305fa32aa7ee78f7*
   .text._ZN4http6status10StatusCode16canonical_reason*
   .text._ZN4jiff3fmt7strtime7printer18Formatter$LT$L$GT$6format*
   .text._ZN4jiff3fmt7strtime9Extension11parse_width*
@@ -977,7 +1025,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$5flush*
   .text._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$7enabled*
   .text._ZN59_$LT$actix_http..date..Date$u20$as$u20$core..fmt..Write$GT$9write_str*
-  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*
   .text._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0acfc4011eb4fc1b*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0c7ce701553b1de9*
@@ -1040,13 +1087,16 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN66_$LT$jiff..fmt..strtime..Display$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN67_$LT$beegate_model..ids..BrokerId$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN69_$LT$beegate_wire..address..Address$u20$as$u20$core..fmt..Display$GT$3fmt*
-  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*3cbca18877b5a6d7*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*f70361dace280e54*
   .text._ZN70_$LT$beegate_model..ids..PartitionId$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN72_$LT$alloc..sync..Weak$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN73_$LT$T$u20$as$u20$core..array..equality..SpecArrayEq$LT$Other$C$_$GT$$GT$7spec_eq*
   .text._ZN73_$LT$actix_web..request..HttpRequest$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$u20$bytes..buf..buf_mut..BufMut$GT$9put_slice*
   .text._ZN74_$LT$tokio..time..sleep..Sleep$u20$as$u20$core..future..future..Future$GT$4poll*
-  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*c54f019ba7d3955d*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*d1eb9d2d73d4c7ff*
   .text._ZN77_$LT$beegate_wire..address..Address$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
   .text._ZN77_$LT$tokio..task..coop..RestoreOnPending$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN79_$LT$tokio..sync..batch_semaphore..Acquire$u20$as$u20$core..ops..drop..Drop$GT$4drop*
@@ -1066,7 +1116,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN88_$LT$tokio..runtime..io..registration..Registration$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN8actix_rt6system12SystemRunner13run_with_code*
   .text._ZN8actix_rt6system12SystemRunner3run*
-  .text._ZN8arc_swap4debt4list9LocalNode4with*
+  .text._ZN8arc_swap4debt4list9LocalNode4with*5eeefb10088b9dfd*
   .text._ZN8httparse4simd7runtime18match_uri_vectored*
   .text._ZN92_$LT$tokio..runtime..io..scheduled_io..Readiness$u20$as$u20$core..future..future..Future$GT$4po*
   .text._ZN93_$LT$httpdate..date..HttpDate$u20$as$u20$core..convert..From$LT$std..time..SystemTime$GT$$GT$4f*
@@ -1075,6 +1125,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN97_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..ops..drop..Drop$G*
   .text._ZN9actix_web11app_service19AppInitServiceState3new*
   .text._ZN9actix_web4rmap11ResourceMap6finish*
+  .text._ZN9actix_web7request15HttpRequestPool7disable*
   .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*f8e225425613dc29*
   .text.__cxa_thread_atexit_impl*
   .text.__errno_location*
@@ -1200,7 +1251,12 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN10actix_http4date11DateService3new*
   .text._ZN10actix_http4date11DateService3new28_$u7b*
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
+  .text._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
+  .text._ZN4core3ptr125drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr131drop_in_place$LT$hashbrown..r*
+  .text._ZN4core3ptr177drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
+  .text._ZN4core3ptr46drop_in_place$LT$actix_http..c*
   .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
   .text._ZN4core3ptr70drop_in_place$LT$core..option.*
   .text._ZN4core3ptr78drop_in_place$LT$actix_http..r*
@@ -1208,8 +1264,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
   .text._ZN5bytes5bytes11static_drop*
   .text._ZN5tokio4task5local7Context5spawn*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task3raw8schedule*
+  .text._ZN5tokio7runtime4task7harness11cancel_task*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
   .text._ZN60_$LT$http..method..Inner$u20$as$u20$cor*
   .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
   .text._ZN9hashbrown3raw13RawTableInner22fallible_w*
@@ -1224,19 +1283,26 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
   .text._ZN5tokio4task5local7Context5spawn*
   .text._ZN5tokio4task5local8LocalSet9run_until28_$u*
-  .text._ZN5tokio7runtime4task3raw4poll*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN5tokio7runtime4task3raw4poll*9bdc6e899018771f*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*910f3595c9f3a5ad*
 )
 *.actix_web.*(
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
   .text._ZN115_$LT$actix_web..route..Route$u20$as$u2*
   .text._ZN133_$LT$actix_web..app_service..AppRoutin*
+  .text._ZN4core3ptr123drop_in_place$LT$smallvec..Sm*
+  .text._ZN4core3ptr131drop_in_place$LT$core..cell..*
   .text._ZN4core3ptr177drop_in_place$LT$$LT$actix_we*
   .text._ZN4core3ptr195drop_in_place$LT$$LT$actix_we*
   .text._ZN4core3ptr332drop_in_place$LT$core..pin..P*
+  .text._ZN4core3ptr49drop_in_place$LT$actix_web..rm*
+  .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
+  .text._ZN4core3ptr56drop_in_place$LT$actix_router.*
   .text._ZN4core3ptr627drop_in_place$LT$alloc..vec..*
+  .text._ZN4core3ptr75drop_in_place$LT$actix_router.*
   .text._ZN4core3ptr782drop_in_place$LT$core..iter..*
+  .text._ZN79_$LT$hashbrown..raw..RawTable$LT$T$C$A$*
 )
 *.alloc.*(
   .text._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecINt*
@@ -1249,7 +1315,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._ZN3std2rt10lang_start28_$u7b$$u7b$closure$u*
   .text._ZN3std3sys9backtrace28__rust_begin_short_ba*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*52a6578eecb669c6*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN7beegate4main*
@@ -1258,7 +1324,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*4b2cb07b38ebebca*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*6cf285530486ac62*
   .text._ZN104_$LT$actix..fut..future..map..Map$LT$F*
   .text._ZN104_$LT$actix..fut..stream..finish..Finis*
   .text._ZN108_$LT$alloc..collections..btree..map..I*
@@ -1272,16 +1339,24 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_net6listen8Listener5serve28_$u7*
   .text._ZN11beegate_net7resolve8Resolver7resolve28_*
   .text._ZN11beegate_net9messaging9Messenger7request*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*163ce8371e81fc92*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*773cdbc9376c7138*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*7b605d53e7d720c7*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*0453f934a963c057*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*2e8fd00202ecc90d*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*640d31cdf45b14bf*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*9039b5f60c194180*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*b8110ce0995640e8*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*dabbe2c778636e78*
   .text._ZN14beegate_actors10activation13JobActivati*
   .text._ZN14beegate_actors10job_stream14JobStreamAc*
   .text._ZN14beegate_actors10job_stream5shown60_$LT$*
-  .text._ZN14beegate_actors10job_stream7brokers60_$L*
   .text._ZN14beegate_actors11idempotency5sweep28_$u7*
   .text._ZN14beegate_actors5fleet10FleetActor4look*
   .text._ZN14beegate_actors5fleet5start28_$u7b$$u7b$*
-  .text._ZN14beegate_actors6leader10connection14Open*
+  .text._ZN14beegate_actors6leader10connection14Open*36636a25b14ecf04*
+  .text._ZN14beegate_actors6leader10connection14Open*7ca5617a403bf092*
+  .text._ZN14beegate_actors6leader10connection14Open*f3f73fcdbbcde695*
   .text._ZN14beegate_actors6leader16LeaderConnection*
   .text._ZN14beegate_actors6leader4pool4dial28_$u7b$*
   .text._ZN14beegate_actors6leader6health11HealthChe*
@@ -1293,7 +1368,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors8topology6groups52_$LT$im*
   .text._ZN14beegate_actors9supervise7prepare28_$u7b*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*0308b3254af31341*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*7a29228fcbfcb0ca*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*88b58688514b9a3b*
   .text._ZN4core3ptr102drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
   .text._ZN4core3ptr103drop_in_place$LT$tokio..sync.*
@@ -1348,7 +1425,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr86drop_in_place$LT$core..option.*
   .text._ZN4core3ptr87drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr91drop_in_place$LT$beegate_actor*
-  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*2d7b71ff6c742508*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*7f099280e2f33abb*
   .text._ZN4core3ptr98drop_in_place$LT$alloc..collec*
   .text._ZN4core3ptr99drop_in_place$LT$alloc..vec..V*
   .text._ZN4core4hash11BuildHasher8hash_one*
@@ -1357,7 +1435,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5actix12context_impl23ContextFut$LT$A$C$C*
   .text._ZN5actix7address5queue14Queue$LT$T$GT$8pop_*
   .text._ZN5actix7address7channel24AddressReceiver$L*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*989cb37ef35ad144*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*062b0c6320eccecd*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*2b10178d6334e794*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*472532486ca0599d*
@@ -1371,7 +1449,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
   .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
   .text._ZN5tokio4sync4mpsc9unbounded24UnboundedSend*
-  .text._ZN5tokio4task5local11spawn_local*
+  .text._ZN5tokio4task5local11spawn_local*a9da9722468d26b4*
   .text._ZN5tokio4task5local7Context5spawn*
   .text._ZN5tokio4task8join_set16JoinSet$LT$T$GT$9jo*
   .text._ZN5tokio4util4wake12drop_arc_raw*
@@ -1380,18 +1458,20 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio7runtime2io12registration12Registra*
   .text._ZN5tokio7runtime4task3raw15try_read_output*
   .text._ZN5tokio7runtime4task3raw17drop_abort_handl*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*d3773de6f44d03c2*
   .text._ZN5tokio7runtime4task3raw4poll*5d08e1711e5f36b2*
   .text._ZN5tokio7runtime4task3raw4poll*8f440520f5614ff6*
   .text._ZN5tokio7runtime4task3raw8schedule*
   .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
   .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*2fadbb63709cbfe4*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*54bf754171bdc8f5*
   .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
   .text._ZN80_$LT$beegate_fleet..announcement..Annou*
   .text._ZN87_$LT$tokio..time..timeout..Timeout$LT$T*
   .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*1eafb90621462bdd*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*ec436500d74e8330*
   .text._ZN8arc_swap4debt4list9LocalNode4with*
   .text._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text._ZN8chacha208backends4avx29rng_inner*
@@ -1413,19 +1493,24 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN107_$LT$actix_service..map_err..MapErr$LT*
   .text._ZN108_$LT$actix_service..map_err..MapErrFut*
   .text._ZN10actix_http10extensions10Extensions6inse*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*0e3df031222f7898*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*36f09c9895aa9868*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*4869f5b3edf960f7*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*8e4ddad512ac3cb8*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*d029bb7af02a901f*
   .text._ZN10actix_http6config22GracefulShutdownSign*
   .text._ZN10actix_http6header3map9HeaderMap3get*
-  .text._ZN10serde_core3ser12SerializeMap15serialize*
+  .text._ZN10serde_core3ser12SerializeMap15serialize*4d4721e0120e199b*
   .text._ZN10serde_json3ser18format_escaped_str*
   .text._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text._ZN10serde_json5value8to_value*
   .text._ZN10tokio_util4util8poll_buf13poll_read_buf*
   .text._ZN112_$LT$actix_http..h1..dispatcher..Dispa*
   .text._ZN115_$LT$actix_service..and_then..AndThenS*
-  .text._ZN115_$LT$core..iter..adapters..filter_map.*
+  .text._ZN115_$LT$core..iter..adapters..filter_map.*2c67bf4ec88b9c3a*
   .text._ZN11beegate_api4grpc6server13serve_guarded2*
   .text._ZN11beegate_api5admin10monitoring10Monitori*
+  .text._ZN11beegate_api5admin10monitoring14serve_in*
   .text._ZN11beegate_api5admin10monitoring52_$LT$imp*
   .text._ZN11beegate_api5admin6health6Health6report*
   .text._ZN11beegate_api5admin6health6Health9compone*
@@ -1450,46 +1535,66 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN371_$LT$actix_web..app..App$LT$T$GT$$u20$*
   .text._ZN4core3mem4drop*
   .text._ZN4core3ptr1002drop_in_place$LT$$LT$actix_s*
+  .text._ZN4core3ptr1053drop_in_place$LT$actix_http.*
   .text._ZN4core3ptr113drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr127drop_in_place$LT$actix_web..a*
   .text._ZN4core3ptr1283drop_in_place$LT$$LT$actix_h*
   .text._ZN4core3ptr131drop_in_place$LT$$u5b$core..r*
   .text._ZN4core3ptr1358drop_in_place$LT$$LP$beegate*
+  .text._ZN4core3ptr136drop_in_place$LT$actix_web..a*
   .text._ZN4core3ptr154drop_in_place$LT$actix_utils.*
   .text._ZN4core3ptr157drop_in_place$LT$actix_utils.*
   .text._ZN4core3ptr161drop_in_place$LT$core..pin..P*
   .text._ZN4core3ptr165drop_in_place$LT$tokio_util..*
+  .text._ZN4core3ptr1713drop_in_place$LT$$LP$actix_s*
   .text._ZN4core3ptr1780drop_in_place$LT$actix_servi*
+  .text._ZN4core3ptr1852drop_in_place$LT$beegate_api*
   .text._ZN4core3ptr194drop_in_place$LT$actix_utils.*
-  .text._ZN4core3ptr2221drop_in_place$LT$beegate_api*
+  .text._ZN4core3ptr1965drop_in_place$LT$tokio_util.*
+  .text._ZN4core3ptr1971drop_in_place$LT$tokio_util.*
+  .text._ZN4core3ptr2047drop_in_place$LT$$LP$actix_s*
+  .text._ZN4core3ptr2138drop_in_place$LT$actix_servi*
   .text._ZN4core3ptr223drop_in_place$LT$$LT$hyper_ru*
   .text._ZN4core3ptr224drop_in_place$LT$actix_web..e*
-  .text._ZN4core3ptr2274drop_in_place$LT$tokio_util.*
   .text._ZN4core3ptr231drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr236drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr238drop_in_place$LT$alloc..boxed*
   .text._ZN4core3ptr241drop_in_place$LT$core..iter..*
   .text._ZN4core3ptr245drop_in_place$LT$actix_http..*
+  .text._ZN4core3ptr2538drop_in_place$LT$beegate_api*
+  .text._ZN4core3ptr267drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr277drop_in_place$LT$futures_util*
   .text._ZN4core3ptr313drop_in_place$LT$actix_web..h*
+  .text._ZN4core3ptr321drop_in_place$LT$actix_servic*
+  .text._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
+  .text._ZN4core3ptr44drop_in_place$LT$actix_web..ro*
   .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
+  .text._ZN4core3ptr4608drop_in_place$LT$tokio_util.*
   .text._ZN4core3ptr460drop_in_place$LT$$LT$actix_we*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr53drop_in_place$LT$actix_http..h*
   .text._ZN4core3ptr55drop_in_place$LT$actix_http..e*
+  .text._ZN4core3ptr55drop_in_place$LT$actix_web..ap*
   .text._ZN4core3ptr55drop_in_place$LT$tokio..net..t*
   .text._ZN4core3ptr666drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr67drop_in_place$LT$tokio..runtim*
+  .text._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text._ZN4core3ptr752drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr83drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr849drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr88drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr89drop_in_place$LT$tokio_util..s*
+  .text._ZN4core3ptr92drop_in_place$LT$actix_web..da*
+  .text._ZN4core3ptr95drop_in_place$LT$actix_service*
+  .text._ZN4core3ptr96drop_in_place$LT$actix_http..m*
   .text._ZN4core3ptr98drop_in_place$LT$tokio..sync..*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
   .text._ZN4core4iter6traits8iterator8Iterator8try_f*
-  .text._ZN4core5slice4sort6shared9smallsort25insert*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*8783a1f21210015c*
   .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*
-  .text._ZN5alloc11collections5btree3map5entry28Vaca*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*39cb384fbadb6c2d*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*ac7fedb71ef000b0*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$6resize*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
@@ -1501,7 +1606,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4sync4mpsc9unbounded26UnboundedRece*
   .text._ZN5tokio4sync9semaphore9Semaphore13acquire_*
   .text._ZN5tokio4task5local11spawn_local*
-  .text._ZN5tokio4task5local7Context5spawn*
+  .text._ZN5tokio4task5local7Context5spawn*b8a262f61ab369b8*
   .text._ZN5tokio7runtime4task3raw4poll*2292173f29b7791b*
   .text._ZN5tokio7runtime4task3raw8schedule*
   .text._ZN5tokio7runtime4task7harness20Harness$LT$T*4dc495cb6c4db11d*
@@ -1513,8 +1618,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN94_$LT$tokio_util..either..Either$LT$L$C$*
   .text._ZN99_$LT$actix_service..boxed..ServiceWrapp*
   .text._ZN99_$LT$alloc..collections..btree..map..BT*
+  .text._ZN9actix_web6config13ServiceConfig15default*
   .text._ZN9actix_web7handler15handler_service28_$u7*3f56b33b14c3d5a7*
-  .text._ZN9actix_web8response7builder19HttpResponse*
+  .text._ZN9actix_web8response7builder19HttpResponse*b4182e5cb35595fb*
   .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
 *.beegate_auth.*(
@@ -1571,13 +1677,19 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvNtCslNYArtu3iFV_5alloc5boxed14box_new_un*
   .text._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
   .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
+  .text._ZN13beegate_fleet4view11FleetMember5shape*
   .text._ZN13beegate_fleet4view5Fleet7replace28_$u7b*
+  .text._ZN4core3ptr49drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_fleet*
+  .text._ZN4core3ptr53drop_in_place$LT$beegate_fleet*
+  .text._ZN4core3ptr62drop_in_place$LT$beegate_fleet*
   .text._ZN4core3ptr73drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr75drop_in_place$LT$alloc..sync..*
   .text._ZN4core3ptr76drop_in_place$LT$alloc..vec..V*
+  .text._ZN4core5tuple72_$LT$impl$u20$core..cmp..Par*
   .text._ZN5alloc4sync12Arc$LT$T$GT$3new*
   .text._ZN80_$LT$beegate_fleet..announcement..Annou*
+  .text._ZN82_$LT$beegate_fleet..announcement..Annou*
 )
 *.beegate_gossip.*(
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
@@ -1661,8 +1773,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core4hash11BuildHasher8hash_one*
   .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*b64ce3b24b92cc9b*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*9a8c4c1aebfa14e8*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
@@ -1686,7 +1798,6 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.beegate_routing.*(
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
 )
 *.beegate_runtime.*(
@@ -1723,7 +1834,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN12beegate_wire6varint8read_u64*
   .text._ZN12beegate_wire7msgpack6writer14put_str_he*
   .text._ZN4core3ptr53drop_in_place$LT$beegate_wire.*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*7fcfa60c8e0c74a3*
   .text._ZN5alloc4sync22Arc$LT$$u5b$T$u5d$$GT$15copy*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
@@ -1757,6 +1868,7 @@ OVERWRITE_SECTIONS { .text : {
 *.http.*(
   .text._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
   .text._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
+  .text._ZN5bytes5bytes11static_drop*
   .text._ZN5bytes5bytes12static_clone*
 )
 *.httparse.*(
@@ -1778,7 +1890,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4jiff3fmt6buffer14BorrowedWriter14write_i*
   .text._ZN4jiff3fmt7strtime7printer18Formatter$LT$L*
   .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
-  .text._ZN92_$LT$core..result..Result$LT$T$C$E$GT$$*
+  .text._ZN92_$LT$core..result..Result$LT$T$C$E$GT$$*3c1358179996af04*
 )
 *.mio.*(
   .text._ZN3mio3sys4unix5waker5Waker4wake*
@@ -1925,7 +2037,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*d37470e182ea5162*
   .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*4b97fc46217ec3d1*
   .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*784a767df3f4c22c*
-  .text._ZN104_$LT$core..iter..adapters..copied..Copied$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
+  .text._ZN104_$LT$core..iter..adapters..copied..Copied$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*6e6837356eb4db00*
+  .text._ZN104_$LT$core..iter..adapters..copied..Copied$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*f5ad45a776ab833a*
   .text._ZN104_$LT$toml_parser..parser..event..RecursionGuard$u20$as$u20$toml_parser..parser..event..EventRe*
   .text._ZN106_$LT$clap_builder..util..flat_map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator..*
   .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*0995e614577df2af*
@@ -1939,10 +2052,10 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*9cc927ba43d3d3dd*
   .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*d7753a615199a90a*
   .text._ZN107_$LT$beegate_config..base_path..BasePath$u20$as$u20$core..convert..TryFrom$LT$alloc..string..S*
-  .text._ZN108_$LT$alloc..collections..btree..map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator*
+  .text._ZN108_$LT$alloc..collections..btree..map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator*d028ff95cc144b21*
+  .text._ZN108_$LT$alloc..collections..btree..map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator*fe1da6a05713c30f*
   .text._ZN108_$LT$toml_parser..parser..event..ValidateWhitespace$u20$as$u20$toml_parser..parser..event..Eve*
   .text._ZN109_$LT$clap_builder..util..flat_map..IterMut$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterato*
-  .text._ZN10actix_http10extensions10Extensions6extend*
   .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*0cd95920cef2cd96*
   .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*154980d7f731e1a5*
   .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*1f8533d61b30d47a*
@@ -2062,6 +2175,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors5start5share*
   .text._ZN14beegate_actors6shared6Shared12on_late_jobs*
   .text._ZN14beegate_actors6shared6Shared3new*
+  .text._ZN14beegate_actors7gateway7Gateway10unanswered*
   .text._ZN14beegate_actors7spawner7Spawner5start*
   .text._ZN14beegate_actors8topology4join13MemberOptions10configured*
   .text._ZN14beegate_actors8topology4join5serve*
@@ -2144,6 +2258,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_metrics4grpc11GrpcMetrics3new*
   .text._ZN15beegate_metrics4http11HttpMetrics3new*
   .text._ZN15beegate_metrics8Registry3add*
+  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*e08bdd8169d52b2c*
   .text._ZN15beegate_routing5quota8accounts8Accounts15limits_anything*
   .text._ZN15beegate_routing5quota8accounts8Accounts9set_terms*
   .text._ZN15beegate_routing9long_poll9scheduler9LongPolls14set_partitions*
@@ -2211,34 +2326,44 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10initialize*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*4e71209fcae3d4dc*
   .text._ZN4core3cmp21default_chaining_impl*
-  .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*
+  .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*18cc7c29fdc00625*
+  .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*5d835f803a5e3e44*
+  .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*75d0a6cb80672e09*
+  .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*fc00617c8cde8e44*
   .text._ZN4core3ptr25swap_nonoverlapping_bytes26swap_nonoverlapping_chunks*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$11starts_with*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$12strip_prefix*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$12strip_suffix*
-  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_matches*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_matches*3c8f31c63f1612c6*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_matches*528d89f4acd7fd0e*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$16trim_end_matches*
-  .text._ZN4core4iter8adapters11try_process*
+  .text._ZN4core4iter8adapters11try_process*0978dcb2400d5aff*
+  .text._ZN4core4iter8adapters11try_process*16af82687517f5e1*
+  .text._ZN4core4iter8adapters11try_process*94f9af3d468560fd*
+  .text._ZN4core4iter8adapters11try_process*bd0417f7a882a706*
   .text._ZN4core5error5Error5cause*
   .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$15partition_point*
   .text._ZN4core5slice4sort6shared5pivot11median3_rec*c3094f89007225a3*
-  .text._ZN4core5slice4sort6shared9smallsort11insert_tail*
+  .text._ZN4core5slice4sort6shared9smallsort11insert_tail*694d7e5af5542f40*
+  .text._ZN4core5slice4sort6shared9smallsort11insert_tail*965c1e480b82bee3*
   .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*0efeb52ee6ec3d75*
   .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*dc9f82dd3cdfa185*
   .text._ZN4core5slice4sort6shared9smallsort12sort8_stable*d8a862d9c302d8ab*
   .text._ZN4core5slice4sort6shared9smallsort18small_sort_general*6872d0501bc516fd*
-  .text._ZN4core5slice4sort6shared9smallsort19bidirectional_merge*
+  .text._ZN4core5slice4sort6shared9smallsort19bidirectional_merge*41eb752bdd861ca6*
+  .text._ZN4core5slice4sort6shared9smallsort19bidirectional_merge*fcd6a9b857764547*
   .text._ZN4core5slice4sort6shared9smallsort25insertion_sort_shift_left*f7d5a05f884d14ec*
-  .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*
+  .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*7a9570c5a7c9d3e4*
+  .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*b6015b9ad8a6ed46*
   .text._ZN4core5slice4sort6stable14driftsort_main*0c6f3b3502cf1507*
   .text._ZN4core5slice4sort6stable14driftsort_main*38c51307f6ea3b16*
-  .text._ZN4core5slice4sort6stable5drift10create_run*
+  .text._ZN4core5slice4sort6stable5drift10create_run*9ea459f523854e61*
   .text._ZN4core5slice4sort6stable5drift4sort*cad0c8fc56c770d3*
   .text._ZN4core5slice4sort6stable9quicksort9quicksort*070ab20d4ab18fc5*
   .text._ZN4core5slice4sort6stable9quicksort9quicksort*80f48e3ef865cd25*
   .text._ZN4core5slice4sort8unstable7ipnsort*ea30bc48e243d6b8*
-  .text._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*
-  .text._ZN4core5slice4sort8unstable9quicksort9partition*
+  .text._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*ef1c8b7dce7b1be6*
+  .text._ZN4core5slice4sort8unstable9quicksort9partition*242bf141797686c4*
   .text._ZN4core5slice4sort8unstable9quicksort9quicksort*30065d7d0129bbbb*
   .text._ZN4toml2de12deserializer12Deserializer5parse*
   .text._ZN4toml2de12deserializer5table14TableMapAccess3new*
@@ -2252,7 +2377,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN56_$LT$usize$u20$as$u20$core..iter..traits..accum..Sum$GT$3sum*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$12remove_entry*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$3get*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$5entry*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$5entry*ac7c2bd2c28e6cdc*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$5entry*be5b8b961014116a*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$5entry*dad74b0e7f8d7009*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*2d8aa3d497b53574*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*9f2673e1e27ebdc5*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*ed2b0c66f8e55a38*
@@ -2265,12 +2392,22 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$6insert*
   .text._ZN5alloc11collections5btree4node115NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*
   .text._ZN5alloc11collections5btree4node117NodeRef$LT$alloc..collections..btree..node..marker..Owned$C$K$C$*
-  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*45b53fd71a393969*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*4bc35977244fa163*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*70279174f189b339*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*88a098d410d21d4e*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*8cd50eea019bfb7b*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*90e2d9dc2fa5ce75*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*b420028b02b9f7b7*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*d0f0fc883cfa9317*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*fe39c215d1e74853*
   .text._ZN5alloc11collections5btree4node121NodeRef$LT$alloc..collections..btree..node..marker..Owned$C$K$C$*
   .text._ZN5alloc11collections5btree4node127NodeRef$LT$alloc..collections..btree..node..marker..Dying$C$K$C$*
   .text._ZN5alloc11collections5btree4node12slice_insert*
   .text._ZN5alloc11collections5btree4node13move_to_slice*
-  .text._ZN5alloc11collections5btree4node171Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node171Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*0b0f04b55fc4c4a8*
+  .text._ZN5alloc11collections5btree4node171Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*0bbc16dad97dd33c*
+  .text._ZN5alloc11collections5btree4node171Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*c2094484bc4adb40*
   .text._ZN5alloc11collections5btree4node208Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
   .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*09fb00f3de12f50f*
   .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*17222362998ae15f*
@@ -2281,17 +2418,41 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*a8d7a66bdec6c105*
   .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*becff07117022490*
   .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*d92793a95b51bb17*
-  .text._ZN5alloc11collections5btree4node212Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
-  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
-  .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*
-  .text._ZN5alloc11collections5btree6search91_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borro*
+  .text._ZN5alloc11collections5btree4node212Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*5606d50360b6548f*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*324e25c77591c0f4*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*539b936752c8fa52*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*6736273b0bf65c4d*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*68cbd4b8608aaa67*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*d998c6e1e1499e24*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*dafd7642b09bde78*
+  .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*43fb1a54696badbe*
+  .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*74dee1bbcd1419b2*
+  .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*9518e890caca7721*
+  .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*b878a8408d89315a*
+  .text._ZN5alloc11collections5btree6search91_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borro*10564902d60ec493*
+  .text._ZN5alloc11collections5btree6search91_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borro*2f9d12fb0650a4fe*
+  .text._ZN5alloc11collections5btree6search91_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borro*65e4bb249c882a6c*
+  .text._ZN5alloc11collections5btree6search91_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borro*869cd67365d26660*
   .text._ZN5alloc11collections5btree8navigate227_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*
   .text._ZN5alloc11collections5btree8navigate235_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*
-  .text._ZN5alloc11collections5btree8navigate263_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*
+  .text._ZN5alloc11collections5btree8navigate263_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*036a982b3872753a*
+  .text._ZN5alloc11collections5btree8navigate263_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*30b854407aef3e1a*
+  .text._ZN5alloc11collections5btree8navigate263_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*602819b72aa1022d*
+  .text._ZN5alloc11collections5btree8navigate263_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*ffda0a4bd5481ea6*
   .text._ZN5alloc11collections5btree8navigate39LazyLeafRange$LT$BorrowType$C$K$C$V$GT$10init_front*
   .text._ZN5alloc11collections5btree8navigate75LazyLeafRange$LT$alloc..collections..btree..node..marker..Dyi*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*0726b58c96a331dd*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*52c5c1ec857316ee*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$10try_remove*
-  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*094f289e73e096a0*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*20f574407c227971*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*28de34a643f39995*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*39e9bf9780385b76*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*472874180233fb65*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*5b87b0049654535a*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*5befb727793bfd42*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*a33da5b353b317cb*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*eb10d298f420bca4*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*77680022f43b9e72*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*8da6ccdb9fb68e8c*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*8dec627344284b49*
@@ -2444,7 +2605,56 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*f047c4d8c51208aa*
   .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*f340aaa9a059f85a*
   .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*fad402b0b8a8e306*
-  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*001354426433cf8f*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*0130b69d3f023307*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*028b29a0312f480a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*03a93358adddcc98*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*0772967a175186e7*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*0966e57b0314413e*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*0f2a14ab92536d2c*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*1dc991be6350c645*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*1e104c63c6c3fba4*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*34747aee53149f2b*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*3f595f8da50afbe7*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*493f80ea1c54b4c6*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*4ace40162cd3adb7*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*5d15e636672167ec*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*6bfa648c0ea44dd3*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*6f64ed8f384783c8*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*753b5ffb0c9f0fde*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*8bcea933de4bc674*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*9c5e261daefee33a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*a7eb59f13ac176d3*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*a9c34dc32b8d86f1*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*aa626e1180ce847a*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*b1d29da72b7eb6d2*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*b4c9acb1c536237b*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*b79db3d84934768e*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*c1c8cc842a28c2c9*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*c822e5736beaf90d*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*cef8a1b649736011*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*e117044aa242ba86*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*e5c06fdd2e858739*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*e90b437dd1d94e13*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*06787060e36d1e5b*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*0773c0155ce67ab6*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*118f5271f13fe61f*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*13ef4c480c0bb786*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*2194444242f01347*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*2340207a3de8468d*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*3bbaf08929962169*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*6eae4ede59b66be6*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*82cb5bf9001d2c2c*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*9693e5b51fd6a09c*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*9ddb4baf7cff9f42*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*a2b174157b6fd49e*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*a415b3e7ed0083b8*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*ab764aa26cf92be5*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*aca462e393844430*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*bdd88bc1841a2608*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*c9b1b6f133b214c9*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*de41854a55d70a24*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*e730d92415c49853*
   .text._ZN71_$LT$mio..net..udp..UdpSocket$u20$as$u20$mio..event..source..Source$GT$8register*
   .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$10parse_ref_*
   .text._ZN73_$LT$P$u20$as$u20$clap_builder..builder..value_parser..AnyValueParser$GT$15possible_values*
@@ -2513,6 +2723,27 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN75_$LT$F$u20$as$u20$clap_builder..builder..value_parser..TypedValueParser$GT$9parse_ref*
   .text._ZN75_$LT$serde_spanned..spanned..Spanned$LT$T$GT$$u20$as$u20$core..cmp..Ord$GT$3cmp*
   .text._ZN76_$LT$beegate_api..lifecycle..Lifecycle$u20$as$u20$core..default..Default$GT$7default*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*03a3478f254e4361*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*073daf8a362b9fe8*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*07ad938c3f7acd95*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*0d62033b61af450f*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*0e5155208b03d311*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*0e8c95b5d6da3ea5*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*14c282cefd029811*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*162ec4c771b10911*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*259822ccab4786d5*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*2868f47662100ea6*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*36262630b508b5b2*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*3c066fd3abfd75cb*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*43d0b0d326dc8288*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*441bdaf3fb04be8e*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*58ffa18598abefcc*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*5f69120e56fb802e*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*602658cc6af5239d*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*6d70b30995c5ce20*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*747c6fa6f1e75691*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*94a4bd62c23c9347*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*c459ad8ca378ce8e*
   .text._ZN77_$LT$beegate_config..cli..Arguments$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
   .text._ZN77_$LT$tokio..signal..registry..EventInfo$u20$as$u20$core..default..Default$GT$7default*
   .text._ZN78_$LT$beegate_config..cli..Task$u20$as$u20$clap_builder..derive..Subcommand$GT$19augment_subcomm*
@@ -2568,7 +2799,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN95_$LT$alloc..string..String$u20$as$u20$core..iter..traits..collect..FromIterator$LT$char$GT$$GT$*
   .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*0d8ba458f5534b06*
   .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*255014db88c77456*
-  .text._ZN97_$LT$beegate_wire..record..auth..AuthInfo$u20$as$u20$beegate_wire..record..property..Property$G*
+  .text._ZN97_$LT$beegate_wire..record..auth..AuthInfo$u20$as$u20$beegate_wire..record..property..Property$G*41f5b4ceafe7ec4d*
   .text._ZN97_$LT$serde_core..de..value..StringDeserializer$LT$E$GT$$u20$as$u20$serde_core..de..EnumAccess$G*
   .text._ZN97_$LT$toml..de..deserializer..array..ArrayDeserializer$u20$as$u20$serde_core..de..Deserializer$G*
   .text._ZN97_$LT$toml..de..deserializer..table..TableDeserializer$u20$as$u20$serde_core..de..Deserializer$G*
@@ -2712,9 +2943,6 @@ OVERWRITE_SECTIONS { .text : {
   .text.sysinfo*
   .text.time*
 )
-*.actix_http.*(
-  .text._ZN4core3ptr131drop_in_place$LT$hashbrown..r*
-)
 *.actix_rt.*(
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
@@ -2730,6 +2958,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$14gro*
   .text._ZN5tokio4sync4mpsc4chan7channel*
   .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
+  .text._ZN5tokio7runtime4task3raw4poll*d133b0704119e382*
+  .text._ZN5tokio7runtime4task3raw4poll*d67f5ef0fb91d1a9*
   .text._ZN5tokio7runtime4task3raw8schedule*
 )
 *.base64.*(
@@ -2757,7 +2987,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr480drop_in_place$LT$actix_rt..ar*
   .text._ZN4core3ptr49drop_in_place$LT$beegate_confi*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*ee6f00115e1ad79f*
   .text._ZN4core3ptr52drop_in_place$LT$clap_builder.*
   .text._ZN4core3ptr53drop_in_place$LT$beegate_confi*
   .text._ZN4core3ptr54drop_in_place$LT$beegate_api..*
@@ -2778,11 +3008,13 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4task5local7Context5spawn*
   .text._ZN5tokio4task5local8LocalSet9run_until28_$u*
   .text._ZN5tokio7runtime4task3raw15try_read_output*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
-  .text._ZN5tokio7runtime4task3raw4poll*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*a331a5be779f6932*
+  .text._ZN5tokio7runtime4task3raw4poll*ae98553040611275*
+  .text._ZN5tokio7runtime4task3raw4poll*f49ee8b355d4e417*
   .text._ZN5tokio7runtime4task3raw7dealloc*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*3027e3fa6a4839d1*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*a406cbd59334e389*
   .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
@@ -2798,9 +3030,22 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u*
   .text._ZN119_$LT$alloc..collections..btree..set..B*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*0638d5dfb96d7b30*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*368955d81190a107*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3de6d9a9771dd073*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*5cd570ddaec5fc36*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*8fd5e701964310ca*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*18727ae928740f76*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*98282b02bc9db212*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*f45f1a102f0be066*
   .text._ZN14beegate_actors10activation6shards6Shard*
   .text._ZN14beegate_actors10dispatcher10Dispatcher1*
   .text._ZN14beegate_actors10job_stream6shards6Shard*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*17f77cc166bebc0c*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*286ef1f3f8c13f2d*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*39e302ca7d11590e*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*740bbf0789841c94*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*80d7d87013731595*
   .text._ZN14beegate_actors11idempotency5sweep*
   .text._ZN14beegate_actors11idempotency9Creations3n*
   .text._ZN14beegate_actors5fleet10FleetActor3new*
@@ -2844,28 +3089,31 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr86drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr97drop_in_place$LT$$u5b$alloc..v*
   .text._ZN5alloc11collections5btree3fix178_$LT$impl*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*f8d67edba1cf5eb8*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*e2171cf6d809d051*
   .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
   .text._ZN77_$LT$beegate_gossip..broker_directory..*
   .text._ZN79_$LT$beegate_actors..idempotency..Idemp*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*062522d36be3b50d*
   .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
 *.beegate_api.*(
   .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text._ZN106_$LT$core..iter..adapters..chain..Chai*
+  .text._ZN10serde_core3ser12SerializeMap15serialize*254a398aa7a9491d*
   .text._ZN11beegate_api10handshakes7Secured4load*
   .text._ZN11beegate_api4http5sweep28_$u7b$$u7b$clos*
   .text._ZN11beegate_api4http8frontend8Frontend3new*
-  .text._ZN11beegate_api5admin10monitoring14serve_in*
   .text._ZN11beegate_api5admin6listen5serve*
   .text._ZN11beegate_api5pages5Pages3new*
   .text._ZN11beegate_api6limits8shedding4Pool7balanc*
   .text._ZN11beegate_api7proxies7Proxies3new*
   .text._ZN11beegate_api9lifecycle9Lifecycle7move_to*
   .text._ZN11beegate_api9listeners4bind*
+  .text._ZN14beegate_actors7gateway7Gateway7on_view2*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
-  .text._ZN4core3ptr2138drop_in_place$LT$actix_servi*
+  .text._ZN4core3ptr204drop_in_place$LT$actix_rt..ar*
   .text._ZN4core3ptr2678drop_in_place$LT$actix_rt..a*
   .text._ZN4core3ptr312drop_in_place$LT$actix_rt..ar*
   .text._ZN4core3ptr344drop_in_place$LT$actix_rt..ar*
@@ -2886,8 +3134,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3str4iter22SplitInternal$LT$P$GT$9ne*
   .text._ZN4core4iter6traits8iterator8Iterator7colle*
   .text._ZN4core4iter8adapters11try_process*
-  .text._ZN4core5slice4sort6shared5pivot11median3_re*
-  .text._ZN4core5slice4sort6shared9smallsort12sort4_*
+  .text._ZN4core5slice4sort6shared5pivot11median3_re*423053d2785dfb06*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_*e477816935b69a4a*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*51abeed1fab2ce81*
   .text._ZN4core5slice4sort6stable5drift4sort*05d24e91c9f04909*
   .text._ZN5tokio4task5spawn5spawn*
   .text._ZN5tokio7runtime4task3raw4poll*f04dad87809b90ff*
@@ -2896,7 +3145,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
-  .text._ZN9actix_web6config13ServiceConfig15default*
 )
 *.beegate_auth.*(
   .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
@@ -2939,7 +3187,37 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN102_$LT$core..iter..adapters..map..Map$LT*
   .text._ZN106_$LT$core..iter..adapters..chain..Chai*
   .text._ZN106_$LT$core..iter..adapters..flatten..Fl*
-  .text._ZN10serde_core2de7Visitor12visit_string*
+  .text._ZN10serde_core2de7Visitor12visit_string*0bc5c02ee8149caf*
+  .text._ZN10serde_core2de7Visitor12visit_string*0d0c48dd4ef01075*
+  .text._ZN10serde_core2de7Visitor12visit_string*0e309365e93d7c74*
+  .text._ZN10serde_core2de7Visitor12visit_string*0fa796bd6f5f509b*
+  .text._ZN10serde_core2de7Visitor12visit_string*123c4737e9c963d3*
+  .text._ZN10serde_core2de7Visitor12visit_string*1433f5b1f7020dd3*
+  .text._ZN10serde_core2de7Visitor12visit_string*16597f0950a19636*
+  .text._ZN10serde_core2de7Visitor12visit_string*216232746a45bf69*
+  .text._ZN10serde_core2de7Visitor12visit_string*3443a53eb5a19bf9*
+  .text._ZN10serde_core2de7Visitor12visit_string*4acf8d97040264f5*
+  .text._ZN10serde_core2de7Visitor12visit_string*50d52af97e0e1a3f*
+  .text._ZN10serde_core2de7Visitor12visit_string*579e9d1b14aa1221*
+  .text._ZN10serde_core2de7Visitor12visit_string*591fe4ccc8ac174d*
+  .text._ZN10serde_core2de7Visitor12visit_string*6b5a659dab40b379*
+  .text._ZN10serde_core2de7Visitor12visit_string*783804ec05e99af3*
+  .text._ZN10serde_core2de7Visitor12visit_string*853554c7c9e61dbb*
+  .text._ZN10serde_core2de7Visitor12visit_string*986f6f44cceedf24*
+  .text._ZN10serde_core2de7Visitor12visit_string*a2f1e36a2a55b835*
+  .text._ZN10serde_core2de7Visitor12visit_string*b0af87dcbae15c65*
+  .text._ZN10serde_core2de7Visitor12visit_string*b58a59055d694c8c*
+  .text._ZN10serde_core2de7Visitor12visit_string*ba3d8572601168af*
+  .text._ZN10serde_core2de7Visitor12visit_string*c51a95428d162bf5*
+  .text._ZN10serde_core2de7Visitor12visit_string*c5cd537a8080213b*
+  .text._ZN10serde_core2de7Visitor12visit_string*c82b2f67c02ea053*
+  .text._ZN10serde_core2de7Visitor12visit_string*c858b807f00ec88c*
+  .text._ZN10serde_core2de7Visitor12visit_string*d333ccd63eb55d8d*
+  .text._ZN10serde_core2de7Visitor12visit_string*d5dccf0e6e53cf79*
+  .text._ZN10serde_core2de7Visitor12visit_string*d9ee92aaeab59cfc*
+  .text._ZN10serde_core2de7Visitor12visit_string*dcaae8a9064b4a34*
+  .text._ZN10serde_core2de7Visitor12visit_string*edeba6a556e04118*
+  .text._ZN10serde_core2de7Visitor12visit_string*fa54afa882475e18*
   .text._ZN115_$LT$core..iter..adapters..filter_map.*
   .text._ZN12clap_builder6parser7matches11arg_matche*
   .text._ZN12clap_builder7builder3arg3Arg10value_nam*
@@ -3081,7 +3359,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr58drop_in_place$LT$beegate_wire.*
   .text._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr90drop_in_place$LT$alloc..vec..i*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*151c01bdf1089ac9*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*b83d00661d9dbcf4*
   .text._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text._ZN8chacha208backends4avx29rng_inner*
 )
@@ -3120,6 +3399,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_routing5quota7account7Account3n*
   .text._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*29d7559ac5b32910*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*bc0859ad75646ba4*
 )
 *.beegate_tls.*(
   .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
@@ -3145,6 +3425,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN4core3ops8function6FnOnce9call_once*
   .text._ZN4core3ptr58drop_in_place$LT$beegate_model*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*c72d879fd7776a88*
   .text._ZN6base646engine6Engine13encode_string*
   .text._ZN6base646engine6Engine6decode*
   .text._ZN6base646engine6Engine6encode5inner*
@@ -3360,70 +3641,165 @@ OVERWRITE_SECTIONS { .text : {
 *(
   .text._ZN102_$LT$core..iter..adapters..map..Map$LT$I$C$F$GT$$u20$as$u20$core..iter..traits..iterator..Iter*
   .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
+  .text._ZN104_$LT$core..iter..adapters..copied..Copied$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..It*
+  .text._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*
   .text._ZN106_$LT$core..iter..adapters..GenericShunt$LT$I$C$R$GT$$u20$as$u20$core..iter..traits..iterator..*
   .text._ZN106_$LT$core..iter..adapters..chain..Chain$LT$A$C$B$GT$$u20$as$u20$core..iter..traits..iterator..*
+  .text._ZN108_$LT$alloc..collections..btree..map..Iter$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..iterator*
   .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*
+  .text._ZN115_$LT$beegate_wire..record..variable..VariableDocumentRecord$u20$as$u20$beegate_wire..record..p*
+  .text._ZN122_$LT$beegate_wire..record..process_instance..ProcessInstanceRecord$u20$as$u20$beegate_wire..re*
+  .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*
+  .text._ZN2h25proto7streams4recv4Recv12recv_headers*
+  .text._ZN2h25proto7streams4recv4Recv9recv_data*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*
+  .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_matches*
+  .text._ZN4core4iter8adapters11try_process*
   .text._ZN4core5slice4sort6shared5pivot11median3_rec*
+  .text._ZN4core5slice4sort6shared9smallsort11insert_tail*
   .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*
   .text._ZN4core5slice4sort6shared9smallsort12sort8_stable*
   .text._ZN4core5slice4sort6shared9smallsort18small_sort_general*
+  .text._ZN4core5slice4sort6shared9smallsort19bidirectional_merge*
   .text._ZN4core5slice4sort6shared9smallsort25insertion_sort_shift_left*
+  .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*
   .text._ZN4core5slice4sort6stable14driftsort_main*
+  .text._ZN4core5slice4sort6stable5drift10create_run*
   .text._ZN4core5slice4sort6stable5drift4sort*
   .text._ZN4core5slice4sort6stable9quicksort9quicksort*
   .text._ZN4core5slice4sort8unstable7ipnsort*
+  .text._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*
+  .text._ZN4core5slice4sort8unstable9quicksort9partition*
   .text._ZN4core5slice4sort8unstable9quicksort9quicksort*
+  .text._ZN4http3uri3Uri11from_shared*
+  .text._ZN4http6method6Method10from_bytes*
   .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$5entry*
   .text._ZN5alloc11collections5btree3map25BTreeMap$LT$K$C$V$C$A$GT$6insert*
   .text._ZN5alloc11collections5btree3map25IntoIter$LT$K$C$V$C$A$GT$10dying_next*
   .text._ZN5alloc11collections5btree3map5entry28VacantEntry$LT$K$C$V$C$A$GT$12insert_entry*
+  .text._ZN5alloc11collections5btree4node119NodeRef$LT$alloc..collections..btree..node..marker..Mut$C$K$C$V$*
+  .text._ZN5alloc11collections5btree4node171Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
   .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node212Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree4node214Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..col*
+  .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borr*
+  .text._ZN5alloc11collections5btree6search91_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$Borro*
+  .text._ZN5alloc11collections5btree8navigate263_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$all*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*
+  .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$16extend_desugared*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..clone..Clone$GT$5clone*
   .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$15deserialize_any*
+  .text._ZN67_$LT$toml..value..Value$u20$as$u20$serde_core..de..Deserializer$GT$18deserialize_struct*
+  .text._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN74_$LT$toml..value..MapDeserializer$u20$as$u20$serde_core..de..MapAccess$GT$15next_value_seed*
   .text._ZN74_$LT$toml..value..SeqDeserializer$u20$as$u20$serde_core..de..SeqAccess$GT$17next_element_seed*
+  .text._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN8arc_swap4debt4list9LocalNode4with*
   .text._ZN96_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$C$A$GT$$u20$as$u20$core..clone..Clone$GT*
+  .text._ZN97_$LT$beegate_wire..record..auth..AuthInfo$u20$as$u20$beegate_wire..record..property..Property$G*
   .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*
 )
+*.actix_rt.*(
+  .text._ZN5tokio7runtime4task3raw4poll*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+)
+*.beegate.*(
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
+  .text._ZN5tokio7runtime4task3raw4poll*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+)
 *.beegate_actors.*(
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*
+  .text._ZN14beegate_actors13request_table25RequestT*
+  .text._ZN14beegate_actors6leader10connection14Open*
   .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*
   .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*
   .text._ZN5alloc11collections5btree4node29Balancing*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5tokio4task5local11spawn_local*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*
   .text._ZN5tokio7runtime4task3raw4poll*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*
 )
 *.beegate_api.*(
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*
+  .text._ZN10serde_core3ser12SerializeMap15serialize*
+  .text._ZN115_$LT$core..iter..adapters..filter_map.*
+  .text._ZN11beegate_api4call9user_task8UserTask2of*
   .text._ZN11beegate_api4http2v217process_instances6*
+  .text._ZN11beegate_api4http2v217process_instances7*
+  .text._ZN11beegate_api4http8dispatch4Call4json*
+  .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*
+  .text._ZN2h25codec12framed_write24FramedWrite$LT$T*
   .text._ZN2h25proto10connection22DynConnection$LT$B*
   .text._ZN2h25proto7streams10prioritize10Prioritize*
+  .text._ZN2h25proto7streams7streams19DynStreams$LT$*
   .text._ZN4core3ops8function6FnOnce9call_once*
+  .text._ZN4core5slice4sort6shared5pivot11median3_re*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*
   .text._ZN4core5slice4sort6stable5drift4sort*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text._ZN5tokio4task5local7Context5spawn*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*
   .text._ZN5tokio7runtime4task3raw21drop_join_handle*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
   .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*
   .text._ZN9actix_web7handler15handler_service28_$u7*
+  .text._ZN9actix_web8response7builder19HttpResponse*
+)
+*.beegate_config.*(
+  .text._ZN10serde_core2de7Visitor12visit_string*
 )
 *.beegate_gossip.*(
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*
+)
+*.beegate_net.*(
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*
 )
 *.beegate_routing.*(
+  .text._ZN15beegate_routing9long_poll4pass66_$LT$im*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*
   .text._ZN5alloc11collections5btree4node29Balancing*
   .text._ZN5alloc11collections5btree6remove259_$LT$i*
 )
 *.beegate_wire.*(
+  .text._ZN12beegate_wire7msgpack4json7to_json8AnyVa*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*
   .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*
 )
 *.h2.*(
   .text._ZN2h25frame7headers11HeaderBlock13into_enco*
+  .text._ZN2h25frame7headers11HeaderBlock4load*
+  .text._ZN2h25frame7headers11HeaderBlock4load28_$u7*
+  .text._ZN2h25hpack7decoder7Decoder14decode_literal*
+  .text._ZN4http6header3map18HeaderMap$LT$T$GT$11try*
+)
+*.jiff.*(
+  .text._ZN92_$LT$core..result..Result$LT$T$C$E$GT$$*
 )
 *(.text.startup.* .text.unlikely.*)
 /* all others */

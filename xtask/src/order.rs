@@ -18,7 +18,7 @@ const PREFIX: usize = 44;
 /// The same for a name that is looked for in all objects.
 const PREFIX_ANYWHERE: usize = 100;
 /// Bytes of unused code that a pattern without a hash may match.
-const ALONG_MAX: u64 = 8 << 10;
+const ALONG_MAX: u64 = 2 << 10;
 /// Linux maps a file in pieces of this size.
 const PIECE: u64 = 64 << 10;
 /// The script is outdated when the code that ran lies in more.
@@ -127,6 +127,8 @@ fn watch(rest: Duration) -> Result<Ran> {
             rig.run(&mut rig.clients(call, clients, connections)?, 10)?;
         }
     }
+    rig.run(&mut rig.clients(Call::Create, 1, 1)?[0].for_other_commands()?, 1)?;
+    gateway::ask("GET", rig.gateway.rest, "/v2/topology", Duration::from_secs(30))?;
     for path in ["/metrics", "/live"] {
         gateway::ask("GET", rig.gateway.monitoring, path, Duration::from_secs(30))?;
     }
