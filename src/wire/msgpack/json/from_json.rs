@@ -6,13 +6,14 @@
 use bytes::Bytes;
 
 use super::duplicates::remove_duplicates;
-use super::literal::{self, Number, Stop};
+use super::literal::{self, NUMBER_MAX, Number, Stop};
 use super::output::{Output, ROOM, Room};
 use super::patch::{EMPTY_MAP, Patches};
 use super::scan::{BLOCK, plain_in, plain_prefix};
+use super::series;
 use super::text::{Fault, unescape};
 use super::{JsonDialect, JsonError};
-use crate::msgpack::writer::{MAX_STR_HEADER, put_int, put_str_header, put_uint};
+use crate::msgpack::writer::{MAX_STR_HEADER, put_str_header};
 use crate::record::Document;
 
 /// Longest text that is converted, in bytes; offsets are kept in 32 bits. Far above the limits of
@@ -123,6 +124,8 @@ impl Converter<'_> {
                     entries.push(self.out.len() as u32);
                 }
                 self.name()?;
+            } else if inner.size > 1 {
+                inner.size += self.series();
             }
             if let Some(is_map) = self.value(outer.is_empty())? {
                 if outer.len() == limit {
@@ -280,27 +283,28 @@ impl Converter<'_> {
 
     #[inline(always)]
     fn number(&mut self, alone: bool) -> Result<(), Stop> {
-        const FLOAT: usize = 9;
         let number;
         (number, self.pos) = literal::number(self.text, self.pos, alone)?;
-        match number {
-            Number::Whole(small @ ..0x80) => self.out.push(small as u8),
-            Number::Whole(value) => self.out.piece(|room| fill(room, |out| put_uint(out, value))),
-            Number::Negative(value) => self.out.piece(|room| fill(room, |out| put_int(out, value))),
-            Number::Float(value) => {
-                if self.out.spare() < FLOAT + ROOM {
-                    // Only floats outgrow their text: make room for nothing but floats to come.
-                    let most = 2 * ROOM + (self.text.len() - self.pos) * FLOAT / 4;
-                    self.out.append(|out| out.reserve_exact(most));
-                }
-                self.out.piece(|room| {
-                    room[0] = 0xcb;
-                    room[1..FLOAT].copy_from_slice(&value.to_be_bytes());
-                    FLOAT
-                });
-            }
+        if matches!(number, Number::Float(_)) && self.out.spare() < NUMBER_MAX + ROOM {
+            // Only floats outgrow their text: make room for nothing but floats to come.
+            let most = 2 * ROOM + (self.text.len() - self.pos) * NUMBER_MAX / 4;
+            self.out.append(|out| out.reserve_exact(most));
         }
+        self.out.piece(
+            #[inline(always)]
+            |room| number.write(room),
+        );
         Ok(())
+    }
+
+    /// Converts the numbers that come next in an array, if any do, and counts them.
+    #[inline(always)]
+    fn series(&mut self) -> u32 {
+        let Some(b'-' | b'0'..=b'9') = self.token() else { return 0 };
+        let rest = &self.text[self.pos..];
+        let done = self.out.series(|room| series::to_msgpack(rest, room));
+        self.pos += done.read;
+        done.numbers as u32
     }
 }
 

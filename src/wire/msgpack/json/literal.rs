@@ -2,15 +2,48 @@
 
 use super::JsonError;
 use super::text::Fault;
+use crate::msgpack::writer::put_int;
 
 /// Powers of ten that are exact.
 const POWERS: [f64; 16] =
     [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15];
 
+const TENS: [u64; 9] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
+
+/// Most bytes of a number in MsgPack.
+pub(super) const NUMBER_MAX: usize = 9;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Number {
     Whole(u64),
     Negative(i64),
     Float(f64),
+}
+
+impl Number {
+    /// Writes its shortest MsgPack into `room`, and gives the length.
+    #[inline(always)]
+    pub fn write<const N: usize>(self, room: &mut [u8; N]) -> usize {
+        let (first, after, len) = match self {
+            Self::Whole(small @ ..0x80) => (small as u8, 0, 1),
+            // Without a branch on its size.
+            Self::Whole(value) => {
+                let form = u8::from(value > 0xff)
+                    + u8::from(value > 0xffff)
+                    + u8::from(value > 0xffff_ffff);
+                (0xcc + form, value << (64 - (8 << form)), 1 + (1 << form))
+            }
+            Self::Negative(value) => {
+                let mut rest = &mut room[..];
+                put_int(&mut rest, value);
+                return N - rest.len();
+            }
+            Self::Float(value) => (0xcb, value.to_bits(), NUMBER_MAX),
+        };
+        room[0] = first;
+        room[1..NUMBER_MAX].copy_from_slice(&after.to_be_bytes());
+        len
+    }
 }
 
 /// Why a text cannot be converted.
@@ -23,6 +56,66 @@ impl From<Fault> for Stop {
     fn from(fault: Fault) -> Self {
         Self::Fault(fault)
     }
+}
+
+/// The number at the start of `text` and its length, if it has up to 19 digits, and up to 7 of them before a point.
+/// Of an exponent it takes no notice. Eight digits are read at once, so the processor need not guess where they end.
+#[inline(always)]
+pub(super) fn plain_number(text: &[u8; 32]) -> Option<(Number, usize)> {
+    let [b'-', magnitude @ ..] = text else { return unsigned_number(text.first_chunk()?) };
+    match unsigned_number(magnitude.first_chunk()?)? {
+        (Number::Whole(value), len) => Some((Number::Negative(-value.cast_signed()), 1 + len)),
+        (Number::Float(value), len) => Some((Number::Float(-value), 1 + len)),
+        (Number::Negative(_), _) => None,
+    }
+}
+
+#[inline(always)]
+fn unsigned_number(text: &[u8; 24]) -> Option<(Number, usize)> {
+    let (words, _) = text.as_chunks();
+    let (first, others) = split(&words[0]);
+    let point = (others.trailing_zeros() / 8) as usize;
+    if !(1..8).contains(&point) || (text[0] == b'0' && point > 1) {
+        return None;
+    }
+    if text[point] != b'.' {
+        return Some((Number::Whole(value_of(first << (64 - 8 * point))), point));
+    }
+    // The digits before the point move over it.
+    let before = (1 << (8 * point)) - 1;
+    let (first, others) = ((first & before) << 8 | first & !before << 8, others & (others - 1));
+    let with = |(value, end): (u64, usize), (digits, others): (u64, u64)| {
+        let more = (others.trailing_zeros() / 8) as usize;
+        let digits = digits.unbounded_shl(64 - 8 * more as u32);
+        (value.wrapping_mul(TENS[more]).wrapping_add(value_of(digits)), end + more)
+    };
+    let float = |(value, end): (u64, usize)| {
+        Some((Number::Float(decimal(value, end - 1, end - point - 1)?), end))
+    };
+    if others != 0 {
+        return float(with((0, 0), (first, others)));
+    }
+    match with((value_of(first), 8), split(&words[1])) {
+        sixteen @ (_, 16) => float(with(sixteen, split(&words[2]))),
+        fewer => float(fewer),
+    }
+}
+
+/// The values of eight digits, the first in the lowest byte, and the top bit of each byte that is no digit. Both are
+/// right up to the first byte that is not ASCII.
+#[inline(always)]
+fn split(text: &[u8; 8]) -> (u64, u64) {
+    const EACH: u64 = 0x0101_0101_0101_0101;
+    let digits = u64::from_le_bytes(*text) ^ (EACH * b'0' as u64);
+    (digits, (digits.wrapping_add(EACH * (0x80 - 10)) | digits) & (EACH * 0x80))
+}
+
+/// The number with these eight digits. Each multiplication joins all neighbours: to twos, to fours, to one.
+#[inline(always)]
+fn value_of(digits: u64) -> u64 {
+    let twos = (digits.wrapping_mul(10 << 8 | 1) >> 8) & 0x00ff_00ff_00ff_00ff;
+    let fours = (twos.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_ffff_0000_ffff;
+    fours.wrapping_mul(10_000 << 32 | 1) >> 32
 }
 
 /// The number at `start`, and where it ends. One that is `alone` in its text must be followed by a blank.
@@ -46,28 +139,57 @@ pub(super) fn number(text: &[u8], start: usize, alone: bool) -> Result<(Number, 
     if alone && !matches!(text.get(end), None | Some(b' ' | b'\t' | b'\n' | b'\r')) {
         return Err(Fault { at: end, what: "number does not end" }.into());
     }
-    let number = match (end - point, end - begin) {
-        (0, ..=18) if negative => Number::Negative(-value.cast_signed()),
-        (0, ..=18) => Number::Whole(value),
-        // Both the digits and the power of ten are exact doubles, so their quotient is the nearest one.
-        (places @ 1.., ..=16) if !has_exponent => {
-            let value = value.cast_signed() as f64 / POWERS[places - 1];
-            Number::Float(if negative { -value } else { value })
-        }
-        (places @ 1.., ..=20) if !has_exponent && value > 0 => {
-            let value = quotient(value, places - 1);
-            Number::Float(if negative { -value } else { value })
-        }
-        (places, _) => {
-            long(&text[start..end], places > 0).ok_or(Stop::Error(JsonError::IntegerOutOfRange))?
-        }
+    let (count, places) = (end - begin - usize::from(end > point), end.saturating_sub(point + 1));
+    let number = match end - point {
+        0 if count <= 18 && negative => Number::Negative(-value.cast_signed()),
+        0 if count <= 18 => Number::Whole(value),
+        after => match decimal(value, count, places).filter(|_| !has_exponent) {
+            Some(value) => Number::Float(if negative { -value } else { value }),
+            None => long(&text[start..end], after > 0)
+                .ok_or(Stop::Error(JsonError::IntegerOutOfRange))?,
+        },
     };
     Ok((number, end))
 }
 
-/// The nearest double to `digits` / 10<sup>`places`</sup>, for digits that are not zero and up to 19 places.
-#[inline(never)]
+/// The nearest double to a decimal with `count` digits, of which `places` are behind its point; none without any
+/// of these, and for more digits than 64 bits hold.
+#[inline(always)]
+fn decimal(digits: u64, count: usize, places: usize) -> Option<f64> {
+    match (count, places) {
+        // Both the digits and the power of ten are exact doubles, so their quotient is the nearest one.
+        (..=15, 1..16) => Some(digits.cast_signed() as f64 / POWERS[places]),
+        (..=19, 1..20) if digits > 0 => Some(quotient(digits, places)),
+        _ => None,
+    }
+}
+
+/// For each power of ten above 1 the first 64 bits of its reciprocal, and how many zeros are before them.
+const RECIPROCALS: [(u64, u32); 20] = {
+    let (mut all, mut places) = ([(0, 0); 20], 1);
+    while places < all.len() {
+        let power = 10_u128.pow(places as u32);
+        all[places] = (((1 << (64 + power.ilog2())) / power) as u64, power.ilog2());
+        places += 1;
+    }
+    all
+};
+
+/// The nearest double to `digits` / 10<sup>`places`</sup>, for digits that are not zero and 1 to 19 places.
+#[inline(always)]
 fn quotient(digits: u64, places: usize) -> f64 {
+    let ((reciprocal, zeros), shift) = (RECIPROCALS[places], digits.leading_zeros());
+    // It has 63 or 64 bits and is too small by less than 2. That matters only just below a tie, or at one.
+    let product = ((u128::from(digits << shift) * u128::from(reciprocal)) >> 64) as u64;
+    if product.wrapping_add(1) & 0x1ff <= 1 {
+        return exact_quotient(digits, places);
+    }
+    (product >> 1 | 1).cast_signed() as f64 * f64::from_bits(u64::from(1024 - shift - zeros) << 52)
+}
+
+/// The same by a division, which is slow.
+#[inline(never)]
+fn exact_quotient(digits: u64, places: usize) -> f64 {
     let power = 10_u64.pow(places as u32);
     // So that the quotient has 62 or 63 bits, which is more than a double has.
     let shift = 62 + digits.leading_zeros() - power.leading_zeros();

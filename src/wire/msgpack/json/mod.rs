@@ -9,6 +9,7 @@ mod number;
 mod output;
 mod patch;
 mod scan;
+mod series;
 mod text;
 mod to_json;
 

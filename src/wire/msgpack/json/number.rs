@@ -4,6 +4,31 @@ use std::fmt::Write;
 
 use super::output::{ROOM, Room};
 
+/// What a number without a sign may touch.
+type Digits = [u8; ROOM - 1];
+
+/// Prints the MsgPack at the start of `next` if it is a number of a frequent kind. Gives its size there, and the
+/// length of its text.
+#[inline(always)]
+pub(super) fn write_number(room: &mut Room, next: &[u8; 9]) -> Option<(usize, usize)> {
+    let [first, after @ ..] = *next;
+    let after = u64::from_be_bytes(after);
+    match first {
+        0x00..=0x7f => Some((1, write_digits(room, first.into()))),
+        0xcc..=0xcf => {
+            let width = 1 << (first - 0xcc);
+            Some((1 + width, write_digits(room, after >> (64 - 8 * width))))
+        }
+        0xcb if is_decimal(f64::from_bits(after).abs()) => {
+            let sign = (after >> 63) as usize;
+            room[0] = b'-';
+            let digits = room[sign..].first_chunk_mut()?;
+            Some((9, sign + write_decimal(digits, f64::from_bits(after).abs())))
+        }
+        _ => None,
+    }
+}
+
 /// Appends a whole number that MsgPack can hold.
 pub(super) fn push_integer(out: &mut Vec<u8>, value: i128) {
     if value < 0 {
@@ -31,7 +56,7 @@ fn digit_bytes(value: u64) -> u64 {
 
 /// Writes a number that has no sign, and gives its length.
 #[inline(always)]
-pub(super) fn write_digits(room: &mut Room, value: u64) -> usize {
+fn write_digits<const N: usize>(room: &mut [u8; N], value: u64) -> usize {
     match value {
         0..10 => {
             room[0] = b'0' + value as u8;
@@ -47,7 +72,7 @@ pub(super) fn write_digits(room: &mut Room, value: u64) -> usize {
     }
 }
 
-fn write_many_digits(room: &mut Room, value: u64) -> usize {
+fn write_many_digits<const N: usize>(room: &mut [u8; N], value: u64) -> usize {
     let len = write_digits(room, value / EIGHT_DIGITS);
     let last = digit_bytes(value % EIGHT_DIGITS) | ZEROS;
     room[len..len + 8].copy_from_slice(&last.to_le_bytes());
@@ -56,13 +81,13 @@ fn write_many_digits(room: &mut Room, value: u64) -> usize {
 
 /// Whether Java prints it without an exponent, and it is not zero.
 #[inline(always)]
-pub(super) fn is_decimal(magnitude: f64) -> bool {
+fn is_decimal(magnitude: f64) -> bool {
     (1e-3..1e7).contains(&magnitude)
 }
 
 /// Writes a number that [`is_decimal`], and gives its length.
 #[inline(always)]
-pub(super) fn write_decimal(room: &mut Room, magnitude: f64) -> usize {
+fn write_decimal(room: &mut Digits, magnitude: f64) -> usize {
     // Most are prices. A decimal of up to 15 digits that reads as this double is the shortest that does.
     // From 2^52 on a double has no fraction, so the sum is rounded and its low bits are the number.
     const WHOLE: f64 = (1_u64 << 52) as f64;
@@ -82,7 +107,7 @@ pub(super) fn write_decimal(room: &mut Room, magnitude: f64) -> usize {
 }
 
 #[inline(never)]
-fn write_shortest(room: &mut Room, magnitude: f64) -> usize {
+fn write_shortest(room: &mut Digits, magnitude: f64) -> usize {
     let mut buffer = zmij::Buffer::new();
     let text = buffer.format_finite(magnitude);
     room[..text.len()].copy_from_slice(text.as_bytes());
@@ -106,7 +131,7 @@ pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
         return out.extend_from_slice(b"0.0");
     }
     if is_decimal(magnitude) {
-        let mut room = [0; ROOM];
+        let mut room = [0; ROOM - 1];
         let len = write_decimal(&mut room, magnitude);
         return out.extend_from_slice(&room[..len]);
     }

@@ -9,6 +9,14 @@ const STEP: usize = 512;
 
 pub(super) type Room = [u8; ROOM];
 
+/// How far a series was converted.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Progress {
+    pub numbers: usize,
+    pub read: usize,
+    pub written: usize,
+}
+
 /// See the module. The vector is longer than what was written until [`Output::finish`].
 pub(super) struct Output<'a> {
     bytes: &'a mut Vec<u8>,
@@ -55,6 +63,14 @@ impl<'a> Output<'a> {
             None => make_room(self.bytes, self.len)[0] = byte,
         }
         self.len += 1;
+    }
+
+    /// Lets `write` fill all room that is made already.
+    #[inline(always)]
+    pub fn series(&mut self, write: impl FnOnce(&mut [u8]) -> Progress) -> Progress {
+        let done = write(&mut self.bytes[self.len..]);
+        self.len += done.written;
+        done
     }
 
     /// For what is large or rare: lets `write` append to the vector itself.

@@ -7,9 +7,10 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 
 use super::JsonDialect;
-use super::number::{is_decimal, push_double, push_integer, write_decimal, write_digits};
+use super::number::{push_double, push_integer, write_number};
 use super::output::{Output, ROOM};
 use super::scan::{BLOCK, ascii_in, ascii_prefix, unescaped_prefix};
+use super::series;
 use crate::DecodeError;
 use crate::msgpack::{Kind, Reader};
 
@@ -78,6 +79,8 @@ impl Printer<'_> {
                     self.any(|any| any.key())?;
                 }
                 self.out.push(b':');
+            } else if inner.left > 1 {
+                inner.left -= self.series(inner.left - 1);
             }
             if let Some(opened) = self.value()? {
                 let limit = JsonDialect::Lenient.max_depth();
@@ -107,51 +110,51 @@ impl Printer<'_> {
         if self.short_text() {
             return Ok(None);
         }
-        let Some((&[first, ref after @ ..], _)) = self.rest.split_first_chunk::<9>() else {
+        let Some(next @ &[first, ..]) = self.rest.first_chunk::<9>() else {
             return self.any(|any| any.value());
         };
-        let after = u64::from_be_bytes(*after);
         let size = match first {
-            0x00..=0x7f => self.integer(first.into(), 1),
             0x80..=0x9f => {
                 self.rest = &self.rest[1..];
                 return Ok(Some(Open { is_map: first < 0x90, left: usize::from(first & 0x0f) }));
             }
-            0xcb if is_decimal(f64::from_bits(after).abs()) => {
-                let value = f64::from_bits(after);
-                if value < 0.0 {
-                    self.out.push(b'-');
-                }
-                self.out.piece(
-                    #[inline(always)]
-                    |room| write_decimal(room, value.abs()),
-                );
-                9
-            }
-            0xcc..=0xcf => {
-                let width = 1 << (first - 0xcc);
-                self.integer(after >> (64 - 8 * width), 1 + width)
-            }
             0xc0 => self.word(b"null"),
             0xc2 => self.word(b"false"),
             0xc3 => self.word(b"true"),
-            _ => return self.any(|any| any.value()),
+            _ => match self.number(next) {
+                0 => return self.any(|any| any.value()),
+                size => size,
+            },
         };
         self.rest = &self.rest[size..];
         Ok(None)
     }
 
-    /// Prints a number that took `size` bytes, and gives that size.
+    /// Prints a number of a frequent kind, and gives the bytes that it took; 0 for any other value.
     #[inline(always)]
-    fn integer(&mut self, value: u64, size: usize) -> usize {
+    fn number(&mut self, next: &[u8; 9]) -> usize {
+        let mut size = 0;
         self.out.piece(
             #[inline(always)]
-            |room| write_digits(room, value),
+            |room| {
+                let len;
+                (size, len) = write_number(room, next).unwrap_or_default();
+                len
+            },
         );
         size
     }
 
-    /// The same for a value of one byte.
+    /// Prints up to `most` numbers that come next in an array, if any do, and counts them.
+    #[inline(always)]
+    fn series(&mut self, most: usize) -> usize {
+        let rest @ [0x00..=0x7f | 0xcb..=0xcf, ..] = self.rest else { return 0 };
+        let done = self.out.series(|room| series::to_json(rest, most, room));
+        self.rest = &rest[done.read..];
+        done.numbers
+    }
+
+    /// Prints a value of one byte, and gives that size.
     #[inline(always)]
     fn word<const N: usize>(&mut self, word: &[u8; N]) -> usize {
         self.out.piece(|room| {
