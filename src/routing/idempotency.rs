@@ -224,7 +224,8 @@ impl<W> Attempts<W> {
         attempt.state = match answer {
             Ok(reply) if reply.value.len() <= self.bounds.bytes => {
                 self.bytes += reply.value.len();
-                State::Done(Some(reply.clone()))
+                // A copy, because a reply holds on to the whole buffer that it was read into.
+                State::Done(Some(Reply { value: reply.value.to_vec().into(), ..*reply }))
             }
             Ok(_) => State::Done(None),
             Err(error) if may_have_been_executed(error) => State::Unknown(error.to_string()),
@@ -236,6 +237,12 @@ impl<W> Attempts<W> {
         self.ended.push_back((now + self.bounds.ttl, key));
         self.make_room();
         waiters
+    }
+
+    /// When the time of the oldest outcome is over.
+    #[must_use]
+    pub fn next_end(&self) -> Option<Millis> {
+        self.ended.front().map(|(until, _)| *until)
     }
 
     /// Forgets outcomes whose time is over.
@@ -325,6 +332,16 @@ mod tests {
             assert!(matches!(error, GatewayError::InvalidArgument(_)), "{error}");
         }
         assert!(of(None, &"x".repeat(255)).is_ok());
+    }
+
+    #[test]
+    fn a_remembered_answer_lets_go_of_the_buffer_that_it_came_in() {
+        let (mut attempts, buffer) = (Attempts::new(BOUNDS), Bytes::from(vec![7; 16 << 10]));
+        assert!(matches!(attempts.begin(key("a"), print(1), (), Millis(0)), Begun::Run));
+        attempts.finish(key("a"), &Ok(Reply { value: buffer.slice(..10), ..reply(0) }), Millis(0));
+        assert!(buffer.is_unique());
+        let again = attempts.begin(key("a"), print(1), (), Millis(0));
+        assert!(matches!(again, Begun::Answered((), reply) if reply.value == buffer[..10]));
     }
 
     #[test]

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use actix::{Actor, AsyncContext as _, Context, Handler, Supervised};
+use actix::{Actor, Context, Handler, Supervised};
 use bytes::Bytes;
 use peers::{Changes, Peers};
 use proof::{Proof, Question};
@@ -26,6 +26,7 @@ use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
 use crate::admission::Permits;
+use crate::alarm::Alarm;
 use crate::cell::Observe;
 use crate::fleet::FleetDoor;
 use crate::mailbox::{Mail, Mailbox};
@@ -44,8 +45,8 @@ use beegate_wire::Address;
 
 /// Kind of this actor.
 pub const KIND: &str = "idempotency";
-/// How often outcomes are looked through for those whose time is over.
-const SWEEP: Duration = Duration::from_secs(10);
+/// So long after the time of an outcome it is forgotten if no other key comes; others go with it.
+const SWEEP_AFTER: Millis = Millis(1_000);
 
 /// Where creations with a key go in. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -283,6 +284,7 @@ struct Creations {
     changes: Changes,
     /// Keys of running attempts of which it is not known yet whether another gateway knows them.
     asking: BTreeSet<IdempotencyKey>,
+    alarm: Alarm,
 }
 
 #[derive(Debug, Default)]
@@ -346,7 +348,7 @@ impl Creations {
     fn new(parts: IdempotencyParts) -> Self {
         let attempts = Attempts::new(bounds(&parts.shared.config().idempotency));
         let changes = Changes::new(parts.shared.clock().now());
-        Self { parts, attempts, changes, asking: BTreeSet::new() }
+        Self { parts, attempts, changes, asking: BTreeSet::new(), alarm: Alarm::default() }
     }
 
     fn now(&self) -> Millis {
@@ -376,6 +378,20 @@ impl Creations {
         let mailbox = mailbox.clone();
         let ended = move |answer| mailbox.send(Ended { key, answer });
         submitter.submit(command, ReplyTo::Callback(Box::new(ended)));
+    }
+
+    /// Keys whose time is over must not stay because no other comes.
+    fn set_timer(&mut self, context: &mut Context<Self>) {
+        if let Some(end) = self.attempts.next_end() {
+            self.alarm.set_by(end + SWEEP_AFTER, self.parts.shared.clock(), context, Self::sweep);
+        }
+    }
+
+    fn sweep(&mut self, context: &mut Context<Self>) {
+        self.alarm.rang();
+        self.attempts.forget(self.now());
+        self.publish();
+        self.set_timer(context);
     }
 
     fn publish(&self) {
@@ -408,26 +424,13 @@ impl IdempotencyParts {
 
 impl Actor for Creations {
     type Context = Context<Self>;
-
-    fn started(&mut self, context: &mut Self::Context) {
-        sweep(context);
-    }
 }
 
 impl Supervised for Creations {
-    fn restarting(&mut self, context: &mut Self::Context) {
+    fn restarting(&mut self, _: &mut Self::Context) {
         // Who waits is told by the end of its channel.
         *self = Self::new(self.parts.clone());
-        sweep(context);
     }
-}
-
-/// Keys whose time is over must not stay because no other comes.
-fn sweep(context: &mut Context<Creations>) {
-    context.run_interval(SWEEP, |this, _| {
-        this.attempts.forget(this.now());
-        this.publish();
-    });
 }
 
 impl Handler<Mail<Create>> for Creations {
@@ -485,11 +488,12 @@ impl Handler<Mail<Recall>> for Creations {
 impl Handler<Mail<Ended>> for Creations {
     type Result = ();
 
-    fn handle(&mut self, mail: Mail<Ended>, _: &mut Self::Context) {
+    fn handle(&mut self, mail: Mail<Ended>, context: &mut Self::Context) {
         let Ended { key, answer } = mail.open();
         self.asking.remove(&key);
         let waiters = self.attempts.finish(key, &answer, self.now());
         self.publish();
+        self.set_timer(context);
         for waiter in waiters {
             waiter.tell(answer.clone());
         }

@@ -66,6 +66,19 @@ async fn attempts_with_the_same_key_are_one() {
 }
 
 #[tokio::test]
+async fn a_key_is_forgotten_though_no_other_comes() {
+    let (broker, mut config) = (FakeBroker::start(&[1]).await, enabled());
+    config.idempotency.ttl = Duration::from_millis(10);
+    let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let keys =
+        || gateway.actors_of(|kind| kind == "idempotency").remove(0).observed["keys"].clone();
+    for key in ["first", "second"] {
+        answer(create(&session(&gateway), key, creation())).await.expect("created");
+        eventually("forgotten", || keys() == 0).await;
+    }
+}
+
+#[tokio::test]
 async fn an_answer_that_comes_too_late_is_there_for_the_repetition() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
