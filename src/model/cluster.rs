@@ -1,5 +1,7 @@
 //! The cluster as the gateway sees it: an immutable snapshot, published anew on every change.
 
+use std::sync::OnceLock;
+
 use serde::Serialize;
 
 use super::{BrokerId, MemberId, Millis, PartitionHealth, PartitionId, PartitionRole, Release};
@@ -30,6 +32,25 @@ pub struct ClusterView {
     pub brokers: Vec<BrokerView>,
     /// All members of the gossip cluster, this gateway included.
     pub members: Vec<MemberView>,
+    /// Made at the first look-up, so partitions and brokers must be complete by then.
+    #[serde(skip)]
+    pub index: ViewIndex,
+}
+
+/// What each call looks up in a view, so that its cost does not grow with the cluster.
+#[derive(Debug, Default)]
+pub struct ViewIndex {
+    /// Of partitions in their list, by their numbers.
+    places: OnceLock<Box<[Option<u32>]>>,
+    /// A partition, and the place of its leader.
+    oldest_leader: OnceLock<Option<(PartitionId, usize)>>,
+}
+
+/// A copy of a view is made to be changed, so it begins without one.
+impl Clone for ViewIndex {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
 }
 
 impl Default for ClusterView {
@@ -46,6 +67,7 @@ impl Default for ClusterView {
             partitions: Vec::new(),
             brokers: Vec::new(),
             members: Vec::new(),
+            index: ViewIndex::default(),
         }
     }
 }
@@ -170,17 +192,27 @@ impl ClusterView {
     /// partition cannot do.
     #[must_use]
     pub fn oldest_leader(&self) -> Option<(PartitionId, &BrokerView)> {
-        let leaders = self.brokers.iter().filter_map(|broker| {
-            let led = self.partitions.iter().find(|one| one.leader == Some(broker.id))?;
-            Some((led.id, broker))
-        });
-        leaders.min_by_key(|(partition, leader)| (leader.release(), *partition))
+        let find = || {
+            let leaders = self.brokers.iter().enumerate().filter_map(|(place, broker)| {
+                let led = self.partitions.iter().find(|one| one.leader == Some(broker.id))?;
+                Some((broker.release(), led.id, place))
+            });
+            leaders.min().map(|(_, partition, place)| (partition, place))
+        };
+        let (partition, place) = (*self.index.oldest_leader.get_or_init(find))?;
+        Some((partition, self.brokers.get(place)?))
     }
 
     /// The partition with this number, if it was ever seen.
     #[must_use]
     pub fn partition(&self, number: i64) -> Option<&PartitionView> {
-        self.partitions.iter().find(|p| i64::from(p.id.0) == number)
+        let places = self.index.places.get_or_init(|| {
+            let numbers = self.partitions.iter().map(|partition| usize::from(partition.id.0));
+            let mut places = vec![None; numbers.clone().max().map_or(0, |last| last + 1)];
+            numbers.zip(0..).for_each(|(number, place)| places[number] = Some(place));
+            places.into()
+        });
+        self.partitions.get((*places.get(usize::try_from(number).ok()?)?)? as usize)
     }
 
     /// Number of partitions that take commands without a key.
@@ -210,5 +242,32 @@ impl ClusterView {
     #[must_use]
     pub fn has_leader(&self, partition: PartitionId) -> bool {
         self.partition(i64::from(partition.0)).is_some_and(|p| p.leader.is_some())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partitions_are_found_in_any_order_and_anew_in_a_copy() {
+        let partition = |id| PartitionView {
+            id: PartitionId(id),
+            leader: None,
+            term: 1,
+            followers: Vec::new(),
+            inactive: Vec::new(),
+            leader_source: "gossip",
+            leader_seen: Millis(0),
+        };
+        let found = |view: &ClusterView| -> Vec<_> {
+            (-1..9).filter_map(|number| view.partition(number)).map(|one| one.id.0).collect()
+        };
+        let view =
+            ClusterView { partitions: [5, 1, 3].map(partition).into(), ..Default::default() };
+        assert_eq!(found(&view), [1, 3, 5]);
+        let mut copy = view.clone();
+        copy.partitions[0] = partition(7);
+        assert_eq!(found(&copy), [1, 3, 7]);
     }
 }

@@ -21,7 +21,7 @@ pub use authorization::{Authorization, Subject};
 pub use class::Class;
 pub use cluster::{
     BrokerView, ChangeStatus, ClusterView, ConfigurationView, MemberState, MemberView,
-    PartitionView, ReplicaView,
+    PartitionView, ReplicaView, ViewIndex,
 };
 pub use command::{Command, CommandKind, Course, Reply, Route};
 pub use ids::{BrokerId, Key, MemberId, PartitionId};

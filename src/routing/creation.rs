@@ -11,12 +11,11 @@ pub struct Candidates {
 }
 
 impl Candidates {
-    /// The partitions of the view that are left after `start`, which is tried first.
+    /// The partitions of the view that are left after the one that has this turn.
     #[must_use]
-    pub fn after(start: PartitionId, view: &ClusterView) -> Self {
+    pub fn after(turn: u64, view: &ClusterView) -> Self {
         let turns = view.turns();
-        let place = (0..turns).find(|&turn| view.in_turn(turn) == Some(start)).unwrap_or(0);
-        Self { next: place + 1, left: turns.saturating_sub(1) }
+        Self { next: turn.checked_rem(turns).unwrap_or(0) + 1, left: turns.saturating_sub(1) }
     }
 
     /// The next partition that has a leader in the view of this moment and `admits` commands. A
@@ -49,11 +48,11 @@ mod tests {
     fn leaders_are_looked_up_when_reached() {
         let before = test_view(&[(1, Some(0)), (2, Some(0)), (3, None)]);
         let after = test_view(&[(1, None), (2, None), (3, Some(1))]);
-        let mut candidates = Candidates::after(PartitionId(2), &before);
+        let mut candidates = Candidates::after(1, &before);
         assert_eq!(candidates.next(&after, |_| true), Some(PartitionId(3)));
         assert_eq!(candidates.next(&after, |_| true), None);
         assert_eq!(candidates.next(&before, |_| true), None);
-        let mut candidates = Candidates::after(PartitionId(2), &before);
+        let mut candidates = Candidates::after(1, &before);
         assert_eq!(candidates.next(&before, |p| p.0 != 1), None);
     }
 
@@ -61,7 +60,7 @@ mod tests {
     fn partitions_that_take_no_creations_are_not_tried() {
         let mut view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0)), (4, Some(0))]);
         view.active_partitions = Some([1, 2, 4].map(PartitionId).into());
-        let mut candidates = Candidates::after(PartitionId(2), &view);
+        let mut candidates = Candidates::after(1, &view);
         let tried = std::iter::from_fn(|| candidates.next(&view, |_| true)).map(|p| p.0);
         assert_eq!(tried.collect::<Vec<_>>(), [4, 1]);
     }
@@ -79,7 +78,7 @@ mod tests {
                 .collect();
             let view = test_view(&rows);
             let start = (start % leaders.len()) as u16 + 1;
-            let mut candidates = Candidates::after(PartitionId(start), &view);
+            let mut candidates = Candidates::after(u64::from(start - 1), &view);
             let tried: Vec<u16> =
                 std::iter::from_fn(|| candidates.next(&view, |_| true)).map(|p| p.0).collect();
             let expected: Vec<u16> = (start + 1..=leaders.len() as u16)

@@ -51,7 +51,8 @@ impl Router {
             Route::Key(key) => specific(view, key.partition_number()).map(only),
             Route::CorrelationKey(key) => by_correlation(view, key).map(only),
             Route::RoundRobin => {
-                strategy(view, self.shared.pick(view, admits).unwrap_or(FALLBACK)).map(only)
+                strategy(view, self.shared.pick(view, admits).map_or(FALLBACK, |(id, _)| id))
+                    .map(only)
             }
             Route::Creation => self.creation(view, admits),
         }
@@ -72,8 +73,8 @@ impl Router {
             return Err(GatewayError::NoTopology);
         }
         let exhausted = || GatewayError::AllPartitionsFailed { attempts: Vec::new() };
-        let partition = self.creation.pick(view, admits).ok_or_else(exhausted)?;
-        Ok(Choice { partition, candidates: Some(Candidates::after(partition, view)) })
+        let (partition, turn) = self.creation.pick(view, admits).ok_or_else(exhausted)?;
+        Ok(Choice { partition, candidates: Some(Candidates::after(turn, view)) })
     }
 }
 

@@ -22,20 +22,21 @@ impl RoundRobin {
 
     /// The next partition with a leader that `admits` commands; if none admits any, the next with a
     /// leader; nothing when no partition has one. `admits` is asked about each at most once, and
-    /// what it agrees to is picked.
+    /// what it agrees to is picked. Gives its turn, too.
     pub fn pick(
         &self,
         view: &ClusterView,
         admits: impl Fn(PartitionId) -> bool,
-    ) -> Option<PartitionId> {
+    ) -> Option<(PartitionId, u64)> {
         let mut reluctant = None;
         for _ in 0..view.turns() {
-            let candidate = self.advance(view)?;
+            let turn = self.next.fetch_add(1, Relaxed);
+            let candidate = view.in_turn(turn)?;
             if view.has_leader(candidate) {
                 if admits(candidate) {
-                    return Some(candidate);
+                    return Some((candidate, turn));
                 }
-                reluctant.get_or_insert(candidate);
+                reluctant.get_or_insert((candidate, turn));
             }
         }
         reluctant
@@ -46,10 +47,6 @@ impl RoundRobin {
     pub fn picks(&self) -> u64 {
         self.next.load(Relaxed).wrapping_sub(self.begin)
     }
-
-    fn advance(&self, view: &ClusterView) -> Option<PartitionId> {
-        view.in_turn(self.next.fetch_add(1, Relaxed))
-    }
 }
 
 #[cfg(test)]
@@ -58,7 +55,7 @@ mod tests {
     use super::*;
 
     fn picks(ring: &RoundRobin, view: &ClusterView, count: usize) -> Vec<Option<u16>> {
-        (0..count).map(|_| ring.pick(view, |_| true).map(|p| p.0)).collect()
+        (0..count).map(|_| ring.pick(view, |_| true).map(|(p, _)| p.0)).collect()
     }
 
     #[test]
@@ -92,9 +89,9 @@ mod tests {
         let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
         let ring = RoundRobin::default();
         let picked: Vec<_> =
-            (0..4).filter_map(|_| ring.pick(&view, |p| p.0 != 1)).map(|p| p.0).collect();
+            (0..4).filter_map(|_| ring.pick(&view, |p| p.0 != 1)).map(|(p, _)| p.0).collect();
         assert_eq!(picked, [2, 3, 2, 3], "evenly over the others");
-        let picked = (0..3).filter_map(|_| ring.pick(&view, |_| false)).map(|p| p.0);
+        let picked = (0..3).filter_map(|_| ring.pick(&view, |_| false)).map(|(p, _)| p.0);
         assert_eq!(picked.collect::<Vec<_>>(), [1; 3], "the first in turn");
     }
 

@@ -138,7 +138,7 @@ mod tests {
     fn what_is_newer_needs_all_leaders() {
         let mut command = command(CommandKind::CreateGroup, Bytes::from_static(b"\x80"));
         let mut mixed = view("8.9.1");
-        assert_eq!(fit(&mut command, PartitionId(1), &mixed), Ok(()));
+        assert_eq!(fit(&mut command, PartitionId(1), &view("8.9.1")), Ok(()));
         mixed.partitions.push(PartitionView {
             id: PartitionId(2),
             leader: Some(BrokerId(1)),

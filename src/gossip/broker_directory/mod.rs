@@ -276,6 +276,7 @@ impl BrokerDirectory {
             partitions,
             brokers: self.brokers.iter().map(|broker| self.broker_view(broker)).collect(),
             members: own.into_iter().chain(others).collect(),
+            index: Default::default(),
         }
     }
 
