@@ -12,178 +12,46 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
-use crossbeam_utils::CachePadded;
-
+use super::budget::{Budget, LimitUse, Permit, Purpose};
 use beegate_config::{Compatibility, Limits};
 use beegate_error::GatewayError;
-use beegate_model::CommandKind;
-use beegate_routing::concurrency::{Class, Entered};
+use beegate_metrics::{Local, PerThread};
+use beegate_routing::concurrency::Entered;
 
-/// What units are taken for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
-    /// Waits for a process to end, however long that takes.
-    Waiting,
-    /// Anything that may wait until there is room.
-    Ordinary,
-    /// What makes room, or shows that the gateway lives: the calls of workers, health.
-    Relief,
-}
-
-impl Purpose {
-    /// What a command is for.
-    #[must_use]
-    pub fn of(kind: CommandKind) -> Self {
-        match kind {
-            CommandKind::CreateProcessInstanceWithResult => Self::Waiting,
-            _ if Class::of(kind) == Class::Relief => Self::Relief,
-            _ => Self::Ordinary,
-        }
-    }
-
-    /// Units of a limit that it must leave to others.
-    const fn leaves(self, limit: usize) -> usize {
-        match self {
-            Self::Waiting => limit / 2,
-            Self::Ordinary => limit / RESERVE,
-            Self::Relief => 0,
-        }
-    }
-}
-
-/// One part in so many of a limit is for [`Purpose::Relief`] alone.
-const RESERVE: usize = 8;
-
-/// A number of units of which a limited count is in use. Cheap to clone; clones share the count.
-#[derive(Clone, Debug)]
-pub struct Budget {
-    inner: Arc<BudgetInner>,
-}
-
+/// The gateway's budgets, with the stocks of one thread or without any.
 #[derive(Debug)]
-struct BudgetInner {
-    key: &'static str,
-    unit: &'static str,
-    /// Shared by all budgets of this name.
-    limit: Arc<AtomicUsize>,
-    /// Whether a part of them is for [`Purpose::Relief`] alone.
-    reserves: bool,
-    /// All threads write it, so nothing else shall be in its cache line.
-    used: CachePadded<AtomicUsize>,
-    refused: AtomicU64,
+struct Budgets {
+    in_flight: Budget,
+    bytes: Budget,
+    state: Arc<State>,
 }
 
-/// A limit, as operators see it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LimitUse {
-    /// Its name in the configuration.
-    pub key: &'static str,
-    /// Units there are.
-    pub limit: usize,
-    /// Units in use.
-    pub used: usize,
-    /// How often it refused something.
-    pub refused: u64,
+#[derive(Debug, Default)]
+struct State {
+    stopping: AtomicBool,
+    slow_bodies: AtomicU64,
 }
 
-impl Budget {
-    /// A budget of `limit` units; `key` is the limit's name in the configuration.
-    #[must_use]
-    pub fn new(key: &'static str, unit: &'static str, limit: usize) -> Self {
-        Self::sharing(key, unit, Arc::new(AtomicUsize::new(limit)), false)
-    }
-
-    /// The same with a part that is kept for [`Purpose::Relief`].
-    #[must_use]
-    pub fn with_reserve(key: &'static str, unit: &'static str, limit: usize) -> Self {
-        Self::sharing(key, unit, Arc::new(AtomicUsize::new(limit)), true)
-    }
-
-    fn sharing(
-        key: &'static str,
-        unit: &'static str,
-        limit: Arc<AtomicUsize>,
-        reserves: bool,
-    ) -> Self {
-        let (used, refused) = (CachePadded::default(), AtomicU64::new(0));
-        Self { inner: Arc::new(BudgetInner { key, unit, limit, reserves, used, refused }) }
-    }
-
-    /// Takes units, until the permit is dropped.
-    ///
-    /// # Errors
-    /// [`GatewayError::Overloaded`] when fewer are left.
-    pub fn take(&self, units: usize, purpose: Purpose) -> Result<Permit, GatewayError> {
-        self.claim(units, purpose)?;
-        Ok(Permit { budget: self.clone(), units })
-    }
-
-    fn claim(&self, units: usize, purpose: Purpose) -> Result<(), GatewayError> {
-        let BudgetInner { key, unit, ref used, ref refused, .. } = *self.inner;
-        let limit = self.limit();
-        let reserve = if self.inner.reserves { purpose.leaves(limit) } else { 0 };
-        let fits = |used: usize| used.checked_add(units).filter(|&sum| sum <= limit - reserve);
-        match used.fetch_update(Ordering::AcqRel, Ordering::Acquire, fits) {
-            Ok(_) => Ok(()),
-            Err(used) => {
-                refused.fetch_add(1, Ordering::Relaxed);
-                let mut detail = format!("{used} of {limit} {unit} in use, {units} more wanted");
-                if reserve > 0 {
-                    let others = match purpose {
-                        Purpose::Waiting => "what does not wait for a process to end",
-                        _ => "workers",
-                    };
-                    detail += &format!(", {reserve} kept for {others}");
-                }
-                Err(GatewayError::Overloaded { limit: key, detail })
-            }
+impl Budgets {
+    fn new(in_flight: usize, bytes: usize) -> Self {
+        Self {
+            in_flight: Budget::with_reserve(
+                "limits.in_flight",
+                "commands",
+                Arc::new(in_flight.into()),
+            ),
+            bytes: Budget::with_reserve("limits.request_bytes", "bytes", Arc::new(bytes.into())),
+            state: Arc::default(),
         }
     }
 
-    /// Takes units even over the limit: for what the gateway owes, such as giving jobs back.
-    fn claim_always(&self, units: usize) {
-        self.inner.used.fetch_add(units, Ordering::AcqRel);
+    fn with_stocks(&self) -> Self {
+        let (in_flight, bytes) = (self.in_flight.with_stock(), self.bytes.with_stock());
+        Self { in_flight, bytes, state: Arc::clone(&self.state) }
     }
 
-    fn release(&self, units: usize) {
-        self.inner.used.fetch_sub(units, Ordering::AcqRel);
-    }
-
-    /// Units in use.
-    #[must_use]
-    pub fn used(&self) -> usize {
-        self.inner.used.load(Ordering::Acquire)
-    }
-
-    /// The limit.
-    #[must_use]
-    pub fn limit(&self) -> usize {
-        self.inner.limit.load(Ordering::Relaxed)
-    }
-
-    /// Changes the limit of this and all budgets that share it. What is in use over it stays until
-    /// it ends.
-    fn set_limit(&self, limit: usize) {
-        self.inner.limit.store(limit, Ordering::Relaxed);
-    }
-
-    fn shown(&self) -> LimitUse {
-        let BudgetInner { key, ref refused, .. } = *self.inner;
-        let limit = self.limit();
-        LimitUse { key, limit, used: self.used(), refused: refused.load(Ordering::Relaxed) }
-    }
-}
-
-/// Units of a budget in use until this is dropped.
-#[derive(Debug)]
-pub struct Permit {
-    budget: Budget,
-    units: usize,
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        self.budget.release(self.units);
+    fn is_stopping(&self) -> bool {
+        self.state.stopping.load(Ordering::Acquire)
     }
 }
 
@@ -191,23 +59,25 @@ impl Drop for Permit {
 /// with what is known of the request, and is freed by dropping it.
 #[derive(Debug)]
 pub struct RequestBytes {
-    budget: Budget,
+    budgets: Local<Budgets>,
     purpose: Purpose,
     held: AtomicUsize,
-    too_slow: Arc<AtomicU64>,
 }
 
 impl RequestBytes {
     /// Of a budget of its own.
     #[must_use]
     pub fn of(limit: usize, purpose: Purpose) -> Self {
-        let budget = Budget::with_reserve("limits.request_bytes", "bytes", limit);
-        Self { budget, purpose, held: AtomicUsize::new(0), too_slow: Arc::default() }
+        Self {
+            budgets: Arc::new(Budgets::new(0, limit).into()),
+            purpose,
+            held: AtomicUsize::new(0),
+        }
     }
 
     /// The client took too long to send them (`abuse.body_timeout`).
     pub fn was_too_slow(&self) {
-        self.too_slow.fetch_add(1, Ordering::Relaxed);
+        self.budgets.state.slow_bodies.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Bytes held.
@@ -223,7 +93,7 @@ impl RequestBytes {
     pub fn hold(&self, total: usize) -> Result<(), GatewayError> {
         let more = total.saturating_sub(self.held());
         if more > 0 {
-            self.budget.claim(more, self.purpose)?;
+            self.budgets.bytes.claim(more, self.purpose)?;
             self.held.fetch_add(more, Ordering::AcqRel);
         }
         Ok(())
@@ -232,15 +102,15 @@ impl RequestBytes {
 
 impl Drop for RequestBytes {
     fn drop(&mut self) {
-        self.budget.release(*self.held.get_mut());
+        self.budgets.bytes.release(*self.held.get_mut());
     }
 }
 
 /// What one command holds of the limits.
 #[derive(Debug)]
 pub struct Permits {
-    pub(super) admission: Arc<Admission>,
-    /// Held of the admission's bytes, beside one of its commands.
+    budgets: Local<Budgets>,
+    /// Held of the gateway's bytes, beside one of its commands.
     bytes: usize,
     _session: Option<Permit>,
     partition: Option<(Permit, Option<Entered>)>,
@@ -251,26 +121,29 @@ impl Permits {
     pub fn hold_partition(&mut self, held: Option<(Permit, Option<Entered>)>) {
         self.partition = held;
     }
+
+    /// Whether the gateway that gave them stops.
+    pub(super) fn is_stopping(&self) -> bool {
+        self.budgets.is_stopping()
+    }
 }
 
 impl Drop for Permits {
     fn drop(&mut self) {
-        self.admission.bytes.release(self.bytes);
-        self.admission.in_flight.release(1);
+        self.budgets.bytes.release(self.bytes);
+        self.budgets.in_flight.release(1);
     }
 }
 
 /// The gateway's limits and what is in use of them.
 #[derive(Debug)]
 pub struct Admission {
-    in_flight: Budget,
-    bytes: Budget,
+    budgets: Budgets,
+    stocked: PerThread<Budgets>,
     sessions: Budget,
     per_session: Arc<AtomicUsize>,
     per_partition: Arc<AtomicUsize>,
     adaptive: bool,
-    stopping: AtomicBool,
-    slow_bodies: Arc<AtomicU64>,
 }
 
 impl Admission {
@@ -278,21 +151,23 @@ impl Admission {
     #[must_use]
     pub fn new(limits: &Limits, compatibility: Compatibility) -> Self {
         Self {
-            in_flight: Budget::with_reserve("limits.in_flight", "commands", limits.in_flight),
-            bytes: Budget::with_reserve("limits.request_bytes", "bytes", limits.request_bytes),
+            budgets: Budgets::new(limits.in_flight, limits.request_bytes),
+            stocked: PerThread::default(),
             sessions: Budget::new("limits.sessions", "sessions", limits.sessions),
             per_session: Arc::new(AtomicUsize::new(limits.in_flight_per_session)),
             per_partition: Arc::new(AtomicUsize::new(limits.in_flight_per_partition)),
             adaptive: limits.adaptive_concurrency && !compatibility.exact,
-            stopping: AtomicBool::new(false),
-            slow_bodies: Arc::default(),
         }
+    }
+
+    fn local(&self) -> Local<Budgets> {
+        Arc::clone(self.stocked.local_or(|| self.budgets.with_stocks()))
     }
 
     /// Takes over other limits, but for that of sessions, which the listeners were made with.
     pub fn set_limits(&self, limits: &Limits) {
-        self.in_flight.set_limit(limits.in_flight);
-        self.bytes.set_limit(limits.request_bytes);
+        self.budgets.in_flight.set_limit(limits.in_flight);
+        self.budgets.bytes.set_limit(limits.request_bytes);
         self.per_session.store(limits.in_flight_per_session, Ordering::Relaxed);
         self.per_partition.store(limits.in_flight_per_partition, Ordering::Relaxed);
     }
@@ -300,13 +175,12 @@ impl Admission {
     /// Nothing yet of what a request will hold of the bytes.
     #[must_use]
     pub fn request(&self, purpose: Purpose) -> RequestBytes {
-        let too_slow = Arc::clone(&self.slow_bodies);
-        RequestBytes { budget: self.bytes.clone(), purpose, held: AtomicUsize::new(0), too_slow }
+        RequestBytes { budgets: self.local(), purpose, held: AtomicUsize::new(0) }
     }
 
     /// Requests that were given up because their bytes did not come in time.
     pub fn slow_bodies(&self) -> u64 {
-        self.slow_bodies.load(Ordering::Relaxed)
+        self.budgets.state.slow_bodies.load(Ordering::Relaxed)
     }
 
     /// Lets a client's command of this size in.
@@ -314,7 +188,7 @@ impl Admission {
     /// # Errors
     /// [`GatewayError::Overloaded`], [`GatewayError::ShuttingDown`].
     pub fn admit(
-        self: &Arc<Self>,
+        &self,
         bytes: usize,
         session: &Budget,
         purpose: Purpose,
@@ -323,18 +197,20 @@ impl Admission {
             return Err(GatewayError::ShuttingDown);
         }
         let session = session.take(1, purpose)?;
-        self.in_flight.claim(1, purpose)?;
-        self.bytes.claim(bytes, purpose).inspect_err(|_| self.in_flight.release(1))?;
-        Ok(Permits { admission: Arc::clone(self), bytes, _session: Some(session), partition: None })
+        let budgets = self.local();
+        budgets.in_flight.claim(1, purpose)?;
+        budgets.bytes.claim(bytes, purpose).inspect_err(|_| budgets.in_flight.release(1))?;
+        Ok(Permits { budgets, bytes, _session: Some(session), partition: None })
     }
 
     /// Lets a command of the gateway itself in, whatever the limits say. Who sends such commands
     /// bounds their number: a poll or a delivery that was admitted before.
     #[must_use]
-    pub fn admit_own(self: &Arc<Self>, bytes: usize) -> Permits {
-        self.in_flight.claim_always(1);
-        self.bytes.claim_always(bytes);
-        Permits { admission: Arc::clone(self), bytes, _session: None, partition: None }
+    pub fn admit_own(&self, bytes: usize) -> Permits {
+        let budgets = self.local();
+        budgets.in_flight.claim_always(1);
+        budgets.bytes.claim_always(bytes);
+        Permits { budgets, bytes, _session: None, partition: None }
     }
 
     /// Lets a session in.
@@ -352,14 +228,14 @@ impl Admission {
     #[must_use]
     pub fn session_budget(&self) -> Budget {
         let limit = Arc::clone(&self.per_session);
-        Budget::sharing("limits.in_flight_per_session", "commands", limit, true)
+        Budget::with_reserve("limits.in_flight_per_session", "commands", limit)
     }
 
     /// The budget of a partition.
     #[must_use]
     pub fn partition_budget(&self) -> Budget {
         let limit = Arc::clone(&self.per_partition);
-        Budget::sharing("limits.in_flight_per_partition", "commands", limit, true)
+        Budget::with_reserve("limits.in_flight_per_partition", "commands", limit)
     }
 
     /// Most commands in flight to one partition.
@@ -378,19 +254,19 @@ impl Admission {
     /// The limits of the gateway as a whole.
     #[must_use]
     pub fn limits(&self) -> [LimitUse; 3] {
-        [self.in_flight.shown(), self.bytes.shown(), self.sessions.shown()]
+        [self.budgets.in_flight.shown(), self.budgets.bytes.shown(), self.sessions.shown()]
     }
 
     /// Commands in flight.
     #[must_use]
     pub fn in_flight(&self) -> usize {
-        self.in_flight.used()
+        self.budgets.in_flight.used()
     }
 
     /// Bytes of the commands in flight.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.bytes.used()
+        self.budgets.bytes.used()
     }
 
     /// Open sessions.
@@ -401,13 +277,13 @@ impl Admission {
 
     /// Refuses everything from now on.
     pub fn stop(&self) {
-        self.stopping.store(true, Ordering::Release);
+        self.budgets.state.stopping.store(true, Ordering::Release);
     }
 
     /// Whether everything is refused.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::Acquire)
+        self.budgets.is_stopping()
     }
 }
 
@@ -415,11 +291,12 @@ impl Admission {
 mod tests {
     use super::*;
     use beegate_config::Config;
+    use beegate_model::CommandKind;
 
-    fn admission(change: impl FnOnce(&mut Limits)) -> Arc<Admission> {
+    fn admission(change: impl FnOnce(&mut Limits)) -> Admission {
         let mut limits = Config::defaults().limits;
         change(&mut limits);
-        Arc::new(Admission::new(&limits, Compatibility { exact: false }))
+        Admission::new(&limits, Compatibility { exact: false })
     }
 
     const ORDINARY: Purpose = Purpose::Ordinary;
@@ -433,7 +310,7 @@ mod tests {
 
     #[test]
     fn each_limit_refuses_what_is_over_it_and_frees_what_ends() {
-        let session = |a: &Arc<Admission>| a.session_budget();
+        let session = |a: &Admission| a.session_budget();
         let tight = admission(|l| l.in_flight = 1);
         let first = tight.admit(1, &session(&tight), ORDINARY).unwrap();
         assert_eq!(refused(tight.admit(1, &session(&tight), ORDINARY)), "limits.in_flight");

@@ -3,14 +3,14 @@
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
-use std::task::{Context, Poll};
 
-use futures::stream::{FusedStream as _, StreamExt as _};
+use arc_swap::Guard;
 use tokio::sync::oneshot;
 
 use super::admission::Permits;
 use super::dispatcher::Dispatch;
-use super::job_caller::{DeliveryReceiver, DeliverySender};
+use super::job_caller::DeliverySender;
+use super::job_deliveries::Server;
 use super::jobs::Jobs;
 use super::mailbox::Mailbox;
 use super::management::{Manage, Management};
@@ -30,13 +30,15 @@ use beegate_net::{Handlers, Membership};
 use beegate_routing::quota::Use;
 use beegate_runtime::clock::whole_millis;
 
-pub use super::admission::{LimitUse, Purpose, RequestBytes};
+pub use super::admission::RequestBytes;
+pub use super::budget::{LimitUse, Purpose};
 pub use super::client::SessionInfo;
 pub use super::delivery::{
     ActivatedJob, Delivered, JobDelivery, OnDelivered, OnTaken, OnUnconfirmed, Recall, Returned,
     Unconfirmed,
 };
 pub use super::fleet::{FleetDoor, Leaving, Listeners};
+pub use super::job_deliveries::JobDeliveries;
 pub use super::spawner::{Place, ServingThread};
 pub use super::start::Shutdown;
 pub use super::supervise::Fatal;
@@ -187,10 +189,10 @@ impl Gateway {
         result.await.unwrap_or(Err(ManagementError::Interrupted))
     }
 
-    /// The cluster as of now.
+    /// The cluster as of now. A short look writes nothing that threads share.
     #[must_use]
-    pub fn view(&self) -> Arc<ClusterView> {
-        self.path.shared.view_owned()
+    pub fn view(&self) -> Guard<Arc<ClusterView>> {
+        self.path.shared.view()
     }
 
     /// Calls `listener` after each change of the cluster. It must only pass the news on.
@@ -432,15 +434,13 @@ impl SessionHandle {
     /// Polls for jobs. The stream ends when the poll is complete.
     #[must_use]
     pub fn activate_jobs(&self, poll: ActivateJobs) -> JobDeliveries {
-        let SessionState { polls, open_polls, .. } = &*self.inner.state;
+        let SessionState { polls, open_polls, thread, .. } = &*self.inner.state;
         polls.fetch_add(1, Relaxed);
         let poll = self.limited(poll);
         let tenants = poll.tenant_ids.iter().map(String::as_str);
         let held = self.quota(Wanted::Work(Use::Call), tenants);
-        let counts = [open_polls, &self.inner.gateway.path.shared.usage().polls];
-        self.deliveries(DELIVERIES_MAX, counts, held, Jobs::poll_given_up, |jobs, to| {
-            jobs.activate(poll, to)
-        })
+        let counts = [open_polls, self.inner.gateway.path.shared.usage().polls.local()];
+        self.deliveries(DELIVERIES_MAX, counts, held, |jobs, to| jobs.activate(poll, *thread, to))
     }
 
     /// Registers a stream of pushed jobs. It ends when it is dropped.
@@ -452,9 +452,7 @@ impl SessionHandle {
         let held = self.quota(Wanted::Work(Use::Stream), tenants);
         let counts = [open_streams, &self.inner.gateway.path.shared.usage().streams];
         let window = self.inner.gateway.path.shared.config().limits.pushed_jobs;
-        self.deliveries(window, counts, held, Jobs::stream_given_up, |jobs, to| {
-            jobs.stream(stream, to)
-        })
+        self.deliveries(window, counts, held, |jobs, to| jobs.stream(stream, to))
     }
 
     /// Lets a call in that no broker gets. It counts among its caller's until what this gives is dropped.
@@ -495,8 +493,7 @@ impl SessionHandle {
         room: usize,
         counts: [&Arc<AtomicU64>; 2],
         held: Result<Held, GatewayError>,
-        given_up: fn(&Jobs),
-        open: impl FnOnce(&Jobs, DeliverySender),
+        open: impl FnOnce(&Jobs, DeliverySender) -> Server,
     ) -> JobDeliveries {
         let (sender, receiver) = DeliverySender::channel(room.max(1));
         let gateway = &self.inner.gateway;
@@ -504,18 +501,14 @@ impl SessionHandle {
             Ok(_) if gateway.is_stopping() => Err(GatewayError::ShuttingDown),
             held => held,
         };
-        let held = match held {
-            Ok(held) => {
-                open(&self.path().jobs, sender);
-                held
-            }
+        let (server, _held) = match held {
+            Ok(held) => (Some(open(&self.path().jobs, sender)), held),
             Err(error) => {
                 sender.fail(error);
-                Held::default()
+                (None, Held::default())
             }
         };
-        let path = Arc::clone(self.path());
-        JobDeliveries { receiver, path, given_up, _open: counts.map(Open::count), _held: held }
+        JobDeliveries { receiver, server, _open: counts.map(Open::count), _held }
     }
 
     /// Lets a command in, with what it holds of quotas and limits until it is answered.
@@ -552,45 +545,4 @@ impl SessionHandle {
 #[derive(Debug)]
 pub struct OpenCall {
     _held: Held,
-}
-
-/// Deliveries of one poll or stream. Ends when the poll is complete or failed.
-#[derive(Debug)]
-pub struct JobDeliveries {
-    receiver: DeliveryReceiver,
-    path: Arc<DataPath>,
-    /// Tells the actor that serves it.
-    given_up: fn(&Jobs),
-    /// One of a session's open polls or streams, and of all.
-    _open: [Open; 2],
-    _held: Held,
-}
-
-impl JobDeliveries {
-    /// The next delivery; `None` when the poll is complete.
-    pub async fn next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
-        self.receiver.next().await.map(|delivery| *delivery)
-    }
-
-    /// The same for who polls.
-    pub fn poll_next(
-        &mut self,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
-        self.receiver.poll_next_unpin(cx).map(|next| next.map(|delivery| *delivery))
-    }
-
-    /// The next delivery, if it is there already.
-    pub fn try_next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
-        self.receiver.try_recv().ok().map(|delivery| *delivery)
-    }
-}
-
-impl Drop for JobDeliveries {
-    fn drop(&mut self) {
-        if !self.receiver.is_terminated() {
-            self.receiver.close();
-            (self.given_up)(&self.path.jobs);
-        }
-    }
 }

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::activation::{self, Activate, GiveBack, JobsAvailable};
-use super::job_caller::{CallerLeft, DeliverySender, JobCaller};
-use super::job_stream::{self, Open, Pushed, Recreate};
+use super::job_caller::{DeliverySender, JobCaller};
+use super::job_deliveries::Server;
+use super::job_stream::{self, Open, Recreate};
 use super::shared::{Retire, Shared};
 use super::submitter::Submitter;
 use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
@@ -77,7 +78,7 @@ impl Jobs {
 
     /// Takes a job that a broker pushes.
     pub fn push(&self, message: Message, responder: Responder) {
-        self.streams.of_push(&message.payload).send(Pushed { payload: message.payload, responder });
+        self.streams.push(&message.payload, responder);
     }
 
     /// Clients with a job stream. A moment behind while streams are opened.
@@ -101,23 +102,18 @@ impl Jobs {
         self.streams.all().for_each(|one| one.send(retire));
     }
 
-    pub(super) fn poll_given_up(&self) {
-        self.activation.all().for_each(|one| one.send(CallerLeft));
-    }
-
-    pub(super) fn stream_given_up(&self) {
-        self.streams.all().for_each(|one| one.send(CallerLeft));
-    }
-
-    /// Begins a poll for jobs. It is over when the sender is dropped, given up when it is closed.
-    pub(super) fn activate(&self, poll: ActivateJobs, deliveries: DeliverySender) {
-        let caller = JobCaller::new(deliveries, activation::KIND);
-        self.activation.of(&poll.job_type).send(Activate { poll, caller });
+    /// Begins a poll of a client on this data thread. It is over when the sender is dropped, given up when it is
+    /// closed.
+    pub(super) fn activate(&self, poll: ActivateJobs, thread: usize, to: DeliverySender) -> Server {
+        let actor = self.activation.of(&poll.job_type);
+        actor.send(Activate { poll, thread, caller: JobCaller::new(to, activation::KIND) });
+        Server::Activation(actor.clone())
     }
 
     /// Opens a stream of pushed jobs. It is over when the sender is closed.
-    pub(super) fn stream(&self, stream: StreamJobs, deliveries: DeliverySender) {
-        let caller = JobCaller::new(deliveries, job_stream::KIND);
-        self.streams.of(&stream.job_type).send(Open { stream, caller });
+    pub(super) fn stream(&self, stream: StreamJobs, to: DeliverySender) -> Server {
+        let actor = self.streams.of(&stream.job_type);
+        actor.send(Open { stream, caller: JobCaller::new(to, job_stream::KIND) });
+        Server::Streams(actor.clone())
     }
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use actix::{Actor, ActorContext, Context, Handler, Supervised};
 use serde_json::{Value, json};
 
-use super::admission::{Budget, Permit};
+use super::budget::{Budget, Permit};
 use super::cell::Observe;
 pub use super::client::SessionInfo;
 use super::mailbox::{Mail, Mailbox};

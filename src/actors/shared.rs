@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 
-use super::admission::{Admission, Budget};
+use super::admission::Admission;
+use super::budget::Budget;
 use super::cell::{ActorCell, Observe, Registry};
 use super::queue_time::QueueRefusals;
 use super::quotas::Quotas;
@@ -91,7 +92,7 @@ struct Common {
     journal: Arc<Journal>,
     spawner: Spawner,
     registry: Registry,
-    admission: Arc<Admission>,
+    admission: Admission,
     usage: Usage,
     quotas: Arc<Quotas>,
     queue_refusals: Arc<QueueRefusals>,
@@ -114,7 +115,7 @@ impl Shared {
         let clock = Clock::system();
         let journal = Journal::new(&config, clock);
         metrics.add(Arc::<Journal>::clone(&journal));
-        let admission = Arc::new(Admission::new(&config.limits, config.compatibility));
+        let admission = Admission::new(&config.limits, config.compatibility);
         let quotas = Arc::new(Quotas::new(&config));
         metrics.add(Arc::<Quotas>::clone(&quotas));
         let queue_refusals = Arc::new(QueueRefusals::default());
@@ -243,15 +244,15 @@ impl Shared {
 
     /// The limits.
     #[must_use]
-    pub fn admission(&self) -> &Arc<Admission> {
+    pub fn admission(&self) -> &Admission {
         &self.inner.common.admission
     }
 
-    /// What may be in flight to a partition.
+    /// What may be in flight to a partition, with a stock for one thread.
     #[must_use]
     pub(super) fn partition_budget(&self, id: PartitionId) -> Budget {
         let mut budgets = self.inner.budgets.lock().unwrap_or_else(PoisonError::into_inner);
-        budgets.entry(id).or_insert_with(|| self.admission().partition_budget()).clone()
+        budgets.entry(id).or_insert_with(|| self.admission().partition_budget()).with_stock()
     }
 
     /// What clients hold open.

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
-use super::admission::{Budget, Permits, Purpose};
+use super::admission::Permits;
+use super::budget::{Budget, Purpose};
 use beegate_error::GatewayError;
 use beegate_model::{BrokerId, ClusterView, Command, Course, Millis, PartitionId, Reply};
 use beegate_routing::{Candidates, Next, Throttle, after_failure, versions};
@@ -27,7 +28,7 @@ pub type Answered = (CommandResult, Course);
 pub enum ReplyTo {
     /// To a frontend that waits, or gave up waiting.
     Caller(oneshot::Sender<Answered>),
-    /// To an actor; always called. It must only pass the answer on: it runs within a connection.
+    /// To an actor; always called. It must not block or panic: it runs within a connection.
     Callback(Box<dyn FnOnce(CommandResult) + Send>),
 }
 
@@ -291,7 +292,7 @@ impl Drop for Ticket {
         if self.0.reply.is_none() {
             return;
         }
-        let stopping = self.0.permits.as_ref().is_some_and(|p| p.admission.is_stopping());
+        let stopping = self.0.permits.as_ref().is_some_and(Permits::is_stopping);
         // Its connection may have written it.
         let partition = (self.0.holder == Holder::LeaderConnection).then_some(self.0.partition);
         self.give(Err(match (stopping, partition) {

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use beegate_metrics::PerThread;
+
 /// One of something that is open, until it is dropped.
 #[derive(Debug)]
 pub struct Open(Arc<AtomicU64>);
@@ -29,15 +31,15 @@ impl Drop for Open {
     }
 }
 
-/// Totals over all sessions. Clones count together.
-#[derive(Clone, Debug, Default)]
+/// Totals over all sessions.
+#[derive(Debug, Default)]
 pub struct Usage {
     /// gRPC connections.
     pub connections: Arc<AtomicU64>,
     /// Those of them that were told to go.
     pub leaving: Arc<AtomicU64>,
     /// ActivateJobs calls that are not answered yet.
-    pub polls: Arc<AtomicU64>,
+    pub polls: PerThread<Arc<AtomicU64>>,
     /// Job streams.
     pub streams: Arc<AtomicU64>,
 }

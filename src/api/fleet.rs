@@ -1,7 +1,7 @@
 //! What clients are told of the fleet; the same on REST, gRPC and the admin port.
 
+use std::borrow::Cow;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -164,19 +164,19 @@ impl Fleet {
 
     /// The cluster as Topology shows it to this client: with the addresses of brokers, or of the
     /// gateways to use instead.
-    pub(crate) fn topology(
+    pub(crate) fn topology<'v>(
         &self,
         frontend: Frontend,
         peer: Option<SocketAddr>,
-        cluster: Arc<ClusterView>,
-    ) -> Arc<ClusterView> {
+        cluster: &'v ClusterView,
+    ) -> Cow<'v, ClusterView> {
         if self.topology == TopologyAddresses::Brokers {
-            return cluster;
+            return Cow::Borrowed(cluster);
         }
         let view = self.door.view();
         let question = Question::default().from(peer);
         let mapping = self.door.broker_mapping(&question.client);
-        let mut shown = ClusterView::clone(&cluster);
+        let mut shown = cluster.clone();
         for broker in &mut shown.brokers {
             let mapped = mapping.iter().find(|(id, _)| *id == broker.id);
             let member = match self.internal {
@@ -188,7 +188,7 @@ impl Fleet {
             let rest = frontend == Frontend::Rest && !told.rest.is_empty();
             broker.command_address.clone_from(if rest { &told.rest } else { &told.grpc });
         }
-        Arc::new(shown)
+        Cow::Owned(shown)
     }
 }
 

@@ -4,6 +4,7 @@
 //! port may ask for the end. A gateway that leaves never comes back.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use tokio::sync::watch;
@@ -53,13 +54,20 @@ struct Life {
 
 /// The phase, shared by whoever starts and stops the gateway and whoever reports it.
 #[derive(Clone, Debug)]
-pub struct Lifecycle(Arc<watch::Sender<Life>>);
+pub struct Lifecycle(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    life: watch::Sender<Life>,
+    /// Each request asks, and a look at `life` takes a lock.
+    leaving: AtomicBool,
+}
 
 impl Default for Lifecycle {
     fn default() -> Self {
         let phase = Phase::Starting;
         let life = Life { phase, since: Instant::now(), cause: None, asked_by: None };
-        Self(Arc::new(watch::Sender::new(life)))
+        Self(Arc::new(Inner { life: watch::Sender::new(life), leaving: AtomicBool::new(false) }))
     }
 }
 
@@ -80,9 +88,10 @@ impl Lifecycle {
     }
 
     fn move_to(&self, phase: Phase, cause: Option<&str>) {
-        self.0.send_if_modified(|life| {
+        self.0.life.send_if_modified(|life| {
             let forward = life.phase < phase;
             if forward {
+                self.0.leaving.store(phase.is_leaving(), Ordering::Release);
                 life.phase = phase;
                 life.since = Instant::now();
                 life.cause = life.cause.take().or_else(|| cause.map(str::to_owned));
@@ -93,7 +102,7 @@ impl Lifecycle {
 
     /// Asks for the end; `false` when it was asked for or has begun before.
     pub fn ask_to_leave(&self, asked_by: &str) -> bool {
-        self.0.send_if_modified(|life| {
+        self.0.life.send_if_modified(|life| {
             let first = life.asked_by.is_none() && !life.phase.is_leaving();
             if first {
                 life.asked_by = Some(asked_by.to_owned());
@@ -104,7 +113,7 @@ impl Lifecycle {
 
     /// Resolves when somebody asked for the end, with who it was.
     pub async fn asked_to_leave(&self) -> String {
-        let mut changes = self.0.subscribe();
+        let mut changes = self.0.life.subscribe();
         let asked = changes.wait_for(|life| life.asked_by.is_some()).await;
         // The sender lives as long as `self`.
         asked.ok().and_then(|life| life.asked_by.clone()).unwrap_or_default()
@@ -112,7 +121,7 @@ impl Lifecycle {
 
     /// Resolves when it takes no more connections, and its clients must go.
     pub async fn drains(&self) {
-        let mut changes = self.0.subscribe();
+        let mut changes = self.0.life.subscribe();
         // The sender lives as long as `self`.
         drop(changes.wait_for(|life| life.phase >= Phase::Draining).await);
     }
@@ -120,19 +129,25 @@ impl Lifecycle {
     /// The phase.
     #[must_use]
     pub fn phase(&self) -> Phase {
-        self.0.borrow().phase
+        self.0.life.borrow().phase
+    }
+
+    /// Whether the end has begun.
+    #[must_use]
+    pub fn is_leaving(&self) -> bool {
+        self.0.leaving.load(Ordering::Acquire)
     }
 
     /// When the phase began.
     #[must_use]
     pub fn since(&self) -> Instant {
-        self.0.borrow().since
+        self.0.life.borrow().since
     }
 
     /// Why it leaves.
     #[must_use]
     pub fn cause(&self) -> Option<String> {
-        self.0.borrow().cause.clone()
+        self.0.life.borrow().cause.clone()
     }
 }
 
@@ -145,8 +160,10 @@ mod tests {
         let lifecycle = Lifecycle::default();
         assert_eq!(lifecycle.phase(), Phase::Starting);
         lifecycle.started();
-        assert!(!lifecycle.phase().is_leaving());
+        assert!(!lifecycle.is_leaving());
         lifecycle.announce("SIGTERM");
+        lifecycle.started();
+        assert!(lifecycle.is_leaving());
         lifecycle.drain("other");
         lifecycle.started();
         assert_eq!(

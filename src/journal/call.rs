@@ -8,13 +8,15 @@ use std::cell::RefCell;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use super::Journal;
 use super::entry::{About, Client, Entry, Note, Operation, Status};
+use super::sinks::Sinks;
 use super::text::Short;
 use super::trace::Trace;
+use beegate_metrics::Local;
 use beegate_model::{Frontend, Millis};
 use beegate_runtime::clock::instant;
 
@@ -72,10 +74,17 @@ pub fn tenant(name: &str) {
     });
 }
 
+/// What the calls of one thread hold of the journal.
+#[derive(Debug)]
+pub(super) struct Writer {
+    pub sinks: Arc<Sinks>,
+    pub calls: AtomicU64,
+}
+
 /// See the module.
 #[derive(Debug)]
 pub struct Call {
-    journal: Arc<Journal>,
+    writer: Local<Writer>,
     /// With the thread while a future of the call is polled.
     entry: Option<Box<Entry>>,
     began: Instant,
@@ -84,22 +93,22 @@ pub struct Call {
 
 impl Call {
     pub(super) fn new(
-        journal: Arc<Journal>,
+        writer: Local<Writer>,
         client: Arc<Client>,
         frontend: Frontend,
         operation: Operation,
         headers: Headers<'_>,
     ) -> Self {
-        let began = instant();
+        let (sinks, began) = (&writer.sinks, instant());
         let agent = client.other_agent(headers.user_agent);
         client.forwards(headers.forwarded_for);
         let trace = headers.traceparent.and_then(Trace::parse);
-        let trace = journal.recorded(trace);
-        let traced = trace.is_some_and(|trace| trace.sampled) && journal.records();
+        let trace = sinks.recorded(trace);
+        let traced = trace.is_some_and(|trace| trace.sampled) && sinks.records();
         let note = Note {
             operation,
             traced_since: traced.then_some(began),
-            wants_payload: journal.wants_payloads(),
+            wants_payload: sinks.taps.want_payloads(),
             ..Note::default()
         };
         let state = headers.tracestate.filter(|_| traced && headers.traceparent.is_some());
@@ -118,7 +127,7 @@ impl Call {
             total: Duration::ZERO,
             response_bytes: 0,
         };
-        Self { journal, entry: Some(Box::new(entry)), began, ended: false }
+        Self { writer, entry: Some(Box::new(entry)), began, ended: false }
     }
 
     /// Runs a future that serves this call.
@@ -148,10 +157,11 @@ impl Call {
     fn finish(&mut self, status: Status) {
         self.ended = true;
         let total = instant().saturating_duration_since(self.began);
-        let time = self.journal.clock().at(self.began);
+        let time = self.writer.sinks.clock.at(self.began);
         let Some(entry) = &mut self.entry else { return };
         (entry.status, entry.total, entry.time) = (status, total, time);
-        self.journal.ended(entry);
+        self.writer.calls.fetch_add(1, Relaxed);
+        self.writer.sinks.ended(entry);
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use super::*;
 use beegate_model::Key;
@@ -44,7 +45,7 @@ fn a_call_leaves_one_entry_however_it_ends() {
     let statuses: Vec<_> = entries.iter().map(|entry| entry.status).collect();
     assert_eq!(statuses, [Status::Cancelled, Status::Grpc(5)]);
     assert_eq!((entries[1].response_bytes, entries[1].user_agent()), (12, Some("test")));
-    assert!((journal.clock.now() - entries[1].time).0 < 10_000);
+    assert!((journal.clock().now() - entries[1].time).0 < 10_000);
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! gRPC calls in the families of the JVM gateway (monitoring §4): how many, how long, how they ended.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use super::histogram::{Bounds, Histogram};
-use super::{Exposition, Kind, Source};
+use super::histogram::{Bounds, Distribution, Histogram};
+use super::{Exposition, Kind, Local, PerThread, Source};
 
 /// Bounds of the latency, as text and in microseconds.
 const BOUNDS: Bounds = &[
@@ -79,7 +79,7 @@ pub struct Rpc {
 /// Numbers of all rpcs: one row each, and a series for each status that occurred.
 #[derive(Debug)]
 pub struct GrpcMetrics {
-    rows: Vec<Arc<Row>>,
+    rows: Vec<Row>,
     /// Of each row. Few have the same length, so a search is quicker than a hash.
     paths: Vec<String>,
     unknown: AtomicU64,
@@ -88,17 +88,35 @@ pub struct GrpcMetrics {
 #[derive(Debug)]
 struct Row {
     rpc: Rpc,
+    counts: PerThread<Counts>,
+}
+
+#[derive(Debug)]
+struct Counts {
+    streams: bool,
     started: AtomicU64,
-    handled: [AtomicU64; CODES.len()],
-    latency: OnceLock<Histogram>,
     sent: AtomicU64,
+    handled: [AtomicU64; CODES.len()],
+    latency: Histogram,
+}
+
+impl Counts {
+    fn new(rpc: &Rpc) -> Self {
+        Self {
+            streams: rpc.streams != Streams::None,
+            started: AtomicU64::new(0),
+            sent: AtomicU64::new(0),
+            handled: Default::default(),
+            latency: Histogram::new(BOUNDS),
+        }
+    }
 }
 
 /// A call on its way. Dropped without an end, its client went away, which the JVM gateway does not
 /// count either.
 #[derive(Debug)]
 pub struct RunningCall {
-    row: Arc<Row>,
+    counts: Local<Counts>,
     began: Instant,
 }
 
@@ -106,21 +124,21 @@ impl RunningCall {
     /// The call ended with this status code.
     pub fn end(self, code: u8) {
         let place = if usize::from(code) < CODES.len() { usize::from(code) } else { 2 };
-        if let Some(count) = self.row.handled.get(place) {
+        if let Some(count) = self.counts.handled.get(place) {
             count.fetch_add(1, Relaxed);
         }
-        self.row.latency.get_or_init(|| Histogram::new(BOUNDS)).observe(self.began.elapsed());
+        self.counts.latency.observe(self.began.elapsed());
     }
 
     /// Whether its messages are counted.
     #[must_use]
     pub fn streams(&self) -> bool {
-        self.row.rpc.streams != Streams::None
+        self.counts.streams
     }
 
     /// Messages were sent.
     pub fn sent(&self, messages: u64) {
-        self.row.sent.fetch_add(messages, Relaxed);
+        self.counts.sent.fetch_add(messages, Relaxed);
     }
 }
 
@@ -129,15 +147,7 @@ impl GrpcMetrics {
     #[must_use]
     pub fn new(rpcs: Vec<Rpc>) -> Self {
         let paths = rpcs.iter().map(|rpc| format!("/{}/{}", rpc.service, rpc.method)).collect();
-        let row = |rpc| {
-            Arc::new(Row {
-                rpc,
-                started: AtomicU64::new(0),
-                handled: Default::default(),
-                latency: OnceLock::new(),
-                sent: AtomicU64::new(0),
-            })
-        };
+        let row = |rpc| Row { rpc, counts: PerThread::default() };
         Self { rows: rpcs.into_iter().map(row).collect(), paths, unknown: AtomicU64::new(0) }
     }
 
@@ -149,12 +159,13 @@ impl GrpcMetrics {
             self.unknown.fetch_add(1, Relaxed);
             return None;
         };
-        row.started.fetch_add(1, Relaxed);
-        Some(RunningCall { row: Arc::clone(row), began: Instant::now() })
+        let counts = row.counts.local_or(|| Counts::new(&row.rpc));
+        counts.started.fetch_add(1, Relaxed);
+        Some(RunningCall { counts: Arc::clone(counts), began: Instant::now() })
     }
 
     fn each(&self, out: &mut Exposition, show: impl Fn(&Row, &[(&str, &str)], &mut Exposition)) {
-        for row in self.rows.iter().filter(|row| row.started.load(Relaxed) > 0) {
+        for row in self.rows.iter().filter(|row| row.counts.iter().next().is_some()) {
             let labels = [
                 ("grpc_type", row.rpc.streams.label()),
                 ("grpc_service", row.rpc.service.as_str()),
@@ -170,15 +181,15 @@ impl Source for GrpcMetrics {
         const STARTED: &str = "grpc_server_started_total";
         out.family(STARTED, Kind::Counter, "Total number of RPCs started on the server.");
         self.each(out, |row, labels, out| {
-            out.sample(STARTED, labels, row.started.load(Relaxed));
+            out.sample(STARTED, labels, row.counts.sum(|counts| &counts.started));
         });
         const HANDLED: &str = "grpc_server_handled_total";
         let help =
             "Total number of RPCs completed on the server, regardless of success or failure.";
         out.family(HANDLED, Kind::Counter, help);
         self.each(out, |row, labels, out| {
-            for (code, count) in CODES.iter().zip(&row.handled) {
-                let count = count.load(Relaxed);
+            for (place, code) in CODES.iter().enumerate() {
+                let count = row.counts.sum(|counts| &counts.handled[place]);
                 if count > 0 {
                     let code = [("code", *code), ("grpc_code", *code)];
                     out.sample(HANDLED, &[labels, &code].concat(), count);
@@ -189,7 +200,8 @@ impl Source for GrpcMetrics {
         let help = "Response latency (seconds) of gRPC that had been application-level handled.";
         out.family(LATENCY, Kind::Histogram, help);
         self.each(out, |row, labels, out| {
-            if let Some(latency) = row.latency.get() {
+            let latency = Distribution::of(row.counts.iter().map(|counts| &counts.latency));
+            if let Some(latency) = latency.filter(|latency| latency.count() > 0) {
                 latency.expose(out, LATENCY, labels);
             }
         });
@@ -197,7 +209,7 @@ impl Source for GrpcMetrics {
         out.family(SENT, Kind::Counter, "Total number of stream messages sent by the server.");
         self.each(out, |row, labels, out| {
             if row.rpc.streams != Streams::None {
-                out.sample(SENT, labels, row.sent.load(Relaxed));
+                out.sample(SENT, labels, row.counts.sum(|counts| &counts.sent));
             }
         });
         const UNKNOWN: &str = "beegate_grpc_unknown_calls_total";
@@ -209,6 +221,7 @@ impl Source for GrpcMetrics {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::per_thread::on_two_threads;
 
     #[test]
     fn calls_count_when_they_start_and_when_the_server_ends_them() {
@@ -222,7 +235,7 @@ mod tests {
             rpc("B", Streams::Server),
             rpc("C", Streams::Both),
         ]);
-        metrics.begin("/s.S/A").expect("known").end(8);
+        on_two_threads(|| metrics.begin("/s.S/A").expect("known").end(8));
         drop(metrics.begin("/s.S/A"));
         let call = metrics.begin("/s.S/B").expect("known");
         call.sent(3);
@@ -235,9 +248,9 @@ mod tests {
         let b = "grpc_type=\"SERVER_STREAMING\",grpc_service=\"s.S\",grpc_method=\"B\"";
         let exhausted = "code=\"RESOURCE_EXHAUSTED\",grpc_code=\"RESOURCE_EXHAUSTED\"";
         for line in [
-            format!("grpc_server_started_total{{{a}}} 2"),
-            format!("grpc_server_handled_total{{{a},{exhausted}}} 1"),
-            format!("grpc_server_handled_latency_seconds_count{{{a}}} 1"),
+            format!("grpc_server_started_total{{{a}}} 3"),
+            format!("grpc_server_handled_total{{{a},{exhausted}}} 2"),
+            format!("grpc_server_handled_latency_seconds_count{{{a}}} 2"),
             format!("grpc_server_handled_total{{{b},code=\"UNKNOWN\",grpc_code=\"UNKNOWN\"}} 1"),
             format!("grpc_server_msg_sent_total{{{b}}} 3"),
             "beegate_grpc_unknown_calls_total 2".to_owned(),

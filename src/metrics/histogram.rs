@@ -26,12 +26,14 @@ const BOUNDS: Bounds = &[
     ("10.0", 10_000_000),
 ];
 
+/// One for each bound, and one for what is above all.
+const BUCKETS_MAX: usize = BOUNDS.len() + 1;
+
 /// Counts durations by size. Observing is two relaxed additions.
 #[derive(Debug)]
 pub struct Histogram {
     bounds: Bounds,
-    /// One per bound, and one for what is above all.
-    buckets: Box<[AtomicU64]>,
+    buckets: [AtomicU64; BUCKETS_MAX],
     sum_ns: AtomicU64,
 }
 
@@ -43,10 +45,13 @@ impl Default for Histogram {
 
 impl Histogram {
     /// Nothing observed yet.
+    ///
+    /// # Panics
+    /// With more bounds than the default ones.
     #[must_use]
     pub fn new(bounds: Bounds) -> Self {
-        let buckets = std::iter::repeat_with(AtomicU64::default).take(bounds.len() + 1).collect();
-        Self { bounds, buckets, sum_ns: AtomicU64::new(0) }
+        assert!(bounds.len() < BUCKETS_MAX, "too many bounds");
+        Self { bounds, buckets: Default::default(), sum_ns: AtomicU64::new(0) }
     }
 
     /// Counts one duration.
@@ -66,37 +71,12 @@ impl Histogram {
         self.observe(Duration::from_millis(value));
     }
 
-    /// Number of observations.
-    #[must_use]
-    pub fn count(&self) -> u64 {
-        self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).sum()
-    }
-
     /// What was observed so far.
     #[must_use]
     pub fn distribution(&self) -> Distribution {
-        let counts = self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).collect();
+        let used = &self.buckets[..=self.bounds.len()];
+        let counts = used.iter().map(|bucket| bucket.load(Ordering::Relaxed)).collect();
         Distribution { bounds: self.bounds, counts, sum_ns: self.sum_ns.load(Ordering::Relaxed) }
-    }
-
-    /// Appends the samples of a series of the family `name`.
-    pub fn expose(&self, out: &mut Exposition, name: &str, labels: &[(&str, &str)]) {
-        let bucket_name = format!("{name}_bucket");
-        let mut labelled: Vec<(&str, &str)> = labels.to_vec();
-        labelled.push(("le", ""));
-        let last = labelled.len() - 1;
-        let bounds = self.bounds.iter().map(|(text, _)| *text).chain(["+Inf"]);
-        let mut count = 0;
-        for (bound, bucket) in bounds.zip(self.buckets.iter()) {
-            count += bucket.load(Ordering::Relaxed);
-            if let Some(label) = labelled.get_mut(last) {
-                label.1 = bound;
-            }
-            out.sample(&bucket_name, &labelled, count);
-        }
-        out.sample(&format!("{name}_count"), labels, count);
-        let seconds = Duration::from_nanos(self.sum_ns.load(Ordering::Relaxed)).as_secs_f64();
-        out.sample(&format!("{name}_sum"), labels, seconds);
     }
 }
 
@@ -115,6 +95,29 @@ impl Default for Distribution {
 }
 
 impl Distribution {
+    /// What these histograms with the same bounds hold together; nothing if there are none.
+    pub fn of<'a>(histograms: impl Iterator<Item = &'a Histogram>) -> Option<Self> {
+        histograms.map(Histogram::distribution).reduce(|mut all, one| {
+            all.add(&one);
+            all
+        })
+    }
+
+    /// Appends the samples of a series of the family `name`.
+    pub fn expose(&self, out: &mut Exposition, name: &str, labels: &[(&str, &str)]) {
+        let bucket_name = format!("{name}_bucket");
+        let mut labelled = [labels, &[("le", "")]].concat();
+        let bounds = self.bounds.iter().map(|(text, _)| *text).chain(["+Inf"]);
+        let mut count = 0;
+        for (bound, within) in bounds.zip(&self.counts) {
+            count += within;
+            labelled[labels.len()].1 = bound;
+            out.sample(&bucket_name, &labelled, count);
+        }
+        out.sample(&format!("{name}_count"), labels, count);
+        out.sample(&format!("{name}_sum"), labels, Duration::from_nanos(self.sum_ns).as_secs_f64());
+    }
+
     /// Adds what another histogram with the same bounds held.
     pub fn add(&mut self, other: &Self) {
         for (count, more) in self.counts.iter_mut().zip(&other.counts) {
@@ -155,9 +158,7 @@ impl Distribution {
         });
         below.next().flatten()
     }
-}
 
-impl Distribution {
     /// An estimate in milliseconds of what this share of the observations does not exceed: as if they
     /// were spread evenly within their bucket. Nothing without observations, or above the highest
     /// bound.
@@ -218,7 +219,7 @@ mod tests {
             histogram.observe(Duration::from_millis(millis));
         }
         let mut out = Exposition::default();
-        histogram.expose(&mut out, "h", &[("a", "b")]);
+        histogram.distribution().expose(&mut out, "h", &[("a", "b")]);
         let text = out.finish();
         let lines = [
             r#"h_bucket{a="b",le="0.005"} 1"#,

@@ -1,10 +1,11 @@
 //! REST requests: how many, how long, how they ended.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use super::{Exposition, Histogram, Kind, Source};
+use super::histogram::Distribution;
+use super::{Exposition, Histogram, Kind, PerThread, Source};
 
 /// Statuses that get a series of their own; all others share the last place.
 const STATUSES: [u16; 19] =
@@ -27,7 +28,13 @@ struct Row {
     uri: &'static str,
     /// Shown once it was asked for: there are many, and most gateways serve none of them.
     rare: bool,
-    active: AtomicI64,
+    /// Made when it is first asked for.
+    counts: OnceLock<Box<PerThread<Counts>>>,
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    active: AtomicU64,
     /// Made when the status first occurs, so that a scrape shows only what happened.
     by_status: [OnceLock<Box<Histogram>>; STATUSES.len()],
 }
@@ -35,7 +42,7 @@ struct Row {
 /// A request on its way. Dropped without an end, its client went away.
 #[derive(Debug)]
 pub struct Running<'a> {
-    row: &'a Row,
+    counts: &'a Counts,
     started: Instant,
 }
 
@@ -43,7 +50,7 @@ impl Running<'_> {
     /// The request was answered with this status.
     pub fn end(self, status: u16) {
         let place = place(&STATUSES, status);
-        if let Some(cell) = self.row.by_status.get(place) {
+        if let Some(cell) = self.counts.by_status.get(place) {
             cell.get_or_init(Box::default).observe(self.started.elapsed());
         }
     }
@@ -51,7 +58,7 @@ impl Running<'_> {
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        self.row.active.fetch_sub(1, Ordering::Relaxed);
+        self.counts.active.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -85,8 +92,7 @@ impl HttpMetrics {
             method,
             uri,
             rare,
-            active: AtomicI64::new(0),
-            by_status: Default::default(),
+            counts: OnceLock::new(),
         };
         Self {
             rows: endpoints
@@ -102,9 +108,9 @@ impl HttpMetrics {
     /// A request for the endpoint at this place begins; `None` for a place that does not exist.
     #[must_use]
     pub fn begin(&self, place: usize) -> Option<Running<'_>> {
-        let row = self.rows.get(place)?;
-        row.active.fetch_add(1, Ordering::Relaxed);
-        Some(Running { row, started: Instant::now() })
+        let counts = self.rows.get(place)?.counts.get_or_init(Box::default).local();
+        counts.active.fetch_add(1, Ordering::Relaxed);
+        Some(Running { counts, started: Instant::now() })
     }
 
     /// A request reached no endpoint.
@@ -125,24 +131,27 @@ impl Source for HttpMetrics {
         const REQUESTS: &str = "http_server_requests_seconds";
         out.family(REQUESTS, Kind::Histogram, "Duration of REST requests.");
         for row in &self.rows {
-            for (status, cell) in STATUSES.iter().zip(&row.by_status) {
-                let Some(histogram) = cell.get() else { continue };
+            let Some(counts) = row.counts.get() else { continue };
+            for (place, status) in STATUSES.iter().enumerate() {
+                let all = counts.iter().filter_map(|one| one.by_status[place].get());
+                let Some(times) = Distribution::of(all.map(Box::as_ref)) else { continue };
                 let labels = [
                     ("method", row.method),
                     ("outcome", outcome(*status)),
                     ("status", &status_text(*status)),
                     ("uri", row.uri),
                 ];
-                histogram.expose(out, REQUESTS, &labels);
+                times.expose(out, REQUESTS, &labels);
             }
         }
         const ACTIVE: &str = "http_server_requests_active";
         out.family(ACTIVE, Kind::Gauge, "REST requests that are not answered yet.");
         for row in &self.rows {
-            let active = row.active.load(Ordering::Relaxed);
-            if row.rare && active == 0 && row.by_status.iter().all(|cell| cell.get().is_none()) {
-                continue;
-            }
+            let active = match row.counts.get() {
+                Some(counts) => counts.sum(|one| &one.active),
+                None if row.rare => continue,
+                None => 0,
+            };
             out.sample(ACTIVE, &[("method", row.method), ("uri", row.uri)], active);
         }
         const UNROUTED_TOTAL: &str = "beegate_rest_unrouted_requests_total";
@@ -161,6 +170,7 @@ impl Source for HttpMetrics {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::per_thread::on_two_threads;
 
     #[test]
     fn a_request_is_active_until_it_ends_or_is_given_up() {
@@ -181,7 +191,11 @@ mod tests {
         assert!(after.contains(r#"_active{method="POST",uri="/a"} 0"#));
         let count = r#"_count{method="POST",outcome="SUCCESS",status="204",uri="/a"} 1"#;
         assert!(after.contains(count), "{after}");
-        metrics.begin(1).expect("a row").end(200);
+        on_two_threads(|| metrics.begin(1).expect("a row").end(200));
+        assert!(
+            text(&metrics)
+                .contains(r#"_count{method="GET",outcome="SUCCESS",status="200",uri="/b"} 2"#)
+        );
         assert!(text(&metrics).contains(r#"_active{method="GET",uri="/b"} 0"#));
         assert!(metrics.begin(2).is_none());
     }

@@ -1,6 +1,6 @@
 //! What is measured, and how a scrape reads it.
 //!
-//! Hot paths touch plain atomics that they hold a reference to; names and labels are only put
+//! Hot paths touch plain atomics of their own thread; sums, names and labels are only put
 //! together when somebody asks. Names are those of the JVM gateway where it has the metric, so
 //! that dashboards keep working (monitoring §4).
 
@@ -12,6 +12,7 @@ pub mod grpc;
 pub mod histogram;
 pub mod http;
 pub mod messaging;
+pub mod per_thread;
 pub mod polls;
 pub mod requests;
 pub mod text;
@@ -19,6 +20,7 @@ pub mod tls;
 pub mod xds;
 
 pub use histogram::Histogram;
+pub use per_thread::{Local, PerThread};
 pub use requests::RequestMetrics;
 pub use text::{Created, Exposition, Kind, Source};
 

@@ -4,13 +4,13 @@
 //! Whoever sends holds the row of its address and topic; one message is a few relaxed additions.
 //! Addresses are told by members of the cluster, so rows are bounded: those over the limit share one.
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use super::histogram::Bounds;
-use super::{Exposition, Histogram, Kind, Source};
+use super::histogram::{Bounds, Distribution};
+use super::{Exposition, Histogram, Kind, Local, PerThread, Source};
 
 const REQUESTS: &str = "zeebe_messaging_request_count_total";
 const RESPONSES: &str = "zeebe_messaging_response_count_total";
@@ -72,26 +72,52 @@ const OUTCOMES: [(Outcome, &str); 6] = [
 /// What one member sends to the others.
 #[derive(Debug, Default)]
 pub struct Traffic {
-    rows: Mutex<BTreeMap<(String, String), Arc<Row>>>,
-    topics: Mutex<BTreeMap<String, Arc<Histogram>>>,
+    /// By address and topic.
+    rows: Mutex<BTreeMap<(String, String), Arc<Series>>>,
+    /// Those with a histogram of their own.
+    topics: Mutex<BTreeSet<String>>,
     lookups: Arc<Lookups>,
 }
 
-/// Messages to one address about one topic.
+/// Messages of all threads to one address about one topic.
 #[derive(Debug)]
-pub struct Row {
+struct Series {
+    /// The topic in the family of latencies.
+    timed_as: String,
+    counts: PerThread<Counts>,
+}
+
+/// Where one thread counts messages to one address about one topic.
+#[derive(Clone, Debug)]
+pub struct Row(Local<Counts>);
+
+#[derive(Debug)]
+struct Counts {
     messages: AtomicU64,
     requests: AtomicU64,
-    in_flight: AtomicI64,
-    sizes: Histogram,
+    in_flight: AtomicU64,
     outcomes: [AtomicU64; OUTCOMES.len()],
-    latency: Arc<Histogram>,
+    sizes: Histogram,
+    latency: Histogram,
+}
+
+impl Default for Counts {
+    fn default() -> Self {
+        Self {
+            messages: AtomicU64::new(0),
+            requests: AtomicU64::new(0),
+            in_flight: AtomicU64::new(0),
+            outcomes: Default::default(),
+            sizes: Histogram::new(SIZE_BOUNDS),
+            latency: Histogram::default(),
+        }
+    }
 }
 
 /// A request that was sent and has no outcome yet. Dropped, nobody waits for it any more.
 #[derive(Debug)]
 pub struct Asked {
-    row: Arc<Row>,
+    row: Local<Counts>,
     began: Instant,
 }
 
@@ -115,30 +141,23 @@ impl Lookups {
 impl Traffic {
     /// The row of an address and a topic.
     #[must_use]
-    pub fn row(&self, address: &str, topic: &str) -> Arc<Row> {
+    pub fn row(&self, address: &str, topic: &str) -> Row {
         let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = (address.to_owned(), topic.to_owned());
         if rows.len() >= ROWS_MAX && !rows.contains_key(&key) {
             key = (OTHER.to_owned(), OTHER.to_owned());
         }
-        let row = || {
-            Arc::new(Row {
-                messages: AtomicU64::new(0),
-                requests: AtomicU64::new(0),
-                in_flight: AtomicI64::new(0),
-                sizes: Histogram::new(SIZE_BOUNDS),
-                outcomes: Default::default(),
-                latency: self.topic(topic),
-            })
-        };
-        Arc::clone(rows.entry(key).or_insert_with(row))
+        let series =
+            || Arc::new(Series { timed_as: self.timed_as(topic), counts: PerThread::default() });
+        Row(Arc::clone(rows.entry(key).or_insert_with(series).counts.local()))
     }
 
-    fn topic(&self, topic: &str) -> Arc<Histogram> {
+    fn timed_as(&self, topic: &str) -> String {
         let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
-        let full = topics.len() >= TOPICS_MAX && !topics.contains_key(topic);
-        let topic = if full { OTHER } else { topic };
-        Arc::clone(topics.entry(topic.to_owned()).or_default())
+        if topics.len() < TOPICS_MAX {
+            topics.insert(topic.to_owned());
+        }
+        if topics.contains(topic) { topic } else { OTHER }.to_owned()
     }
 
     /// Where questions for names are counted.
@@ -151,17 +170,17 @@ impl Traffic {
 impl Row {
     /// A message of this many bytes was sent that nobody answers.
     pub fn told(&self, bytes: usize) {
-        self.messages.fetch_add(1, Relaxed);
-        self.sizes.observe_thousandths(bytes as u64);
+        self.0.messages.fetch_add(1, Relaxed);
+        self.0.sizes.observe_thousandths(bytes as u64);
     }
 
     /// A request of this many bytes was sent at this moment.
     #[must_use]
-    pub fn asked(self: &Arc<Self>, bytes: usize, now: Instant) -> Asked {
-        self.requests.fetch_add(1, Relaxed);
-        self.in_flight.fetch_add(1, Relaxed);
-        self.sizes.observe_thousandths(bytes as u64);
-        Asked { row: Arc::clone(self), began: now }
+    pub fn asked(&self, bytes: usize, now: Instant) -> Asked {
+        self.0.requests.fetch_add(1, Relaxed);
+        self.0.in_flight.fetch_add(1, Relaxed);
+        self.0.sizes.observe_thousandths(bytes as u64);
+        Asked { row: Arc::clone(&self.0), began: now }
     }
 }
 
@@ -185,44 +204,47 @@ impl Drop for Asked {
 impl Source for Traffic {
     fn expose(&self, out: &mut Exposition) {
         let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let labels = |(address, topic): &(String, String)| {
-            [("address", address.clone()), ("topic", topic.clone())]
-        };
+        let rows = rows.iter().map(|((address, topic), series)| {
+            ([("address", address.as_str()), ("topic", topic.as_str())], series)
+        });
         out.family(REQUESTS, Kind::Counter, "Number of requests sent to an address.");
-        for (key, row) in &rows {
-            let [address, topic] = &labels(key);
-            for (kind, count) in [("REQ_RESP", &row.requests), ("MESSAGE", &row.messages)] {
-                let count = count.load(Relaxed);
+        for ([address, topic], series) in rows.clone() {
+            let requests = series.counts.sum(|one| &one.requests);
+            let messages = series.counts.sum(|one| &one.messages);
+            for (kind, count) in [("REQ_RESP", requests), ("MESSAGE", messages)] {
                 if count > 0 {
-                    let all = [("type", kind), (address.0, &address.1), (topic.0, &topic.1)];
-                    out.sample(REQUESTS, &all, count);
+                    out.sample(REQUESTS, &[("type", kind), address, topic], count);
                 }
             }
         }
         out.family(RESPONSES, Kind::Counter, "Number of responses received, by outcome.");
-        for (key, row) in &rows {
-            let [address, topic] = &labels(key);
-            for ((_, outcome), count) in OUTCOMES.iter().zip(&row.outcomes) {
-                let count = count.load(Relaxed);
+        for ([address, topic], series) in rows.clone() {
+            for (place, (_, outcome)) in OUTCOMES.iter().enumerate() {
+                let count = series.counts.sum(|one| &one.outcomes[place]);
                 if count > 0 {
-                    let all =
-                        [(address.0, &*address.1), (topic.0, &*topic.1), ("outcome", outcome)];
-                    out.sample(RESPONSES, &all, count);
+                    out.sample(RESPONSES, &[address, topic, ("outcome", outcome)], count);
                 }
             }
         }
         out.family(IN_FLIGHT, Kind::Gauge, "Requests that have no response yet.");
-        for (key, row) in rows.iter().filter(|(_, row)| row.requests.load(Relaxed) > 0) {
-            let [address, topic] = &labels(key);
-            let all = [(address.0, &*address.1), (topic.0, &*topic.1)];
-            out.sample(IN_FLIGHT, &all, row.in_flight.load(Relaxed));
+        for (labels, series) in rows.clone() {
+            if series.counts.sum(|one| &one.requests) > 0 {
+                out.sample(IN_FLIGHT, &labels, series.counts.sum(|one| &one.in_flight));
+            }
         }
         out.family(SIZES, Kind::Histogram, "Size of the requests sent, in thousands of bytes.");
-        for (key, row) in rows.iter().filter(|(_, row)| row.sizes.count() > 0) {
-            let [address, topic] = &labels(key);
-            row.sizes.expose(out, SIZES, &[(address.0, &*address.1), (topic.0, &*topic.1)]);
+        for (labels, series) in rows.clone() {
+            let sizes = Distribution::of(series.counts.iter().map(|one| &one.sizes));
+            if let Some(sizes) = sizes.filter(|sizes| sizes.count() > 0) {
+                sizes.expose(out, SIZES, &labels);
+            }
         }
-        let topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut topics = BTreeMap::<&str, Distribution>::new();
+        for (_, series) in rows {
+            for one in series.counts.iter() {
+                topics.entry(&series.timed_as).or_default().add(&one.latency.distribution());
+            }
+        }
         out.family(LATENCY, Kind::Histogram, "Time that a response to a request took.");
         for (topic, latency) in topics.iter().filter(|(_, latency)| latency.count() > 0) {
             latency.expose(out, LATENCY, &[("topic", topic)]);
@@ -249,6 +271,24 @@ mod tests {
         let mut out = Exposition::default();
         traffic.expose(&mut out);
         out.finish()
+    }
+
+    #[test]
+    fn threads_count_together_and_latencies_are_of_all_addresses() {
+        let (traffic, now) = (Traffic::default(), Instant::now());
+        crate::per_thread::on_two_threads(|| {
+            for address in ["a:1", "b:1"] {
+                traffic.row(address, "t").asked(10, now).ended(Outcome::Success, now);
+            }
+        });
+        for line in [
+            format!(r#"{REQUESTS}{{type="REQ_RESP",address="a:1",topic="t"}} 2"#),
+            format!(r#"{RESPONSES}{{address="b:1",topic="t",outcome="SUCCESS"}} 2"#),
+            format!(r#"{SIZES}_count{{address="a:1",topic="t"}} 2"#),
+            format!(r#"{LATENCY}_count{{topic="t"}} 4"#),
+        ] {
+            assert!(text(&traffic).lines().any(|found| found == line), "{line}");
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::{Exposition, Kind, Source};
+use super::{Exposition, Kind, Local, PerThread, Source};
 
 const QUEUED: &str = "zeebe_long_polling_queued_current";
 /// Job types with a series of their own.
@@ -18,16 +18,18 @@ const OTHER: &str = "other";
 /// Longest label, in characters.
 const LABEL_MAX: usize = 128;
 
-/// Counts waiting polls. Clones count together.
-#[derive(Clone, Debug, Default)]
-pub struct WaitingPolls {
-    types: Arc<Mutex<BTreeMap<String, u64>>>,
-}
+/// Counts waiting polls.
+#[derive(Debug, Default)]
+pub struct WaitingPolls(PerThread<Types>);
+
+/// The polls that entered on one thread, by job type.
+#[derive(Debug, Default)]
+struct Types(Mutex<BTreeMap<String, u64>>);
 
 /// A poll that waits, until this is dropped.
 #[derive(Debug)]
 pub struct Waits {
-    polls: WaitingPolls,
+    types: Local<Types>,
     job_type: String,
 }
 
@@ -35,19 +37,22 @@ impl WaitingPolls {
     /// A poll for jobs of this type waits.
     #[must_use]
     pub fn enter(&self, job_type: &str) -> Waits {
-        *self.types().entry(job_type.to_owned()).or_default() += 1;
-        Waits { polls: self.clone(), job_type: job_type.to_owned() }
+        let types = Arc::clone(self.0.local());
+        *types.lock().entry(job_type.to_owned()).or_default() += 1;
+        Waits { types, job_type: job_type.to_owned() }
     }
+}
 
-    fn types(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
+impl Types {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
         // The counts are whole at every moment.
-        self.types.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Waits {
     fn drop(&mut self) {
-        let mut types = self.polls.types();
+        let mut types = self.types.lock();
         let Some(count) = types.get_mut(&self.job_type) else { return };
         *count = count.saturating_sub(1);
         if *count == 0 && types.len() > KNOWN_MAX {
@@ -58,7 +63,10 @@ impl Drop for Waits {
 
 impl Source for WaitingPolls {
     fn expose(&self, out: &mut Exposition) {
-        let types = self.types().clone();
+        let mut types = BTreeMap::<String, u64>::new();
+        for (job_type, count) in self.0.iter().flat_map(|types| types.lock().clone()) {
+            *types.entry(job_type).or_default() += count;
+        }
         let mut sorted: Vec<(&String, &u64)> = types.iter().collect();
         // Most first; among equals the order of their names, so that series do not flicker.
         sorted.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
@@ -94,7 +102,9 @@ mod tests {
     #[test]
     fn polls_count_until_they_end() {
         let polls = WaitingPolls::default();
-        let (first, second) = (polls.enter("a"), polls.enter("a"));
+        let first = polls.enter("a");
+        let second = std::thread::scope(|scope| scope.spawn(|| polls.enter("a")).join().unwrap());
+        assert!(text(&polls).contains("queued_current{type=\"a\"} 2\n"));
         drop(first);
         assert!(text(&polls).contains("queued_current{type=\"a\"} 1\n"));
         drop(second);
@@ -114,6 +124,6 @@ mod tests {
         assert_eq!((counts.len(), counts.iter().sum()), (SERIES_MAX + 1, 1006));
         assert!(shown.contains("{type=\"z\"} 5\n") && shown.len() < 20_000);
         drop((waiting, busy, long));
-        assert!(polls.types().len() <= KNOWN_MAX);
+        assert!(polls.0.local().lock().len() <= KNOWN_MAX);
     }
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use super::histogram::Distribution;
-use super::{Exposition, Histogram, Kind, Source};
+use super::{Exposition, Histogram, Kind, Local, PerThread, Source};
 use beegate_error::GatewayError;
 use beegate_model::{CommandKind, ErrorCode, PartitionId};
 
@@ -19,17 +19,20 @@ const EJECTIONS: &str = "beegate_partition_ejections_total";
 /// Requests of all partitions, in the families of the JVM gateway (monitoring §4).
 #[derive(Debug, Default)]
 pub struct RequestMetrics {
-    partitions: Mutex<BTreeMap<PartitionId, Arc<PartitionRequests>>>,
+    partitions: Mutex<BTreeMap<PartitionId, Arc<Partition>>>,
 }
 
-/// Requests of one partition, held by its connection.
-#[derive(Debug)]
-pub struct PartitionRequests {
-    rows: [OnceLock<Box<Row>>; CommandKind::ALL.len()],
+#[derive(Debug, Default)]
+struct Partition {
+    rows: PerThread<Rows>,
     /// Connections that find that the leader does not answer.
     ejected: AtomicU64,
     ejections: AtomicU64,
 }
+
+/// One for each kind of command that occurred.
+#[derive(Debug)]
+struct Rows([OnceLock<Box<Row>>; CommandKind::ALL.len()]);
 
 #[derive(Debug, Default)]
 struct Row {
@@ -38,13 +41,11 @@ struct Row {
     failures: Mutex<BTreeMap<&'static str, u64>>,
 }
 
-impl RequestMetrics {
-    /// The numbers of a partition, kept for good.
-    #[must_use]
-    pub fn partition(&self, id: PartitionId) -> Arc<PartitionRequests> {
-        let mut partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(partitions.entry(id).or_default())
-    }
+/// Requests of one partition, held by its connection.
+#[derive(Clone, Debug)]
+pub struct PartitionRequests {
+    partition: Arc<Partition>,
+    rows: Local<Rows>,
 }
 
 /// Requests of one type to one partition so far.
@@ -72,29 +73,51 @@ impl RequestCounts {
 }
 
 impl RequestMetrics {
+    /// Where this thread counts for a partition. The numbers are kept for good.
+    #[must_use]
+    pub fn partition(&self, id: PartitionId) -> PartitionRequests {
+        let partition = Arc::clone(self.partitions().entry(id).or_default());
+        let rows = Arc::clone(
+            partition.rows.local_or(|| Rows([const { OnceLock::new() }; CommandKind::ALL.len()])),
+        );
+        PartitionRequests { partition, rows }
+    }
+
     /// What was counted so far, by partition and type.
     #[must_use]
     pub fn counts(&self) -> Vec<(PartitionId, Vec<RequestCounts>)> {
-        let partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let counted = |(id, requests): (PartitionId, Arc<PartitionRequests>)| {
-            let rows = requests.rows().map(|(request_type, row)| RequestCounts {
-                request_type,
-                requests: row.requests.load(Relaxed),
-                failures: row.failures.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-                latency: row.latency.distribution(),
-            });
-            (id, rows.collect())
-        };
-        partitions.into_iter().map(counted).collect()
+        let partitions = self.partitions().clone();
+        partitions.into_iter().map(|(id, partition)| (id, partition.counts())).collect()
+    }
+
+    fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, Arc<Partition>>> {
+        self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Default for PartitionRequests {
-    fn default() -> Self {
-        Self {
-            rows: [const { OnceLock::new() }; CommandKind::ALL.len()],
-            ejected: AtomicU64::new(0),
-            ejections: AtomicU64::new(0),
+impl Partition {
+    /// The sums over all threads, under the names of the JVM gateway.
+    fn counts(&self) -> Vec<RequestCounts> {
+        let summed = |(place, kind): (usize, &CommandKind)| {
+            let rows = self.rows.iter().filter_map(|rows| rows.0[place].get());
+            let mut all = None;
+            for row in rows {
+                all.get_or_insert_with(RequestCounts::default).add(&row.counts());
+            }
+            let request_type = || format!("{}#{}", kind.value_type().name(), kind.intent_name());
+            all.map(|all| RequestCounts { request_type: request_type(), ..all })
+        };
+        CommandKind::ALL.iter().enumerate().filter_map(summed).collect()
+    }
+}
+
+impl Row {
+    fn counts(&self) -> RequestCounts {
+        RequestCounts {
+            request_type: String::new(),
+            requests: self.requests.load(Relaxed),
+            failures: self.failures.lock().unwrap_or_else(PoisonError::into_inner).clone(),
+            latency: self.latency.distribution(),
         }
     }
 }
@@ -107,7 +130,7 @@ impl PartitionRequests {
         let label = |kind: &CommandKind| (kind.value_type(), kind.intent());
         let same = |other: &CommandKind| label(other) == label(&kind);
         let place = CommandKind::ALL.iter().position(same).unwrap_or(0);
-        let Some(row) = self.rows.get(place) else { return };
+        let Some(row) = self.rows.0.get(place) else { return };
         let row = row.get_or_init(Box::default);
         match error {
             None | Some(GatewayError::Rejected { .. }) => row.latency.observe(took),
@@ -123,44 +146,36 @@ impl PartitionRequests {
     /// Notes that over one more connection round robin passes the partition over, because its leader does
     /// not answer, or over one less.
     pub fn set_ejected(&self, ejected: bool) {
+        let Partition { ejected: connections, ejections, .. } = &*self.partition;
         if !ejected {
-            self.ejected.fetch_sub(1, Relaxed);
-        } else if self.ejected.fetch_add(1, Relaxed) == 0 {
-            self.ejections.fetch_add(1, Relaxed);
+            connections.fetch_sub(1, Relaxed);
+        } else if connections.fetch_add(1, Relaxed) == 0 {
+            ejections.fetch_add(1, Relaxed);
         }
-    }
-
-    /// What is asked for, as the JVM gateway names it, with its numbers.
-    fn rows(&self) -> impl Iterator<Item = (String, &Row)> {
-        let name =
-            |kind: &CommandKind| format!("{}#{}", kind.value_type().name(), kind.intent_name());
-        let rows = CommandKind::ALL.iter().zip(&self.rows);
-        rows.filter_map(move |(kind, row)| Some((name(kind), &**row.get()?)))
     }
 }
 
 /// Sees each series with its labels.
-type Visit<'a> = dyn FnMut(&[(&str, &str)], &Row) + 'a;
+type Visit<'a> = dyn FnMut(&[(&str, &str)], &RequestCounts) + 'a;
 
 impl Source for RequestMetrics {
     fn expose(&self, out: &mut Exposition) {
-        let partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let (counts, partitions) = (self.counts(), self.partitions().clone());
         let each = |visit: &mut Visit<'_>| {
-            for (id, requests) in &partitions {
+            for (id, rows) in &counts {
                 let id = id.to_string();
-                for (request_type, row) in requests.rows() {
-                    visit(&[("partition", &id), ("requestType", &request_type)], row);
+                for row in rows {
+                    visit(&[("partition", &id), ("requestType", &row.request_type)], row);
                 }
             }
         };
         out.family(LATENCY, Kind::Histogram, "Latency of round-trip from gateway to broker");
         each(&mut |labels, row| row.latency.expose(out, LATENCY, labels));
         out.family(REQUESTS, Kind::Counter, "Number of requests");
-        each(&mut |labels, row| out.sample(REQUESTS, labels, row.requests.load(Relaxed)));
+        each(&mut |labels, row| out.sample(REQUESTS, labels, row.requests));
         out.family(FAILURES, Kind::Counter, "Number of failed requests");
         each(&mut |labels, row| {
-            let failures = row.failures.lock().unwrap_or_else(PoisonError::into_inner);
-            for (error, count) in failures.iter() {
+            for (error, count) in &row.failures {
                 out.sample(FAILURES, &[labels, &[("error", *error)]].concat(), count);
             }
         });
@@ -196,6 +211,23 @@ fn failure_label(error: &GatewayError) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::per_thread::on_two_threads;
+
+    #[test]
+    fn what_threads_count_is_one_series() {
+        let metrics = RequestMetrics::default();
+        on_two_threads(|| {
+            let partition = metrics.partition(PartitionId(1));
+            partition.ended(CommandKind::CompleteJob, Duration::ZERO, None);
+            partition.ended(
+                CommandKind::CompleteJob,
+                Duration::ZERO,
+                Some(&GatewayError::NoTopology),
+            );
+        });
+        let [all] = &metrics.counts()[0].1[..] else { panic!("not one series") };
+        assert_eq!((all.requests, all.latency.count(), all.failures["NO_TOPOLOGY"]), (4, 2, 2));
+    }
 
     #[test]
     fn names_and_labels_are_those_of_the_jvm_gateway() {

@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use super::transport::Transport;
 use beegate_wire::address::Address;
 use beegate_wire::frame::{Frame, FrameDecoder, FrameEncoder, FrameError, Status};
+use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 
 /// Room made for reads, in bytes.
 const READ_CHUNK: usize = 16 << 10;
@@ -124,6 +125,20 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
     /// Subject or payload too long for the format; the burst is unchanged.
     pub fn request(&mut self, id: i64, subject: &str, payload: &[u8]) -> Result<(), FrameError> {
         self.encoder.request(&mut self.buffer, id, subject, payload)
+    }
+
+    /// The same for a command, which is encoded straight into the burst.
+    ///
+    /// # Errors
+    /// As [`FramedWriter::request`].
+    pub fn command(
+        &mut self,
+        id: i64,
+        subject: &str,
+        command: &ExecuteCommandRequest,
+    ) -> Result<(), FrameError> {
+        let len = command.encoded_len();
+        self.encoder.request_with(&mut self.buffer, id, subject, len, |out| command.encode(out))
     }
 
     /// Appends a reply to the burst.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use crate::gateway::{ActivatedJob, OnUnconfirmed, Unconfirmed};
 use crate::submitter::Submitter;
 use crate::ticket::ReplyTo;
-use beegate_metrics::{Exposition, Kind, Source};
+use beegate_metrics::{Exposition, Kind, Local, Source};
 use beegate_model::{Command, CommandKind, Key, Millis, PartitionId, Reply, Route};
 use beegate_wire::record::{AuthInfo, JobBatchRecord, JobRecord, Record};
 
@@ -80,8 +80,11 @@ impl From<&ActivatedJob> for Owed {
 
 /// Gives jobs back. Works from any thread and without the actor. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct GiveBack {
-    submitter: Arc<Submitter>,
+pub struct GiveBack(Local<Inner>);
+
+#[derive(Clone, Debug)]
+struct Inner {
+    submitter: Submitter,
     counts: Arc<Counts>,
 }
 
@@ -111,26 +114,32 @@ impl GiveBack {
     /// Sends through this submitter.
     #[must_use]
     pub fn new(submitter: Submitter) -> Self {
-        Self { submitter: Arc::new(submitter), counts: Arc::default() }
+        Self(Arc::new(Inner { submitter, counts: Arc::default() }.into()))
+    }
+
+    /// The same with a count of references of its own, for an actor that clones it for every delivery.
+    #[must_use]
+    pub fn apart(&self) -> Self {
+        Self(Arc::new((*self.0).clone()))
     }
 
     /// What it counts.
     #[must_use]
     pub fn metrics(&self) -> Arc<dyn Source> {
-        self.counts.clone()
+        self.0.counts.clone()
     }
 
     /// Jobs given back so far.
     #[must_use]
     pub fn count(&self) -> u64 {
-        self.counts.returned.iter().map(|count| count.load(Relaxed)).sum()
+        self.0.counts.returned.iter().map(|count| count.load(Relaxed)).sum()
     }
 
     /// Gives jobs back, with a reason for the broker. Bounded by the jobs that were activated
     /// before.
     pub fn jobs(&self, why: Why, owed: impl IntoIterator<Item = Owed>, reason: &str) {
         for job in owed {
-            if let Some(count) = self.counts.returned.get(why as usize) {
+            if let Some(count) = self.0.counts.returned.get(why as usize) {
                 count.fetch_add(1, Relaxed);
             }
             let key = job.key;
@@ -139,7 +148,7 @@ impl GiveBack {
                     log::warn!("event=job_not_given_back key={key} cause=\"{error}\"");
                 }
             };
-            self.submitter.submit(command(job, reason), ReplyTo::Callback(Box::new(report)));
+            self.0.submitter.submit(command(job, reason), ReplyTo::Callback(Box::new(report)));
         }
     }
 
@@ -168,7 +177,7 @@ impl GiveBack {
             match unconfirmed {
                 Unconfirmed::Unread => this.jobs(Why::Unread, delivered, NOT_SENT),
                 Unconfirmed::Unknown => {
-                    this.counts.maybe_lost.fetch_add(delivered.count() as u64, Relaxed);
+                    this.0.counts.maybe_lost.fetch_add(delivered.count() as u64, Relaxed);
                 }
             }
         })

@@ -3,7 +3,8 @@
 //! Frontend → **job-activation** → dispatcher → leader connections. What to ask and whom to serve is
 //! decided by [`LongPolls`]; this actor holds what the scheduler does not know: the requests, the
 //! clients' channels, and the jobs between a broker's answer and the client. Each data thread has one,
-//! for its share of the job types.
+//! for its share of the job types. It only decides: a question goes out on the thread of its poll's client, and
+//! the answer is read there.
 //!
 //! Invariant: an activated job is delivered or given back. An answer carries the duty from the
 //! connection to this actor, a [`JobDelivery`] from here to the client; dropping either gives back.
@@ -38,7 +39,7 @@ use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_metrics::polls::{WaitingPolls, Waits};
 use beegate_model::{
-    ActivateJobs, Authorization, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route,
+    ActivateJobs, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route,
 };
 use beegate_routing::long_poll::{
     AskId, LongPolls, NewPoll, Output, PartitionAnswer, PollId, QueueKey, Settings, Share,
@@ -59,6 +60,8 @@ const IDS_PER_LIFE: u32 = 48;
 pub struct Activate {
     /// What it asks for.
     pub poll: ActivateJobs,
+    /// The data thread of its client.
+    pub thread: usize,
     /// Who gets the jobs. The poll is given up when the client went away.
     pub caller: JobCaller,
 }
@@ -76,26 +79,19 @@ pub struct JobsAvailable {
 #[derive(Clone, Copy, Debug)]
 pub struct Reconfigured;
 
-/// A partition's answer. Dropped unread, it gives its jobs back.
+/// A partition's answer: its jobs, and whether it left some out for size.
 struct Answered {
     ask: AskId,
     poll: PollId,
     partition: PartitionId,
-    outcome: Option<CommandResult>,
-    give_back: GiveBack,
-}
-
-impl Drop for Answered {
-    fn drop(&mut self) {
-        if let Some(Ok(reply)) = self.outcome.take() {
-            self.give_back.reply(self.partition, &reply);
-        }
-    }
+    outcome: Result<(Activated, bool), GatewayError>,
 }
 
 /// Jobs between a broker's answer and a delivery. Those that are left when it is dropped go back.
 struct Activated {
     jobs: Vec<ActivatedJob>,
+    /// Why they go back.
+    why: Why,
     give_back: GiveBack,
 }
 
@@ -109,7 +105,7 @@ impl Activated {
 
 impl Drop for Activated {
     fn drop(&mut self) {
-        self.give_back.jobs(Why::NotSent, self.jobs.iter().map(Owed::from), NOT_SENT);
+        self.give_back.jobs(self.why, self.jobs.iter().map(Owed::from), NOT_SENT);
     }
 }
 
@@ -123,18 +119,18 @@ enum Progress {
 
 /// What outlives restarts of the actor.
 struct ActivationParts {
-    thread: usize,
     mailbox: Mailbox<JobActivation>,
     shared: Shared,
     submitter: Submitter,
     give_back: GiveBack,
     gauges: Arc<Gauges>,
-    waiting: WaitingPolls,
+    waiting: Arc<WaitingPolls>,
 }
 
 /// A poll's request and its client.
 struct Open {
     request: ActivateJobs,
+    thread: usize,
     caller: JobCaller,
     _waits: Waits,
 }
@@ -218,7 +214,7 @@ impl JobActivation {
     }
 
     fn arrive(&mut self, activate: Activate) -> Vec<Output> {
-        let Activate { poll: request, caller } = activate;
+        let Activate { poll: request, thread, caller } = activate;
         self.parts.gauges.polls.fetch_add(1, Relaxed);
         if self.parts.gauges.retired.load(Relaxed) {
             // As if there were no jobs: the worker asks again, and by then elsewhere.
@@ -238,7 +234,7 @@ impl JobActivation {
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {
                 let _waits = self.parts.waiting.enter(&request.job_type);
-                self.open.insert(id, Box::new(Open { request, caller, _waits }));
+                self.open.insert(id, Box::new(Open { request, thread, caller, _waits }));
             }
             Err(full) => caller.fail(GatewayError::Overloaded {
                 limit: "limits.polls_per_job_type",
@@ -266,7 +262,7 @@ impl JobActivation {
             Output::Ask { ask, poll, partition, max_jobs } => {
                 let open = self.open.get(&poll).filter(|open| !open.caller.is_gone());
                 match open {
-                    Some(open) => self.ask(ask, poll, partition, command(&open.request, max_jobs)),
+                    Some(open) => self.ask(ask, poll, open, partition, max_jobs),
                     None => self.withdraw(ask, poll, out),
                 }
             }
@@ -298,13 +294,8 @@ impl JobActivation {
         self.polls.answered(ask, PartitionAnswer::NotAsked, now, out);
     }
 
-    fn ask(
-        &self,
-        ask: AskId,
-        poll: PollId,
-        partition: PartitionId,
-        (value, authorization): (bytes::Bytes, Authorization),
-    ) {
+    fn ask(&self, ask: AskId, poll: PollId, open: &Open, partition: PartitionId, max_jobs: i32) {
+        let (value, authorization) = command(&open.request, max_jobs);
         self.parts.gauges.asked.fetch_add(1, Relaxed);
         self.parts.mailbox.cell().sent();
         let command = Command {
@@ -318,24 +309,22 @@ impl JobActivation {
             timeout: None,
         };
         let (mailbox, give_back) = (self.parts.mailbox.clone(), self.parts.give_back.clone());
-        let answered = move |outcome| {
-            mailbox.send(Answered { ask, poll, partition, outcome: Some(outcome), give_back });
+        let answered = move |answer: CommandResult| {
+            let activated =
+                |(jobs, truncated)| (Activated { jobs, why: Why::Late, give_back }, truncated);
+            let outcome = answer.and_then(|reply| read(&reply)).map(activated);
+            mailbox.send(Answered { ask, poll, partition, outcome });
         };
-        self.parts.submitter.submit_on(
-            self.parts.thread,
-            command,
-            ReplyTo::Callback(Box::new(answered)),
-        );
+        self.parts.submitter.submit_on(open.thread, command, ReplyTo::Callback(Box::new(answered)));
     }
 
-    fn answered(&mut self, mut answered: Answered) -> Vec<Output> {
-        let Answered { ask, poll, partition, .. } = answered;
-        let Some(outcome) = answered.outcome.take() else { return Vec::new() };
+    fn answered(&mut self, answered: Answered) -> Vec<Output> {
+        let Answered { ask, poll, partition, outcome } = answered;
         let now = self.now();
         let mut out = Vec::new();
-        match outcome.and_then(|reply| read(&reply)) {
-            Ok((jobs, truncated)) => {
-                let jobs = Activated { jobs, give_back: self.parts.give_back.clone() };
+        match outcome {
+            Ok((mut jobs, truncated)) => {
+                jobs.why = Why::NotSent;
                 let answer = PartitionAnswer::Jobs { count: jobs.jobs.len(), truncated };
                 let shares = self.polls.answered(ask, answer, now, &mut out);
                 self.distribute(jobs, &shares);

@@ -25,8 +25,8 @@ impl Shards {
         let late = give_back.clone();
         shared.on_late_jobs(Box::new(move |partition, reply| late.reply(partition, &reply)));
         shared.measure(give_back.metrics());
-        let waiting = WaitingPolls::default();
-        shared.measure(Arc::new(waiting.clone()));
+        let waiting = Arc::new(WaitingPolls::default());
+        shared.measure(waiting.clone());
         let gauges = (0..shared.spawner().data_threads()).map(|_| Arc::default()).collect();
         let totals = Arc::new(Totals { gauges, give_back: give_back.clone() });
         let start = |(thread, gauges): (usize, Arc<Gauges>)| {
@@ -35,17 +35,10 @@ impl Shards {
             let (place, supervision) =
                 (shared.spawner().nth(thread), shared.supervision(JOB_ACTIVATION));
             let (shared, submitter) = (shared.clone(), submitter.clone());
-            let (give_back, waiting) = (give_back.clone(), waiting.clone());
+            let (give_back, waiting) = (give_back.apart(), waiting.clone());
             supervise::start(place, cell, supervision, move |mailbox| {
-                let parts = ActivationParts {
-                    thread,
-                    mailbox,
-                    shared,
-                    submitter,
-                    give_back,
-                    gauges,
-                    waiting,
-                };
+                let parts =
+                    ActivationParts { mailbox, shared, submitter, give_back, gauges, waiting };
                 JobActivation::new(Arc::new(parts))
             })
         };

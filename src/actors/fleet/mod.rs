@@ -170,7 +170,7 @@ impl FleetParts {
             load: Load {
                 connections: usage.staying(),
                 streams: total(usage.streams.load(Relaxed)),
-                polls: total(usage.polls.load(Relaxed)),
+                polls: total(usage.polls.sum(|polls| polls)),
                 in_flight: total(self.shared.admission().in_flight() as u64),
             },
         })

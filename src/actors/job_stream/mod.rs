@@ -40,9 +40,8 @@ use beegate_net::{Messenger, Responder};
 use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed, Window};
 use beegate_runtime::chance;
 use beegate_wire::Address;
-use beegate_wire::record::{JobPush, Record as _};
-use beegate_wire::sbe::Message;
-use beegate_wire::sbe::stream::{PushStreamRequest, PushStreamResponse, RemoveStreamRequest};
+use beegate_wire::record::JobPush;
+use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
 
 /// Kind of this actor.
 pub const KIND: &str = "job-streams";
@@ -71,11 +70,12 @@ pub struct Open {
 
 /// A broker pushes a job.
 #[derive(Debug)]
-pub struct Pushed {
-    /// The request as it came.
-    pub payload: Bytes,
-    /// The way back.
-    pub responder: Responder,
+struct Pushed {
+    stream: Uuid,
+    job: JobPush,
+    /// Its size as it came.
+    bytes: usize,
+    responder: Responder,
 }
 
 /// A broker forgot our streams and asks for them.
@@ -285,38 +285,27 @@ impl JobStreamActor {
     }
 
     fn pushed(&mut self, pushed: Pushed) {
-        let Pushed { payload, mut responder } = pushed;
-        let request = match PushStreamRequest::decode(&payload) {
-            Ok(request) => request,
-            Err(error) => return responder.error(format!("unreadable push: {error}")),
-        };
-        let push = match JobPush::from_bytes(&request.payload) {
-            Ok(push) => push,
-            Err(error) => {
-                let text = format!("unreadable job: {error}");
-                return responder.reply(failure(StreamErrorCode::Malformed, text, 0));
-            }
-        };
+        let Pushed { stream, job, bytes, mut responder } = pushed;
         self.pushed += 1;
         self.stale = true;
-        match self.streams.push(request.id, request.payload.len(), self.now()) {
+        match self.streams.push(stream, bytes, self.now()) {
             // Those that are on their way or wait are bounded by the windows and in bytes.
             Routed::To(client, id) => {
                 responder.hold();
                 self.responders.insert(id, responder);
-                self.deliver(client, id, push);
+                self.deliver(client, id, job);
             }
             Routed::Waits(id) => {
                 responder.hold();
                 self.responders.insert(id, responder);
-                self.waiting.insert(id, push);
+                self.waiting.insert(id, job);
             }
             Routed::Unknown => {
                 self.refused += 1;
                 self.unknown += 1;
-                let text = format!("no stream with id {}", request.id);
+                let text = format!("no stream with id {stream}");
                 responder.reply(failure(StreamErrorCode::NotFound, text, 0));
-                self.tell_all(REMOVE, &encoded(&RemoveStreamRequest { id: request.id }));
+                self.tell_all(REMOVE, &encoded(&RemoveStreamRequest { id: stream }));
             }
             Routed::Blocked(clients) => {
                 self.refused += 1;

@@ -8,16 +8,19 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 
+use super::messages::failure;
 use super::names::shard_of;
 use super::shown::Totals;
-use super::{JobStreamActor, JobStreamParts, KIND, Published};
+use super::{JobStreamActor, JobStreamParts, KIND, Published, Pushed};
 use crate::activation::GiveBack;
 use crate::cell::Observe;
 use crate::mailbox::Mailbox;
 use crate::shared::Shared;
 use crate::spawner::{by_name, of_thread};
 use crate::{JOB_ACTIVATION, supervise};
-use beegate_net::Messenger;
+use beegate_model::StreamErrorCode;
+use beegate_net::{Messenger, Responder};
+use beegate_wire::record::{JobPush, Record as _};
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::PushStreamRequest;
 
@@ -39,7 +42,7 @@ impl Shards {
             let cell = shared.register(KIND, &of_thread(shard), shown);
             let supervision = shared.supervision(JOB_ACTIVATION);
             let (shared, messenger, give_back) =
-                (shared.clone(), messenger.clone(), give_back.clone());
+                (shared.clone(), messenger.clone(), give_back.apart());
             let (observed, open) = (Arc::clone(&published[shard]), Arc::clone(&open));
             let waiting_bytes = Arc::clone(&waiting_bytes);
             supervise::start(&places[shard], cell, supervision, move |mailbox| {
@@ -72,11 +75,22 @@ impl Shards {
         by_name(&self.actors, job_type)
     }
 
-    /// The actor that a push is for. The first one refuses what cannot be read.
-    #[must_use]
-    pub fn of_push(&self, payload: &Bytes) -> &Mailbox<JobStreamActor> {
-        let shard = PushStreamRequest::decode(payload).map_or(0, |push| shard_of(push.id));
-        &self.actors[shard % self.actors.len()]
+    /// Reads a push, on the thread of its connection, and brings it to the actor that has its stream.
+    pub fn push(&self, payload: &Bytes, responder: Responder) {
+        let PushStreamRequest { id: stream, payload } = match PushStreamRequest::decode(payload) {
+            Ok(request) => request,
+            Err(error) => return responder.error(format!("unreadable push: {error}")),
+        };
+        match JobPush::from_bytes(&payload) {
+            Ok(job) => {
+                let actor = &self.actors[shard_of(stream) % self.actors.len()];
+                actor.send(Pushed { stream, job, bytes: payload.len(), responder });
+            }
+            Err(error) => {
+                let text = format!("unreadable job: {error}");
+                responder.reply(failure(StreamErrorCode::Malformed, text, 0));
+            }
+        }
     }
 
     /// Each of them.

@@ -12,7 +12,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
@@ -215,12 +214,11 @@ impl State {
     where
         W: AsyncWrite + Unpin,
     {
-        let mut scratch = BytesMut::new();
         // One timer for all pauses: to move it to a later time costs next to nothing.
         let mut timer = pin!(tokio::time::sleep(HEARTBEAT_TIMEOUT));
         // What stays unsent once the reader has ended may still go elsewhere.
         while self.ended.get().is_none() {
-            self.fill(&mut writer, &mut scratch);
+            self.fill(&mut writer);
             if writer.buffered() > 0 {
                 match tokio::time::timeout(HEARTBEAT_TIMEOUT, writer.flush()).await {
                     Ok(Ok(())) => self.keep_alive.borrow_mut().wrote(instant()),
@@ -267,12 +265,12 @@ impl State {
     }
 
     /// Fills a burst, from each partition in turn.
-    fn fill<W: AsyncWrite + Unpin>(&self, writer: &mut FramedWriter<W>, scratch: &mut BytesMut) {
+    fn fill<W: AsyncWrite + Unpin>(&self, writer: &mut FramedWriter<W>) {
         while writer.buffered() < BURST_BYTES {
             let Some(slot) = self.ready.borrow_mut().pop_front() else { return };
             let Some(mux) = self.mux(slot) else { continue };
             let before = writer.buffered();
-            mux.fill(writer, scratch);
+            mux.fill(writer);
             if writer.buffered() > before {
                 mux.partition.gauges.bursts.fetch_add(1, Relaxed);
             }

@@ -1,9 +1,8 @@
 //! Figures of a leader connection that are read without asking it.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use arc_swap::ArcSwap;
 use serde_json::{Value, json};
 
 use crate::cell::Observe;
@@ -15,8 +14,9 @@ const HINT_INTERVAL: Millis = Millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct Gauges {
-    /// State of the connection, published on every change.
-    pub connection: ArcSwap<Value>,
+    /// State of the connection, published on every change of the cluster. Not an `ArcSwap`, whose every store
+    /// visits all threads.
+    connection: Mutex<Value>,
     /// Whether the leader answers.
     pub breaker: Arc<CircuitBreaker>,
     /// How much the leader takes.
@@ -42,6 +42,10 @@ impl Gauges {
         Self { throttle: most.map_or_else(Arc::default, Throttle::new), ..Self::default() }
     }
 
+    pub fn connection(&self) -> MutexGuard<'_, Value> {
+        self.connection.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Whether the topology may be told again that the leader seems wrong.
     pub fn may_hint(&self, now: Millis) -> bool {
         let last = self.last_hint.load(Relaxed);
@@ -63,6 +67,7 @@ impl Gauges {
 impl Observe for Gauges {
     fn observe(&self) -> Value {
         let read = |counter: &AtomicU64| counter.load(Relaxed);
+        let connection = self.connection().clone();
         let ejected = self.breaker.ejected();
         let (ejections, probes) = self.breaker.counts();
         let (lowered, refused) = self.throttle.counts();
@@ -77,7 +82,7 @@ impl Observe for Gauges {
             "ejected_since": ejected.map(|(_, since)| since),
             "ejections": ejections,
             "probes": probes,
-            "connection": Value::clone(&self.connection.load()),
+            "connection": connection,
             "in_flight": read(&self.in_flight),
             "waiting_for_connection": read(&self.pending),
             "given_up": read(&self.orphans),

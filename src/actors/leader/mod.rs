@@ -28,8 +28,8 @@ use std::sync::Arc;
 use actix::{Actor, Context, Handler, Supervised};
 use serde_json::json;
 
-use super::admission::Budget;
 use super::alarm::Alarm;
+use super::budget::Budget;
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{Shared, ViewChanged};
 use super::spawner::of_thread;
@@ -233,7 +233,7 @@ impl LeaderConnection {
             State::Up(_) => ("connected", None),
             State::Resting(error) => ("backing_off", Some(error.to_string())),
         };
-        self.partition.gauges.connection.store(Arc::new(json!({
+        *self.partition.gauges.connection() = json!({
             "state": state,
             "leader": self.target.as_ref().map(|target| target.broker),
             "address": self.target.as_ref().map(|target| target.address.to_string()),
@@ -242,7 +242,7 @@ impl LeaderConnection {
             "error": error,
             "retiring": self.retiring.len(),
             "since": self.now(),
-        })));
+        });
     }
 }
 

@@ -5,11 +5,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use tokio::io::AsyncWrite;
 
 use super::connector::Evidence;
@@ -28,7 +27,7 @@ use beegate_routing::concurrency::{Concurrency, Sign};
 use beegate_routing::health::{End, is_prompt};
 use beegate_runtime::clock::instant;
 use beegate_wire::frame::Status;
-use beegate_wire::sbe::{ExecuteCommandRequest, Message};
+use beegate_wire::sbe::ExecuteCommandRequest;
 
 /// A burst is flushed when it has this size, in bytes; the rest follows in the next one.
 pub(super) const BURST_BYTES: usize = 256 << 10;
@@ -62,7 +61,7 @@ pub(super) struct Mux {
     pub target: Target,
     pub subject: String,
     /// What is sent here, in numbers.
-    pub traffic: Arc<Row>,
+    pub traffic: Row,
     pub table: RefCell<RequestTable<Request, Note>>,
     /// Ids of requests that are not encoded yet.
     pub unsent: RefCell<VecDeque<i64>>,
@@ -87,7 +86,7 @@ impl Mux {
     }
 
     /// Encodes queued commands until the burst is large enough.
-    pub fn fill<W>(&self, writer: &mut FramedWriter<W>, scratch: &mut BytesMut)
+    pub fn fill<W>(&self, writer: &mut FramedWriter<W>)
     where
         W: AsyncWrite + Unpin,
     {
@@ -111,12 +110,11 @@ impl Mux {
                 }
                 continue;
             }
-            scratch.clear();
-            self.encode(&request.ticket, scratch);
-            match writer.request(id, &self.subject, scratch) {
+            let command = self.command(&request.ticket);
+            match writer.command(id, &self.subject, &command) {
                 Ok(()) => {
                     request.written = Some(at);
-                    request.asked = Some(self.traffic.asked(scratch.len(), at));
+                    request.asked = Some(self.traffic.asked(command.encoded_len(), at));
                     self.health.sent(request.ticket.command().kind, now);
                     self.partition.gauges.sent.fetch_add(1, Relaxed);
                 }
@@ -132,9 +130,9 @@ impl Mux {
         }
     }
 
-    fn encode(&self, ticket: &Ticket, out: &mut BytesMut) {
+    fn command(&self, ticket: &Ticket) -> ExecuteCommandRequest {
         let command = ticket.command();
-        let request = ExecuteCommandRequest {
+        ExecuteCommandRequest {
             partition: self.target.partition.0,
             key: command.key.0,
             value_type: command.kind.value_type().to_wire(),
@@ -142,8 +140,7 @@ impl Mux {
             operation_reference: command.operation_reference.unwrap_or(-1),
             value: Bytes::clone(&command.value),
             authorization: command.authorization.fitting(self.target.release).clone(),
-        };
-        request.encode(out);
+        }
     }
 
     /// The broker gave a sign of life.

@@ -37,7 +37,7 @@ pub(super) struct Partition {
     pub cell: Arc<ActorCell>,
     pub retry: Retry,
     pub gauges: Arc<Gauges>,
-    pub requests: Arc<PartitionRequests>,
+    pub requests: PartitionRequests,
 }
 
 impl Partition {

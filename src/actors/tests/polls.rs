@@ -10,7 +10,8 @@ async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
     let broker = FakeBroker::start(&[1]).await;
     with_endless_jobs(&broker);
     let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
-    let session = session(&gateway);
+    let client = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
+    let session = gateway.open_session_on(1, client).unwrap();
     for number in 0..20 {
         let poll = ActivateJobs { job_type: format!("type-{number}"), max_jobs: 2, ..poll() };
         let mut deliveries = session.activate_jobs(poll);
@@ -22,8 +23,9 @@ async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
     for thread in ["", "[thread=1]"] {
         let asked = named(&format!("job-activation{thread}")).messages_out;
         assert!((1..20).contains(&asked), "{thread}: {asked}");
-        assert!(named(&format!("dispatcher{thread}")).messages_in >= asked, "on its own thread");
     }
+    let dispatched = ["dispatcher", "dispatcher[thread=1]"].map(|name| named(name).messages_out);
+    assert_eq!(dispatched, [0, 20], "all questions go out on the thread of their client");
     let sums = &named("job-activation").observed;
     assert_eq!((&sums["polls"], &sums["jobs_delivered"]), (&20.into(), &40.into()));
 }

@@ -60,5 +60,5 @@ pub(super) fn ask(
 pub(super) fn expose(lifecycle: &Lifecycle, out: &mut Exposition) {
     const LEAVING: &str = "beegate_leaving";
     out.family(LEAVING, Kind::Gauge, "Whether the gateway is about to end.");
-    out.sample(LEAVING, &[], u8::from(lifecycle.phase().is_leaving()));
+    out.sample(LEAVING, &[], u8::from(lifecycle.is_leaving()));
 }

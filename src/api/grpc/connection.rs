@@ -192,8 +192,8 @@ impl Connection {
             }
             Action::Topology => {
                 let pb::TopologyRequest {} = input.request()?;
-                let peer = session.client().peer;
-                let view = self.common.fleet.topology(Frontend::Grpc, peer, gateway.view());
+                let (peer, cluster) = (session.client().peer, gateway.view());
+                let view = self.common.fleet.topology(Frontend::Grpc, peer, &cluster);
                 Content::Message(framed(&topology::topology(&view)).into())
             }
         })

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use actix_web::body::{BodySize, MessageBody as _};
 use actix_web::http::header::{AUTHORIZATION, CACHE_CONTROL, HeaderName, HeaderValue, USER_AGENT};
 use actix_web::http::{ConnectionType, Method, StatusCode, Version};
-use actix_web::web::{Data, Payload};
+use actix_web::web::{Payload, ThinData};
 use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -21,7 +21,7 @@ use super::connection::Connection;
 use super::documents;
 use super::endpoint::{Action, Body, OCTETS, Translate, WriteAnswer};
 use super::fallback::{filter_issue, options};
-use super::frontend::Frontend;
+use super::frontend::{Frontend, LocalFrontend};
 use super::input::Input;
 use super::jobs_body::JobsBody;
 use super::json::{Object, Style, object};
@@ -41,7 +41,7 @@ use beegate_actors::gateway::{Gateway, SessionHandle};
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
 use beegate_journal::{self as journal, Call as Journaled, Client, Headers, Operation, note};
-use beegate_model::{self as model, ClusterView, Command, CommandKind, Key, Route};
+use beegate_model::{self as model, Command, CommandKind, Key, Route};
 use beegate_wire::DecodeError;
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
@@ -51,7 +51,7 @@ const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 pub(super) async fn handle(
     request: HttpRequest,
     payload: Payload,
-    frontend: Data<Frontend>,
+    ThinData(frontend): ThinData<LocalFrontend>,
 ) -> HttpResponse {
     let connection = request.conn_data::<Connection>();
     let open = connection.map(|connection| connection.activity.begin());
@@ -73,7 +73,7 @@ pub(super) async fn handle(
     let parting = connection.is_some_and(|connection| connection.parting.is_said());
     let http1 = request.version() < Version::HTTP_2;
     // After an offer to speak something else actix-http closes the connection, which has to be said.
-    let closes = parting || frontend.lifecycle.phase().is_leaving() || request.head().upgrade();
+    let closes = parting || frontend.lifecycle.is_leaving() || request.head().upgrade();
     if http1 && closes {
         close_after(&mut response);
     }
@@ -263,8 +263,8 @@ async fn answer(
         _ => Vec::new(),
     };
     let action = found.endpoint.action;
-    let cluster = way.as_ref().unwrap_or(&frontend.gateway).view();
-    let answered = media::answered(request.headers(), frontend.keys(&cluster));
+    let keys = frontend.keys(&way.as_ref().unwrap_or(&frontend.gateway).view());
+    let answered = media::answered(request.headers(), keys);
     let known_as = found.path;
     let call = Call {
         request,
@@ -272,7 +272,6 @@ async fn answer(
         frontend,
         caller,
         way,
-        cluster,
         action,
         key,
         named,
@@ -346,7 +345,6 @@ struct Call<'a> {
     frontend: &'a Frontend,
     caller: &'a Caller,
     way: Option<Gateway>,
-    cluster: Arc<ClusterView>,
     action: Action,
     key: Key,
     named: Names,
@@ -356,17 +354,23 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
-    fn input(&self, kind: CommandKind) -> Input<'_> {
-        Input {
+    /// The way to its physical tenant.
+    fn gateway(&self) -> &Gateway {
+        self.way.as_ref().unwrap_or(&self.frontend.gateway)
+    }
+
+    /// Reads the request.
+    fn read<T>(&self, kind: CommandKind, translate: impl FnOnce(&Input<'_>) -> T) -> T {
+        translate(&Input {
             kind,
             key: self.key,
             path: &self.named,
             body: &self.body,
             parts: &self.parts,
             caller: self.caller,
-            cluster: &self.cluster,
+            cluster: &self.gateway().view(),
             exact: self.frontend.exact,
-        }
+        })
     }
 
     fn style(&self) -> Style {
@@ -410,14 +414,14 @@ impl Call<'_> {
             Action::Plain(plain) => self.plain(plain).await,
             Action::Content { binary } => self.content(binary).await,
             Action::EveryPartition { kind, translate } => {
-                self.everywhere(translate(&self.input(kind))?).await?;
+                self.everywhere(self.read(kind, translate)?).await?;
                 Ok(HttpResponse::NoContent().finish())
             }
             Action::ActivateJobs => self.activate_jobs().await,
             Action::Documents(_) => Err(Problem::bad_request("Failed to read request")),
             Action::Topology => {
-                let (peer, view) = (self.peer(), Arc::clone(&self.cluster));
-                let view = self.frontend.fleet.topology(model::Frontend::Rest, peer, view);
+                let (peer, cluster) = (self.peer(), self.gateway().view());
+                let view = self.frontend.fleet.topology(model::Frontend::Rest, peer, &cluster);
                 self.json(|members| v2::topology::topology(&view, members))
             }
             Action::License => self.json(v2::topology::license),
@@ -428,7 +432,7 @@ impl Call<'_> {
                 Ok(HttpResponse::Ok().content_type(media::JSON).body(document))
             }
             Action::Status => {
-                let healthy = v2::topology::any_healthy_leader(&self.cluster);
+                let healthy = v2::topology::any_healthy_leader(&self.gateway().view());
                 let mut response = HttpResponse::NoContent();
                 if !healthy {
                     response.status(StatusCode::SERVICE_UNAVAILABLE);
@@ -478,7 +482,7 @@ impl Call<'_> {
         translate: Translate,
         answer: Option<WriteAnswer>,
     ) -> Result<HttpResponse, Problem> {
-        let command = translate(&self.input(kind))?;
+        let command = self.read(kind, translate)?;
         let header = |name: &str| self.request.headers().get(name).map(HeaderValue::as_bytes);
         let reply = execute_as(&self.session()?, command, idempotency_key(header)).await?;
         match answer {
@@ -488,7 +492,7 @@ impl Call<'_> {
     }
 
     async fn plain(&self, plain: Plain) -> Result<HttpResponse, Problem> {
-        let command = plain.translate(&self.input(plain.kind))?;
+        let command = self.read(plain.kind, |input| plain.translate(input))?;
         let reply = execute(&self.session()?, command).await?;
         let Some((status, members)) = plain.answer else {
             return Ok(HttpResponse::NoContent().finish());
@@ -500,8 +504,9 @@ impl Call<'_> {
 
     /// What is in a deployed resource. As JSON there are only scripts of robots (RPA).
     async fn content(&self, binary: bool) -> Result<HttpResponse, Problem> {
-        let input = self.input(CommandKind::FetchResource);
-        let command = input.raw(Route::Key(self.key), self.key, v2::resources::fetch(self.key));
+        let command = self.read(CommandKind::FetchResource, |input| {
+            input.raw(Route::Key(self.key), self.key, v2::resources::fetch(self.key))
+        });
         let reply = execute(&self.session()?, command).await?;
         let (name, content) = v2::resources::content(&reply)?;
         let media_type = match (binary, name.ends_with(".rpa")) {
@@ -517,7 +522,7 @@ impl Call<'_> {
 
     /// Has every partition do the same. Exactly as in 8.6 one of them does it.
     async fn everywhere(&self, command: Command) -> Result<(), Problem> {
-        let view = &self.cluster;
+        let view = self.gateway().view();
         if self.frontend.exact || view.partitions.is_empty() {
             execute(&self.session()?, command).await?;
             return Ok(());
@@ -538,7 +543,7 @@ impl Call<'_> {
     /// poll lasts as long as it asks for, or until the answer has `grpc.max_message_size` of jobs.
     /// Jobs that come after that are given back.
     async fn activate_jobs(self) -> Result<HttpResponse, Problem> {
-        let poll = v2::jobs::activation(&self.input(CommandKind::ActivateJobs))?;
+        let poll = self.read(CommandKind::ActivateJobs, v2::jobs::activation)?;
         let mut coming = self.session()?.activate_jobs(poll);
         let (mut deliveries, mut room) = (Vec::new(), self.frontend.jobs_max);
         let last_word = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.last_word));
@@ -572,7 +577,7 @@ impl Call<'_> {
         if last_word.is_said() && !may_wait {
             deliveries.clear();
         }
-        let tenant = self.way.as_ref().unwrap_or(&self.frontend.gateway).group();
+        let tenant = self.gateway().group();
         let mut out = String::new();
         object(&mut out, self.style(), |members| {
             members.array("jobs", |jobs| {

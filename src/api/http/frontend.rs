@@ -1,6 +1,7 @@
 //! What the REST frontend has in common on all threads.
 
 use std::io;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +33,9 @@ use beegate_journal::Client;
 use beegate_metrics::http::HttpMetrics;
 use beegate_model::ClusterView;
 use beegate_model::Frontend::Rest;
+
+/// The frontend as one thread holds it. Each request clones that, so the count of references is the thread's own.
+pub(super) type LocalFrontend = Rc<Arc<Frontend>>;
 
 /// The frontend's parts. Immutable after the start.
 #[derive(Debug)]

@@ -51,7 +51,7 @@ use actix_service::{IntoServiceFactory as _, ServiceFactory as _, ServiceFactory
 use actix_service::{fn_factory, map_config};
 use actix_web::App;
 use actix_web::dev::AppConfig;
-use actix_web::web::{self, Data};
+use actix_web::web::{self, ThinData};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
 use accept::{Accepting, Door};
@@ -112,7 +112,7 @@ pub fn serve_guarded(
 ) -> io::Result<Listening> {
     let tls = Secured::load("rest", "rest.tls", &config.rest.tls, gateway.metrics())?;
     let door = Door::new(config, gateway.clone(), lifecycle.clone(), tls);
-    let frontend = Data::new(frontend::Frontend::new(
+    let frontend = Arc::new(frontend::Frontend::new(
         config,
         gateway.clone(),
         authenticator,
@@ -135,7 +135,7 @@ pub fn serve_guarded(
     };
     let server = Server::start(port, &gateway, move |Serves { thread, .. }| {
         let app = App::new()
-            .app_data(frontend.clone())
+            .app_data(ThinData(frontend::LocalFrontend::new(Arc::clone(&frontend))))
             .default_service(web::to(dispatch::handle))
             .into_factory()
             .map_err(|error: actix_web::Error| error.error_response());

@@ -57,10 +57,25 @@ impl FrameEncoder {
         subject: &str,
         payload: &[u8],
     ) -> Result<(), FrameError> {
+        self.request_with(out, id, subject, payload.len(), |out| out.put_slice(payload))
+    }
+
+    /// The same for a payload of `len` bytes that `write` appends.
+    pub fn request_with(
+        &mut self,
+        out: &mut BytesMut,
+        id: i64,
+        subject: &str,
+        len: usize,
+        write: impl FnOnce(&mut BytesMut),
+    ) -> Result<(), FrameError> {
         if subject.len() > SUBJECT_BYTES_MAX {
             return Err(FrameError::SubjectTooLong(subject.len()));
         }
-        self.head(out, TYPE_REQUEST, id, payload, subject.len() + 2)?;
+        self.head(out, TYPE_REQUEST, id, len, subject.len() + 2)?;
+        let end = out.len() + len;
+        write(out);
+        assert_eq!(out.len(), end, "the payload has another length than its frame says");
         out.put_u16(subject.len() as u16);
         out.put_slice(subject.as_bytes());
         Ok(())
@@ -75,7 +90,8 @@ impl FrameEncoder {
         status: Status,
         payload: &[u8],
     ) -> Result<(), FrameError> {
-        self.head(out, TYPE_REPLY, id, payload, 1)?;
+        self.head(out, TYPE_REPLY, id, payload.len(), 1)?;
+        out.put_slice(payload);
         out.put_u8(status.to_wire());
         Ok(())
     }
@@ -85,19 +101,18 @@ impl FrameEncoder {
         out: &mut BytesMut,
         kind: u8,
         id: i64,
-        payload: &[u8],
+        len: usize,
         tail_len: usize,
     ) -> Result<(), FrameError> {
         const LIMIT: usize = i32::MAX as usize;
-        if payload.len() > LIMIT {
-            return Err(FrameError::TooLarge { announced: payload.len() as u64, limit: LIMIT });
+        if len > LIMIT {
+            return Err(FrameError::TooLarge { announced: len as u64, limit: LIMIT });
         }
-        out.reserve(self.preamble.len() + 15 + payload.len() + tail_len);
+        out.reserve(self.preamble.len() + 15 + len + tail_len);
         out.put_slice(&std::mem::take(&mut self.preamble));
         out.put_u8(kind);
         varint::write_u64(out, id as u64);
-        varint::write_u32(out, payload.len() as u32);
-        out.put_slice(payload);
+        varint::write_u32(out, len as u32);
         Ok(())
     }
 }

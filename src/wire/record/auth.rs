@@ -55,9 +55,9 @@ impl AuthInfo {
     /// Authorization of whoever calls where nobody is asked, for the default tenant.
     #[must_use]
     pub fn anonymous() -> Authorization {
-        static ANYBODY: LazyLock<Authorization> =
-            LazyLock::new(|| AuthInfo::of(&Subject::anonymous(), &[DEFAULT_TENANT]));
-        ANYBODY.clone()
+        static BYTES: LazyLock<Bytes> =
+            LazyLock::new(|| AuthInfo::token(&[DEFAULT_TENANT], Some(&Subject::anonymous())));
+        Authorization::new(Self::default_tenant(), Bytes::from_static(&BYTES))
     }
 
     /// The gateway's own.
@@ -100,7 +100,8 @@ impl AuthInfo {
     #[must_use]
     pub fn default_tenant() -> Bytes {
         static BYTES: LazyLock<Bytes> = LazyLock::new(|| AuthInfo::for_tenants(&[DEFAULT_TENANT]));
-        BYTES.clone()
+        // Clones of static bytes count no references, which all threads would write.
+        Bytes::from_static(&BYTES)
     }
 
     /// "Default tenant only", the same: what REST job activation and the gateway's own commands carry.

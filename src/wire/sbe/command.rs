@@ -2,6 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
+use super::header::Header;
 use super::layout::{Block, Body, Field, Message, put_var, var_len};
 use crate::DecodeError;
 use beegate_model::{ErrorCode, RecordType, RejectionType, ValueType};
@@ -39,6 +40,13 @@ impl ExecuteCommandRequest {
     const INTENT: Field<u8> = Field::at(11);
     const OPERATION_REFERENCE: Field<i64> = Field::at(12).since(5);
     const AUTHORIZATION_SINCE: u16 = 4;
+
+    /// Bytes that [`Message::encode`] appends.
+    #[must_use]
+    pub fn encoded_len(&self) -> usize {
+        let block = usize::from(Self::BLOCK_LENGTH);
+        Header::LEN + block + var_len(&self.value) + var_len(&self.authorization)
+    }
 }
 
 impl Message for ExecuteCommandRequest {

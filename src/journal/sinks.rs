@@ -1,0 +1,170 @@
+//! Who is told of a call that ended: the list of slow calls, the logs, those who tap, and who collects spans.
+
+use std::fmt;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use rand::RngExt as _;
+
+use super::entry::Entry;
+use super::lines::Lines;
+use super::sample::Sample;
+use super::slow::SlowCalls;
+use super::tap::Taps;
+use super::trace::{Trace, TraceId};
+use beegate_config::{Config, LogFormat, Tracing};
+use beegate_runtime::chance;
+use beegate_runtime::clock::Clock;
+
+/// See the module.
+pub(super) struct Sinks {
+    pub clock: Clock,
+    pub taps: Arc<Taps>,
+    /// From when on a call is slow; `Duration::MAX` where the slow log is off.
+    slow_from: Duration,
+    slow_is_logged: bool,
+    slow: Mutex<SlowCalls>,
+    logs: OnceLock<Logs>,
+    spans: OnceLock<Spans>,
+}
+
+/// Who gets calls whose spans are recorded, and which those are.
+struct Spans {
+    share: f64,
+    parent_based: bool,
+    sink: Box<dyn Fn(&Entry) + Send + Sync>,
+}
+
+/// The logs of calls that are on.
+#[derive(Debug)]
+struct Logs {
+    access: Option<(Lines, LogFormat, Sample)>,
+    audit: Option<(Lines, LogFormat)>,
+}
+
+impl fmt::Debug for Sinks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sinks").finish_non_exhaustive()
+    }
+}
+
+impl Sinks {
+    pub fn new(config: &Config, clock: Clock) -> Self {
+        let slow = &config.slow_log;
+        Self {
+            clock,
+            taps: Arc::default(),
+            slow_from: if slow.enabled { slow.threshold } else { Duration::MAX },
+            slow_is_logged: slow.log,
+            slow: Mutex::new(SlowCalls::new(slow.threshold, slow.keep)),
+            logs: OnceLock::new(),
+            spans: OnceLock::new(),
+        }
+    }
+
+    pub fn open_logs(&self, config: &Config) -> io::Result<()> {
+        let open = |name, file: &str| {
+            Lines::open(name, file).map_err(|error| {
+                io::Error::new(error.kind(), format!("`{name}_log.file` = `{file}`: {error}"))
+            })
+        };
+        let (access, audit) = (&config.access_log, &config.audit_log);
+        let logs = Logs {
+            access: match access.enabled {
+                true => {
+                    let sample = Sample::new(access.sample);
+                    Some((open("access", &access.file)?, access.format, sample))
+                }
+                false => None,
+            },
+            audit: match audit.enabled {
+                true => Some((open("audit", &audit.file)?, audit.format)),
+                false => None,
+            },
+        };
+        if self.logs.set(logs).is_err() {
+            log::error!("event=journal_opened_twice");
+        }
+        Ok(())
+    }
+
+    /// The logs that are on, with their names.
+    pub fn logs(&self) -> impl Iterator<Item = (&'static str, &Lines)> {
+        let logs = self.logs.get();
+        let access =
+            logs.and_then(|logs| logs.access.as_ref()).map(|(lines, ..)| ("access", lines));
+        let audit = logs.and_then(|logs| logs.audit.as_ref()).map(|(lines, _)| ("audit", lines));
+        access.into_iter().chain(audit)
+    }
+
+    pub fn trace(&self, settings: &Tracing, sink: Box<dyn Fn(&Entry) + Send + Sync>) {
+        let (share, parent_based) = (settings.sampling, settings.parent_based);
+        if self.spans.set(Spans { share, parent_based, sink }).is_err() {
+            log::error!("event=journal_traced_twice");
+        }
+    }
+
+    /// Whether anybody collects spans.
+    pub fn records(&self) -> bool {
+        self.spans.get().is_some()
+    }
+
+    /// The trace of a call that came with this one, and whether it is recorded here.
+    pub fn recorded(&self, given: Option<Trace>) -> Option<Trace> {
+        let Some(Spans { share, parent_based, .. }) = self.spans.get() else { return given };
+        match given {
+            Some(given) if *parent_based => Some(given),
+            Some(given) => Some(Trace { sampled: Trace::is_in_share(given.id, *share), ..given }),
+            None => {
+                let id = TraceId(chance::rng().random_range(1..=u128::MAX));
+                let sampled = Trace::is_in_share(id, *share);
+                sampled.then_some(Trace { id, parent: None, sampled })
+            }
+        }
+    }
+
+    pub fn slow(&self) -> MutexGuard<'_, SlowCalls> {
+        // The lists are whole at every moment, also after a panic elsewhere.
+        self.slow.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn ended(&self, entry: &Entry) {
+        if entry.total >= self.slow_from && !entry.waits() {
+            self.was_slow(entry);
+        }
+        if let Some(logs) = self.logs.get() {
+            self.log(logs, entry);
+        }
+        if self.taps.any() {
+            self.taps.show(entry);
+        }
+        if entry.note.traced_since.is_some()
+            && let Some(spans) = self.spans.get()
+        {
+            (spans.sink)(entry);
+        }
+    }
+
+    fn log(&self, Logs { access, audit }: &Logs, entry: &Entry) {
+        if let Some((lines, format, sample)) = access
+            && (sample.takes() || (entry.total >= self.slow_from && !entry.waits()))
+        {
+            lines.push(entry.line("access", *format == LogFormat::Json));
+        }
+        if let Some((lines, format)) = audit
+            && entry.note.operation.changes
+        {
+            lines.push(entry.line("audit", *format == LogFormat::Json));
+        }
+    }
+
+    fn was_slow(&self, entry: &Entry) {
+        self.slow().add(entry.clone(), self.clock.now());
+        if self.slow_is_logged {
+            let mut line = String::with_capacity(256);
+            entry.text(&mut line);
+            log::warn!(target: "beegate::slow", "event=slow_request {line}");
+        }
+    }
+}

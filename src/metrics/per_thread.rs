@@ -1,0 +1,64 @@
+//! A value of which each thread has its own, so that no two cores write the same cache line (ADR 0014).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use crossbeam_utils::CachePadded;
+use thread_local::ThreadLocal;
+
+/// The value of one thread. Its count of references is that thread's own, too.
+pub type Local<T> = Arc<CachePadded<T>>;
+
+/// See the module. A value outlives its thread, and a later thread takes it over.
+#[derive(Debug)]
+pub struct PerThread<T: Send + Sync>(ThreadLocal<Local<T>>);
+
+impl<T: Send + Sync> Default for PerThread<T> {
+    fn default() -> Self {
+        Self(ThreadLocal::new())
+    }
+}
+
+impl<T: Send + Sync> PerThread<T> {
+    /// The value of this thread.
+    pub fn local(&self) -> &Local<T>
+    where
+        T: Default,
+    {
+        self.0.get_or_default()
+    }
+
+    /// The same for a value that `make` gives when it is first needed.
+    pub fn local_or(&self, make: impl FnOnce() -> T) -> &Local<T> {
+        self.0.get_or(|| Arc::new(make().into()))
+    }
+
+    /// The values of all threads.
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.0.iter().map(|local| &***local)
+    }
+
+    /// The sum of one counter over all threads.
+    pub fn sum(&self, counter: impl Fn(&T) -> &AtomicU64) -> u64 {
+        self.iter().map(|local| counter(local).load(Relaxed)).sum()
+    }
+}
+
+/// Runs `work` on two threads that live at the same time, so that each has values of its own.
+#[cfg(test)]
+pub(crate) fn on_two_threads(work: impl Fn() + Sync) {
+    work();
+    std::thread::scope(|scope| drop(scope.spawn(&work)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_thread_counts_apart_and_its_count_outlives_it() {
+        let counts = PerThread::<AtomicU64>::default();
+        on_two_threads(|| assert_eq!(counts.local().fetch_add(3, Relaxed), 0));
+        assert_eq!((counts.iter().count(), counts.sum(|count| count)), (2, 6));
+    }
+}
