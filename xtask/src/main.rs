@@ -10,6 +10,7 @@ mod order;
 mod page;
 mod peers;
 mod pgo;
+mod sharing;
 mod shipping;
 
 use std::process::ExitCode;
@@ -65,6 +66,8 @@ cargo xtask <command>
   pgo                       builds the fastest binary, with profile-guided optimisation; needs llvm-profdata
   order [--check]           writes link/order.ld anew, or fails if the code that a gateway runs has spread
                             over the binary; needs valgrind
+  sharing                   the cache lines that all threads write in a call; fails if one is written more
+                            than once; needs valgrind with its headers
   counts [--guard | --keep] instructions of codecs and of whole calls beside those in benches/counts.txt;
                             fails if one has grown by more than 5 %, or keeps them there; needs valgrind";
 
@@ -92,6 +95,7 @@ fn main() -> ExitCode {
         }
         ["order"] => order::write(),
         ["order", "--check"] => order::check(),
+        ["sharing"] => sharing::run(),
         ["pgo"] => pgo::build(),
         ["counts", options @ ..] => counts::run(options),
         _ => {

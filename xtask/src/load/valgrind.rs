@@ -25,10 +25,10 @@ pub fn under_valgrind(folder: &Path, options: &str) -> Result<PathBuf> {
     Ok(script)
 }
 
-/// Gives the tool a command.
-pub fn tell(rig: &Rig, command: &str) -> Result<()> {
+/// Gives the tool a command, and returns what it prints.
+pub fn tell(rig: &Rig, command: &str) -> Result<String> {
     let pid = format!("--pid={}", rig.gateway.pid());
     let told = Command::new("vgdb").args([&pid, command]).output()?;
     ensure!(told.status.success(), "vgdb: {}", String::from_utf8_lossy(&told.stderr));
-    Ok(())
+    Ok(String::from_utf8(told.stdout)?)
 }
