@@ -88,6 +88,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN12beegate_wire7msgpack6writer6Writer5array*
   .text._ZN130_$LT$beegate_wire..record..process_instance..ProcessInstanceCreationRecord$u20$as$u20$beegate_*
   .text._ZN13beegate_model7command11CommandKind10value_type*
+  .text._ZN13beegate_model7command11CommandKind11intent_name*
   .text._ZN13beegate_model7command11CommandKind5since*
   .text._ZN13beegate_model7command11CommandKind6intent*
   .text._ZN13beegate_model7command45_$LT$impl$u20$beegate_model..class..Class$GT$2of*
@@ -95,41 +96,45 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN13beegate_proto7gateway13activated_job17ListenerEventType13from_str_name*
   .text._ZN14beegate_actors10job_caller14DeliverySender7channel*
   .text._ZN14beegate_actors10job_caller9JobCaller4send*
+  .text._ZN14beegate_actors10job_stream6shards6Shards4push*
+  .text._ZN14beegate_actors14job_deliveries13JobDeliveries9poll_next*
   .text._ZN14beegate_actors4cell8Registry6remove*
   .text._ZN14beegate_actors4cell8Registry9snapshots*
   .text._ZN14beegate_actors4cell9ActorCell8snapshot*
-  .text._ZN14beegate_actors4jobs4Jobs4push*
   .text._ZN14beegate_actors6leader3mux3Mux4hear*
-  .text._ZN14beegate_actors6leader3mux3Mux6encode*
   .text._ZN14beegate_actors6leader3mux3Mux6settle*
+  .text._ZN14beegate_actors6leader3mux3Mux7command*
   .text._ZN14beegate_actors6leader6health11HealthCheck4sent*
   .text._ZN14beegate_actors6leader7channel5State7receive*
   .text._ZN14beegate_actors6leader9partition9Partition6settle*
   .text._ZN14beegate_actors6shared6Shared11leave_queue*
   .text._ZN14beegate_actors6ticket6Ticket14hold_partition*
   .text._ZN14beegate_actors6ticket6Ticket6answer*
-  .text._ZN14beegate_actors7gateway13JobDeliveries9poll_next*
   .text._ZN14beegate_actors7gateway13SessionHandle11stream_jobs*
   .text._ZN14beegate_actors7gateway13SessionHandle13activate_jobs*
   .text._ZN14beegate_actors7gateway13SessionHandle5admit*
   .text._ZN14beegate_actors7gateway13SessionHandle6submit*
   .text._ZN14beegate_actors7gateway7Gateway15open_session_on*
-  .text._ZN14beegate_actors7gateway7Gateway4view*
   .text._ZN14beegate_actors7spawner7Spawner10for_client*
   .text._ZN14beegate_actors9admission9Admission5admit*
+  .text._ZN14beegate_actors9admission9Admission6limits*
+  .text._ZN14beegate_actors9admission9Admission9admit_own*
   .text._ZN15beegate_journal4call5about*
   .text._ZN15beegate_journal7Journal5begin*
   .text._ZN15beegate_metrics3tls8Surfaces6expose*
   .text._ZN15beegate_metrics4grpc11GrpcMetrics5begin*
   .text._ZN15beegate_metrics4grpc11RunningCall3end*
+  .text._ZN15beegate_metrics4http11HttpMetrics5begin*
   .text._ZN15beegate_metrics4http7Running3end*
   .text._ZN15beegate_metrics4text10Exposition6family*
   .text._ZN15beegate_metrics4text10Exposition6finish*
   .text._ZN15beegate_metrics4text6escape*
   .text._ZN15beegate_metrics5polls12WaitingPolls5enter*
   .text._ZN15beegate_metrics8Registry6expose*
+  .text._ZN15beegate_metrics8requests13RequestCounts3add*
+  .text._ZN15beegate_metrics8requests14RequestMetrics6counts*
   .text._ZN15beegate_metrics8requests17PartitionRequests5ended*
-  .text._ZN15beegate_metrics9histogram9Histogram6expose*
+  .text._ZN15beegate_metrics9histogram12Distribution6expose*
   .text._ZN15beegate_routing10queue_time9QueueTime4pass*
   .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*1207931e2495cdee*
   .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*bbb50907dfd2854c*
@@ -150,6 +155,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN2h25codec11framed_read12FrameDecoder6decode*
   .text._ZN2h25frame7headers7Headers6encode*
   .text._ZN2h25frame8settings8Settings6encode*
+  .text._ZN2h25proto7go_away6GoAway11go_away_now*
   .text._ZN2h25proto7streams10prioritize10Prioritize16pop_pending_open*
   .text._ZN2h25proto7streams10prioritize10Prioritize16reserve_capacity*
   .text._ZN2h25proto7streams10prioritize10Prioritize19try_assign_capacity*
@@ -183,48 +189,48 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header4name9parse_hdr*
   .text._ZN55_$LT$str$u20$as$u20$serde_json..value..index..Index$GT$15index_or_insert*
   .text._ZN58_$LT$h2..server..Peer$u20$as$u20$h2..proto..peer..Peer$GT$20convert_poll_message*eb9eba78bd1e924c*
-  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*0836eccd00cd45f5*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*1981e525fc392bec*
   .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*42e0e6c9c66a69d0*
-  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*53a0242288c49cf8*
   .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*641efa4bc9a32544*
-  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*7cdabd7b2204b5aa*
   .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*9d101c551b7acfca*
   .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*b0dd70a10200187a*
-  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*d6889a45ec2a517a*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0493c7f8575db9e6*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*05f6f6b8a5f23cc6*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*db41e8c3af9a29b0*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*f18d5e5c9086a52d*
+  .text._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*fda6aaaae5112170*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*066d6ceb8b970205*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0ad618e432ed86fc*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*13cf6d9934918516*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*1fa52361682e8795*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*239033f0f0285a84*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2ce7827d428da9d6*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3391fc2a8c4337f9*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*40afe641d30fc930*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*56cb91dd81441f54*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*59df0cab408b4f61*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*67095340f449adb9*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*81a4b94a31a3bd58*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0b3a95b186a80fba*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0cdf3feabc9b91e0*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0e27ff7705152763*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0ecc873cf30948c0*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0fbf1c45f18715a9*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*194836d39947a868*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*21f7f3ca08a01d6a*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*276ec4be64c125b3*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2c3babce2a9ed662*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4b3ecadc93d27f98*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*66ac2b0c7409f92e*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8dbdba3a656005e0*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8e6e098d182ef6bb*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*95fd4577335d1b78*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*a9ffa46a3411f77b*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*adba9d616a537665*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*b342a03fb8c56db3*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*b52bf5cda1c0abc4*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*eec133e90cc0d987*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*cf97da25b3ed8980*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*e529c9fabe82de77*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*eebb669d7a625fa4*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*f5e68e2c39845344*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0124698441a84508*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*02cbf52602715794*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*039d1e13f94eaf2b*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*04564d84bf058cd5*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*06fc902990a414bb*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0755e737d03200b9*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*14fa444049e836f3*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*210906c880aa705c*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*38ab5807d81ab0a4*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*57da947d0b27e38f*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5aa1a9ca044492ee*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5d9edc658f380853*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*65665f98f019f910*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*657d1082178c3256*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*818abbd6ecace5c2*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*838ea504a9b9a96e*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*8f6e25f8f44feb3a*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9153d91c7283fc21*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*bc598d3de450b9d5*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cf64a9733fd25e8b*
   .text._ZN5bytes5bytes13static_to_mut*
@@ -247,6 +253,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN73_$LT$beegate_api..addresses..Counted$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN74_$LT$beegate_journal..Journal$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text._ZN74_$LT$h2..proto..streams..store..Ptr$u20$as$u20$core..ops..deref..Deref$GT$5deref*
+  .text._ZN76_$LT$beegate_actors..admission..Permits$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN77_$LT$h2..proto..streams..store..Ptr$u20$as$u20$core..ops..deref..DerefMut$GT$9deref_mut*
   .text._ZN78_$LT$beegate_actors..gateway..OpenSession$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN78_$LT$beegate_api..limits..shedding..Place$u20$as$u20$core..ops..drop..Drop$GT$4drop*
@@ -272,6 +279,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN85_$LT$beegate_metrics..messaging..Traffic$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text._ZN86_$LT$beegate_metrics..polls..WaitingPolls$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text._ZN86_$LT$h2..proto..streams..streams..OpaqueStreamRef$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text._ZN87_$LT$beegate_actors..job_deliveries..JobDeliveries$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text._ZN87_$LT$beegate_actors..session..SessionState$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
   .text._ZN88_$LT$beegate_actors..leader..gauges..Gauges$u20$as$u20$beegate_actors..cell..Observe$GT$7observ*
   .text._ZN8foldhash15hash_bytes_long*
@@ -305,7 +313,6 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_abandoned_page_try_reclaim*
   .text.mi_arena_page_at_slice*
   .text.mi_arena_try_claim_abandoned*
-  .text.mi_bitmap_clear_once_set*
   .text.mi_bitmap_try_find_and_claim*
   .text.opendir*
 )
@@ -324,48 +331,50 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr154drop_in_place$LT$actix..addre*
 )
 *.beegate_actors.*(
-  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*87ba8bad7cf3adb0*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*e18dc09d48d0cab5*
   .text._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text._ZN10serde_json5value8to_value*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*0521d5e95e8328e8*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*232b438a54f6b0fb*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3ba3ffd10dd5070a*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3e5a3c066dcddf38*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*506bf3e967b09e81*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*adb6604a831f85a8*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*d3eeab8b567095cc*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*e10d087a34f65bad*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*fcf84f15925a4bb7*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*8249d31a3b56376a*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*8d80d307007a0efd*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*adfbe44bfc29c5a9*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*cf9edc68cedca677*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*fe82ac1efd24ecd9*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*1d497d47e9ba30b7*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*269b5f0f1bde4963*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3551b7402226573e*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*7ef0a9c45f2bec47*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*a67b130af77d0272*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*afe79d0a3ac315aa*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*d8617e45c6cc8ec8*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*dc98d28f61c7dc83*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*e47dda85d99a3933*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*1999db83f568e9fa*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*4dfc997e5ed8229d*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*5d025fb16ad15bd8*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*8968069143143083*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*fbfeb0b681840258*
+  .text._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
   .text._ZN14beegate_actors10dispatcher10Dispatcher8*
-  .text._ZN14beegate_actors10job_stream7brokers60_$L*1ae88284f49aae97*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*e019bdf406ba5638*
   .text._ZN14beegate_actors10job_stream8messages7enc*
-  .text._ZN14beegate_actors13request_table25RequestT*2a3be28e7906a44f*
-  .text._ZN14beegate_actors6leader10connection14Open*98eb4a8176e3381f*
+  .text._ZN14beegate_actors13request_table25RequestT*768d621812c06d1f*
+  .text._ZN14beegate_actors6budget6Budget5claim*
+  .text._ZN14beegate_actors6leader10connection14Open*5af569f6ccec57af*
   .text._ZN14beegate_actors6leader5reply9interpret*
   .text._ZN14beegate_actors6quotas6Quotas5admit*
   .text._ZN14beegate_actors6ticket6Ticket4give*
   .text._ZN14beegate_actors7gateway13SessionHandle5q*
   .text._ZN14beegate_actors8delivery11JobDelivery6se*
   .text._ZN14beegate_actors8loop_lag7LoopLag4look28_*
-  .text._ZN14beegate_actors9admission6Budget5claim*
+  .text._ZN14beegate_actors9admission9Admission5loca*
   .text._ZN14beegate_actors9submitter9Submitter6tick*
   .text._ZN14beegate_actors9submitter9Submitter9subm*
   .text._ZN15beegate_metrics4text10Exposition6sample*
   .text._ZN15beegate_routing11round_robin10RoundRobi*
   .text._ZN15futures_channel4mpsc24UnboundedSender$L*
   .text._ZN15futures_channel4mpsc26UnboundedReceiver*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*380d4499f3fa86f9*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*4bb9b9c0376c0192*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*73869dbb25c96a1d*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*b5271da34042c3ef*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*bb980d6c189ab0f1*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*bf9a408768fc8082*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*f02bd6cee795c0ed*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*1212b64213b33a06*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*13c89f28b015794e*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*47fc6e56dfa1473a*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*631fa721f15df4e9*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*7292447cec9b5a2e*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*bce43cadf681c492*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*c810bf3099b349ef*
   .text._ZN4core3ops8function6FnOnce9call_once*
   .text._ZN4core3ptr100drop_in_place$LT$actix..addre*
   .text._ZN4core3ptr101drop_in_place$LT$actix..addre*
@@ -373,15 +382,15 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr121drop_in_place$LT$core..option*
   .text._ZN4core3ptr143drop_in_place$LT$actix..addre*
   .text._ZN4core3ptr145drop_in_place$LT$actix..addre*
+  .text._ZN4core3ptr155drop_in_place$LT$core..option*
   .text._ZN4core3ptr158drop_in_place$LT$actix..conte*
   .text._ZN4core3ptr293drop_in_place$LT$beegate_acto*
   .text._ZN4core3ptr49drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr52drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr52drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr53drop_in_place$LT$beegate_actor*
-  .text._ZN4core3ptr54drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr55drop_in_place$LT$beegate_actor*
-  .text._ZN4core3ptr57drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr58drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr62drop_in_place$LT$beegate_fleet*
   .text._ZN4core3ptr62drop_in_place$LT$beegate_wire.*
@@ -389,31 +398,33 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr81drop_in_place$LT$actix..addres*
   .text._ZN4core3ptr81drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr84drop_in_place$LT$actix..contex*
+  .text._ZN4core3ptr85drop_in_place$LT$core..option.*
   .text._ZN4core3ptr89drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr90drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr92drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr92drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr94drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr98drop_in_place$LT$beegate_actor*
-  .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*6ee9415939bc71bd*
+  .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*d4c0477611cef232*
   .text._ZN58_$LT$$LP$$RP$$u20$as$u20$beegate_actors*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*317412ddbfbd76a3*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*7e33439458dc39bd*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*ab3c34efb90ca6f2*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*eafc463c7d761961*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*13884c7fb0b4a93b*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*3afdaafa2330480b*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*53dd2ad46b7f45bb*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*8ef955880019f7c1*
   .text._ZN5alloc11collections5btree3map5entry30Occu*
-  .text._ZN5alloc11collections5btree4node29Balancing*4ca807474916b819*
-  .text._ZN5alloc11collections5btree4node29Balancing*6241e5267f12e0d6*
-  .text._ZN5alloc11collections5btree4node29Balancing*d37eb90f93b48db7*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*33b1cf22cab726fd*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*79f68ce41423f202*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*8587b2f8e3f096d5*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*99d6d726eb2dc5ed*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*c67f10e2435bf480*
+  .text._ZN5alloc11collections5btree4node29Balancing*748f7db4d5b75ee1*
+  .text._ZN5alloc11collections5btree4node29Balancing*a2cbd3a5a181d003*
+  .text._ZN5alloc11collections5btree4node29Balancing*bea53ea2fbbb56bc*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*15309f1aeee2be79*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*25c50ce48d88b0c1*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*af556b08d5bc743f*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*d27c5a1b57bf77d3*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*ea2c2badd28b8f3d*
+  .text._ZN5bytes5bytes12static_clone*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN89_$LT$serde_json..value..ser..SerializeM*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*13f7aa204e6b2e73*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*6e82e83766fe0863*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*e45f143416f0a53a*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*fa3bc3999b95c5fb*
   .text._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_api.*(
@@ -423,11 +434,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN106_$LT$beegate_api..limits..frame_guard.*
   .text._ZN108_$LT$beegate_api..limits..frame_guard.*
   .text._ZN10actix_http12http_message11HttpMessage7c*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*8789b515e45e5b1d*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*a247bb2cbc03ee7d*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*b058fd4b72362dac*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*c84e4cd7eb2b23c1*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*d712137ecd156adf*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*59fa72c464823167*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*87eb674840bb9e69*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*8c711756cba83052*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*bc836091b39c83ef*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*fadfc603c8e97f4b*
   .text._ZN10actix_http2h17payload13PayloadSender8fe*
   .text._ZN10actix_http2h17payload13PayloadSender9fe*
   .text._ZN115_$LT$beegate_api..http..v2..process_in*
@@ -439,7 +450,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4call6caller6Caller6tenant*
   .text._ZN11beegate_api4call6caller8is_blank*
   .text._ZN11beegate_api4call7execute10execute_as28_*
-  .text._ZN11beegate_api4call9user_task8UserTask2of*46e59a640532a024*
+  .text._ZN11beegate_api4call9user_task8UserTask2of*caac646bda3162a3*
   .text._ZN11beegate_api4grpc10connection10Connectio*
   .text._ZN11beegate_api4grpc4rpcs5Input7request*
   .text._ZN11beegate_api4grpc4rpcs5empty*
@@ -456,8 +467,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4grpc8response8Response4send*
   .text._ZN11beegate_api4http10connection8LastWord4s*
   .text._ZN11beegate_api4http13serve_guarded28_$u7b$*
-  .text._ZN11beegate_api4http2v217process_instances6*7d270eaec8214262*
-  .text._ZN11beegate_api4http2v217process_instances7*293cf5f10441f796*
+  .text._ZN11beegate_api4http2v217process_instances6*4e6961b7ebf94d14*
+  .text._ZN11beegate_api4http2v217process_instances7*49b5e44d2e11b588*
   .text._ZN11beegate_api4http4body7collect28_$u7b$$u*
   .text._ZN11beegate_api4http4json4read8document*
   .text._ZN11beegate_api4http4json4read8unescape*
@@ -478,7 +489,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_api4http7problem10Violations19o*
   .text._ZN11beegate_api4http7problem10Violations5ch*
   .text._ZN11beegate_api4http8dispatch4Call3run28_$u*
-  .text._ZN11beegate_api4http8dispatch4Call4json*ebaa2c715186cf28*
+  .text._ZN11beegate_api4http8dispatch4Call4json*79bc3ab8de37e8c4*
+  .text._ZN11beegate_api4http8dispatch4Call4read*
   .text._ZN11beegate_api4http8dispatch4Call7command2*
   .text._ZN11beegate_api4http8dispatch5serve28_$u7b$*
   .text._ZN11beegate_api4http8frontend8Frontend4read*
@@ -499,28 +511,30 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors7gateway13SessionHandle14*
   .text._ZN15beegate_journal5entry5About7Process*
   .text._ZN15beegate_metrics4text10Exposition6sample*
-  .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*2f09a0b479b16b94*
-  .text._ZN2h25codec12framed_write24FramedWrite$LT$T*cad1a02f1b7c54c4*
-  .text._ZN2h25proto10connection22DynConnection$LT$B*4cc7df7edfb76342*
+  .text._ZN2h25codec12framed_write16Encoder$LT$B$GT$*587965226e119e35*
+  .text._ZN2h25codec12framed_write24FramedWrite$LT$T*79e2003f3edd6814*
+  .text._ZN2h25proto10connection22DynConnection$LT$B*afb13e376d8bee0a*
   .text._ZN2h25proto10connection27Connection$LT$T$C$*
-  .text._ZN2h25proto7streams10prioritize10Prioritize*1d5e76f802540963*
-  .text._ZN2h25proto7streams10prioritize10Prioritize*51069512055fa5aa*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*031fb4191fa2ed57*
+  .text._ZN2h25proto7streams10prioritize10Prioritize*089b330fe50c16a6*
   .text._ZN2h25proto7streams4send4Send12send_headers*
   .text._ZN2h25proto7streams7streams18StreamRef$LT$B*
-  .text._ZN2h25proto7streams7streams19DynStreams$LT$*8cc2854626eb06b1*
+  .text._ZN2h25proto7streams7streams19DynStreams$LT$*bfa9aa8160f9a230*
+  .text._ZN2h25proto7streams7streams19DynStreams$LT$*df6fc19a9ad020e6*
   .text._ZN2h25proto7streams7streams7Actions33reset_*
   .text._ZN2h26server21SendResponse$LT$B$GT$13send_r*
   .text._ZN3std3sys12thread_local6native4lazy20Stora*
-  .text._ZN4core3ops8function6FnOnce9call_once*03902c4b4c91faea*
-  .text._ZN4core3ops8function6FnOnce9call_once*12dfcd18d480ca63*
-  .text._ZN4core3ops8function6FnOnce9call_once*6b9767c8adc07a53*
-  .text._ZN4core3ops8function6FnOnce9call_once*706e2607a18138d3*
-  .text._ZN4core3ops8function6FnOnce9call_once*724b337a7b13fa4a*
-  .text._ZN4core3ops8function6FnOnce9call_once*9636510ccc0424ce*
-  .text._ZN4core3ops8function6FnOnce9call_once*aef4108bc1d7319c*
-  .text._ZN4core3ops8function6FnOnce9call_once*bf81b1c253ed8433*
-  .text._ZN4core3ops8function6FnOnce9call_once*f0372710d01a34cd*
+  .text._ZN4core3ops8function6FnOnce9call_once*4dae6de866d4c3be*
+  .text._ZN4core3ops8function6FnOnce9call_once*8dce402ba6f2c871*
+  .text._ZN4core3ops8function6FnOnce9call_once*9ff00ffb367e2f22*
+  .text._ZN4core3ops8function6FnOnce9call_once*aae929bd3480b653*
+  .text._ZN4core3ops8function6FnOnce9call_once*b018d0016ce12ecd*
+  .text._ZN4core3ops8function6FnOnce9call_once*bb316034e40b2a93*
+  .text._ZN4core3ops8function6FnOnce9call_once*d466d9b005c2c891*
+  .text._ZN4core3ops8function6FnOnce9call_once*d4ff4904b28f7a71*
+  .text._ZN4core3ops8function6FnOnce9call_once*ead9d00df1c36cf6*
   .text._ZN4core3ptr100drop_in_place$LT$beegate_api.*
+  .text._ZN4core3ptr103drop_in_place$LT$arc_swap..Gu*
   .text._ZN4core3ptr103drop_in_place$LT$h2..proto..s*
   .text._ZN4core3ptr104drop_in_place$LT$beegate_acto*
   .text._ZN4core3ptr106drop_in_place$LT$tokio..sync.*
@@ -537,6 +551,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr139drop_in_place$LT$core..result*
   .text._ZN4core3ptr140drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr140drop_in_place$LT$h2..server..*
+  .text._ZN4core3ptr141drop_in_place$LT$actix_web..t*
   .text._ZN4core3ptr145drop_in_place$LT$$LP$tokio..t*
   .text._ZN4core3ptr148drop_in_place$LT$tokio..time.*
   .text._ZN4core3ptr150drop_in_place$LT$futures_util*
@@ -546,25 +561,25 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr178drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr179drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr187drop_in_place$LT$tokio..sync.*
-  .text._ZN4core3ptr189drop_in_place$LT$actix_utils.*
   .text._ZN4core3ptr189drop_in_place$LT$futures_chan*
   .text._ZN4core3ptr193drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr198drop_in_place$LT$futures_util*
-  .text._ZN4core3ptr219drop_in_place$LT$actix_web..e*
   .text._ZN4core3ptr232drop_in_place$LT$$LT$futures_*
   .text._ZN4core3ptr239drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr242drop_in_place$LT$tokio..runti*
+  .text._ZN4core3ptr243drop_in_place$LT$actix_utils.*
   .text._ZN4core3ptr2591drop_in_place$LT$tokio_util.*
   .text._ZN4core3ptr270drop_in_place$LT$h2..codec..f*
   .text._ZN4core3ptr2734drop_in_place$LT$actix_rt..a*
+  .text._ZN4core3ptr273drop_in_place$LT$actix_web..e*
   .text._ZN4core3ptr278drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr282drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr294drop_in_place$LT$tokio..runti*
   .text._ZN4core3ptr300drop_in_place$LT$beegate_api.*
   .text._ZN4core3ptr302drop_in_place$LT$beegate_api.*
-  .text._ZN4core3ptr305drop_in_place$LT$actix_web..h*
   .text._ZN4core3ptr317drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr348drop_in_place$LT$actix_rt..ar*
+  .text._ZN4core3ptr359drop_in_place$LT$actix_web..h*
   .text._ZN4core3ptr41drop_in_place$LT$http..request*
   .text._ZN4core3ptr42drop_in_place$LT$h2..share..Re*
   .text._ZN4core3ptr42drop_in_place$LT$std..io..erro*
@@ -587,6 +602,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr62drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr63drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr65drop_in_place$LT$beegate_wire.*
+  .text._ZN4core3ptr66drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr739drop_in_place$LT$actix_http..*
   .text._ZN4core3ptr73drop_in_place$LT$tokio..sync..*
   .text._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
@@ -604,8 +620,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr85drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr86drop_in_place$LT$beegate_api..*
   .text._ZN4core3ptr86drop_in_place$LT$h2..proto..st*
-  .text._ZN4core3ptr87drop_in_place$LT$actix_web..da*
   .text._ZN4core3ptr87drop_in_place$LT$beegate_api..*
+  .text._ZN4core3ptr87drop_in_place$LT$core..option.*
   .text._ZN4core3ptr87drop_in_place$LT$h2..proto..st*
   .text._ZN4core3ptr90drop_in_place$LT$beegate_wire.*
   .text._ZN4core3ptr915drop_in_place$LT$$LT$beegate_*
@@ -616,7 +632,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr972drop_in_place$LT$tokio_util..*
   .text._ZN4core3ptr978drop_in_place$LT$tokio_util..*
   .text._ZN4core3ptr99drop_in_place$LT$beegate_api..*
-  .text._ZN4core5slice4sort6shared9smallsort25insert*ae655fe08991139a*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*098f0211a72f5c45*
   .text._ZN4core6option15Option$LT$T$GT$3map*
   .text._ZN4http6header3map15hash_elem_using*
   .text._ZN4http6header3map18HeaderMap$LT$T$GT$11try*
@@ -624,35 +640,36 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4http6header3map18HeaderMap$LT$T$GT$17try*
   .text._ZN4http6header4name14StandardHeader6as_str*
   .text._ZN4slab13Slab$LT$T$GT$9insert_at*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*09ee1e95e8ab91c2*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*0bcdf504daa0cb0e*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*fbc943b1588cad26*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*1e517d28335b1484*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*5894a46b561a1972*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*054b85c9af1d1a28*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*94b33fea8e1af45e*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*9b8ccb7b3ce44eed*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*19eede911169472f*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*5c2ee5d5c97a0607*
   .text._ZN5alloc11collections9vec_deque21VecDeque$L*
   .text._ZN5alloc3vec16in_place_collect18from_iter_i*
+  .text._ZN5bytes5bytes12static_clone*
   .text._ZN5prost8encoding6string5merge*
   .text._ZN5prost8encoding6varint13decode_varint*
   .text._ZN5prost8encoding6varint13encode_varint*
   .text._ZN5prost8encoding6varint19decode_varint_sli*
-  .text._ZN5tokio4task5local7Context5spawn*2cd6b4fa8f80fdf5*
-  .text._ZN5tokio4task5local7Context5spawn*489121c15fb79a91*
-  .text._ZN5tokio4task5local7Context5spawn*7c433af5b9e65210*
-  .text._ZN5tokio4task5local7Context5spawn*d0508debf182aee8*
-  .text._ZN5tokio7runtime4task3raw15try_read_output*af0f5ca64430698f*
-  .text._ZN5tokio7runtime4task3raw15try_read_output*d919b53814303891*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*98923ea0b4094d70*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*a3332d5354204dd0*
-  .text._ZN5tokio7runtime4task3raw4poll*4e57f4b446e4d498*
-  .text._ZN5tokio7runtime4task3raw4poll*7814130c28d5f986*
-  .text._ZN5tokio7runtime4task3raw4poll*95a40774a9f24544*
-  .text._ZN5tokio7runtime4task3raw4poll*cfcc13ded8f24c9b*
+  .text._ZN5tokio4task5local7Context5spawn*1df519bfb9cc8109*
+  .text._ZN5tokio4task5local7Context5spawn*2f8e0473723c41de*
+  .text._ZN5tokio4task5local7Context5spawn*48e0f2cd944de715*
+  .text._ZN5tokio4task5local7Context5spawn*bfeb441c35284706*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*41db982cbcfa10ad*
+  .text._ZN5tokio7runtime4task3raw15try_read_output*8d79a5672bfec8e7*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*2fb3ab11e18ed2bb*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*b94c2d32ef5854fa*
+  .text._ZN5tokio7runtime4task3raw4poll*2362e0911bdc4c5e*
+  .text._ZN5tokio7runtime4task3raw4poll*61650e17ca802246*
+  .text._ZN5tokio7runtime4task3raw4poll*b555733bf4a0f7fd*
+  .text._ZN5tokio7runtime4task3raw4poll*d8f4ff2224e5824d*
   .text._ZN5tokio7runtime4task3raw7dealloc*
   .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*123f0ec3f4c82d92*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*4dc538982857889e*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*660cefe9c7d15ec7*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*e0bf7bef14d9b46a*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*b2d3a09bde586a5f*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*d18eac223f069829*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*eafa0b1d1341b04d*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*ee5b17241f23778c*
   .text._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
   .text._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$*
   .text._ZN78_$LT$beegate_proto..gateway..BrokerInfo*
@@ -666,21 +683,27 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN98_$LT$$RF$mut$u20$serde_json..de..Deseri*
   .text._ZN98_$LT$beegate_api..proxies..opening..Ear*
   .text._ZN99_$LT$beegate_api..http..socket..Timeout*
-  .text._ZN9actix_web7handler15handler_service28_$u7*fe419075cd1e3aea*
+  .text._ZN9actix_web7handler15handler_service28_$u7*b53f52ca7328dac5*
 )
 *.beegate_auth.*(
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.beegate_broker.*(
   .text._RNvXs1H_NtCslNYArtu3iFV_5alloc6stringxNtB6_*
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.beegate_config.*(
   .text._ZN9hashbrown3raw13RawTableInner17find_inser*
+)
+*.beegate_engine.*(
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.beegate_feel.*(
   .text._ZN12beegate_wire7msgpack6reader6Reader3str*
 )
 *.beegate_journal.*(
+  .text._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
   .text._ZN15beegate_journal4call4Call6finish*
   .text._ZN15beegate_metrics4text10Exposition6sample*
   .text._ZN4core3ptr107drop_in_place$LT$core..option*
@@ -690,19 +713,26 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr51drop_in_place$LT$beegate_journ*
 )
 *.beegate_metrics.*(
+  .text._ZN115_$LT$core..iter..adapters..filter_map.*
   .text._ZN15beegate_metrics4text10Exposition6sample*
   .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
   .text._ZN4core3ptr121drop_in_place$LT$alloc..vec..*
-  .text._ZN4core3ptr180drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr183drop_in_place$LT$alloc..colle*
+  .text._ZN4core3ptr550drop_in_place$LT$core..iter..*
+  .text._ZN4core3ptr82drop_in_place$LT$alloc..collec*
+  .text._ZN4core3ptr84drop_in_place$LT$alloc..vec..V*
   .text._ZN4core3ptr85drop_in_place$LT$alloc..vec..i*
   .text._ZN4core3ptr97drop_in_place$LT$alloc..vec..V*
   .text._ZN5alloc11collections5btree3map25IntoIter$L*
   .text._ZN5alloc11collections5btree3map5entry28Vaca*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
-  .text._ZN91_$LT$beegate_metrics..requests..Request*
+  .text._ZN61_$LT$$u5b$V$u5d$$u20$as$u20$alloc..slic*
   .text._ZN96_$LT$alloc..collections..btree..map..BT*
+)
+*.beegate_otlp.*(
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.beegate_routing.*(
   .text._ZN15beegate_routing11job_streams7windows65_*
@@ -751,6 +781,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
   .text._ZN72_$LT$beegate_model..jobs..StreamJobs$u2*
 )
+*.beegate_tools.*(
+  .text._ZN5bytes5bytes12static_clone*
+)
 *.beegate_wire.*(
   .text._ZN12beegate_wire3sbe6layout4Body3var*
   .text._ZN12beegate_wire3sbe6layout4Body4text*
@@ -768,6 +801,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN12beegate_wire7msgpack6writer8put_uint*
   .text._ZN4core3ptr128drop_in_place$LT$core..option*
   .text._ZN4core3ptr93drop_in_place$LT$core..option.*
+  .text._ZN5bytes5bytes12static_clone*
   .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*1ec7ea74a6ba11c7*
   .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*62fcc543d746356a*
   .text._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*a12961da7f62ab79*
@@ -848,6 +882,10 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.hyper.*(
   .text._ZN4http6header4name14StandardHeader6as_str*
+  .text._ZN5bytes5bytes12static_clone*
+)
+*.hyper_util.*(
+  .text._ZN5bytes5bytes12static_clone*
 )
 *.jiff.*(
   .text._ZN4jiff3fmt8temporal7printer11SpanPrinter28*
@@ -875,6 +913,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr75drop_in_place$LT$tokio_util..s*
 )
 *.tonic_reflection.*(
+  .text._ZN5bytes5bytes12static_clone*
   .text._ZN5prost8encoding6varint19decode_varint_sli*
 )
 *.tracing.*(
@@ -973,13 +1012,17 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN12beegate_wire4swim8Response6encode*
   .text._ZN12beegate_wire5frame6decode12FrameDecoder6decode*
   .text._ZN12beegate_wire5frame6encode12FrameEncoder3new*
+  .text._ZN12beegate_wire5frame6encode12FrameEncoder4head*
+  .text._ZN12beegate_wire5frame6encode12FrameEncoder5reply*
   .text._ZN12beegate_wire5frame6encode12FrameEncoder7request*
+  .text._ZN12thread_local9thread_id8get_slow*
   .text._ZN133_$LT$actix_web..app_service..AppRoutingFactory$u20$as$u20$actix_service..ServiceFactory$LT$act*
   .text._ZN13beegate_fleet4pace4Pace8announce*
   .text._ZN13beegate_fleet4view5Fleet7replace*
   .text._ZN13beegate_model7release7Release2of*
   .text._ZN14beegate_actors4cell8Registry5cells*
   .text._ZN14beegate_actors4cell8Registry8register*
+  .text._ZN14beegate_actors6budget6Budget10with_stock*
   .text._ZN14beegate_actors6leader7channel5State3due*
   .text._ZN14beegate_actors6leader7channel7Channel4open*
   .text._ZN14beegate_actors6shared6Shared8register*
@@ -1008,9 +1051,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN38_$LT$u64$u20$as$u20$itoa..Unsigned$GT$3fmt*
   .text._ZN3mio3net3tcp6stream9TcpStream7connect*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*07db1b90a324f8f5*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*74b5b73c69590f43*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8441510f7f3cf955*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8e63ad1eeb53192f*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*551e3eaf25182246*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*6333cb802d388ab4*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*a23449356050d446*
   .text._ZN49_$LT$log..Level$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$12strip_prefix*
   .text._ZN4http3uri3Uri11from_shared*b6216d9b8f80ef6f*
@@ -1026,29 +1069,30 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$7enabled*
   .text._ZN59_$LT$actix_http..date..Date$u20$as$u20$core..fmt..Write$GT$9write_str*
   .text._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0acfc4011eb4fc1b*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0682feba2a61daa0*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0c7ce701553b1de9*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*299c7953621fb685*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0e0827a05af02cdc*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*105e3735a64f60fb*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*32246fbbbdb52222*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*322ac7a6f53031d1*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*416f172005b01372*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4318ca6e11c5c067*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*49810b4cce0a4342*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4ab51499d4244e7b*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3c10365d79d01835*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4c260aa4a6511888*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4f377cb08e271754*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5b58d583a0affb97*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*638425ef40be7a0c*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*73de1c3e3434d789*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*04b1d0ad6641df10*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a762a9de2dfd9bf*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*a4ab983bcbd2f5f6*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*af7c23c4889efc71*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d5d5ae6c1b4c0173*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0562665efd0b26d4*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0a553eaae4580a07*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2c10ad48a1b9ffdc*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3069417e9b3ccbd4*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*442c0b1d52cef7b7*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*4838ca35209e43e6*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3733045a62f1ad7f*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5fa2ca4e41b00e8a*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9ddd1bd634513aa9*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b2a12c1a99da9bd5*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb14719d93a8473f*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*dcc4612063e1c85b*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*deff57c88148231b*
   .text._ZN5bytes5bytes20promotable_even_drop*
   .text._ZN5bytes5bytes21promotable_even_clone*
   .text._ZN5bytes9bytes_mut13shared_v_drop*
@@ -1198,6 +1242,7 @@ OVERWRITE_SECTIONS { .text : {
   .text.mi_arenas_page_singleton_alloc*
   .text.mi_arenas_try_alloc*
   .text.mi_arenas_try_find_free*
+  .text.mi_bbitmap_chunkmap_try_clear.isra.0*
   .text.mi_bbitmap_setN*
   .text.mi_bbitmap_try_clearNC*
   .text.mi_bbitmap_try_find_and_clear*
@@ -1315,7 +1360,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._ZN3std2rt10lang_start28_$u7b$$u7b$closure$u*
   .text._ZN3std3sys9backtrace28__rust_begin_short_ba*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*52a6578eecb669c6*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*8887de7e31fa04f6*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN7beegate4main*
@@ -1324,10 +1369,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*4b2cb07b38ebebca*
-  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*6cf285530486ac62*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*0df0b9ae99b96114*
+  .text._ZN102_$LT$core..iter..adapters..map..Map$LT*acc46dd56f37d23e*
   .text._ZN104_$LT$actix..fut..future..map..Map$LT$F*
-  .text._ZN104_$LT$actix..fut..stream..finish..Finis*
   .text._ZN108_$LT$alloc..collections..btree..map..I*
   .text._ZN10serde_core3ser10Serializer11collect_seq*
   .text._ZN114_$LT$alloc..collections..btree..set..D*
@@ -1339,24 +1383,25 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_net6listen8Listener5serve28_$u7*
   .text._ZN11beegate_net7resolve8Resolver7resolve28_*
   .text._ZN11beegate_net9messaging9Messenger7request*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*163ce8371e81fc92*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*773cdbc9376c7138*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*7b605d53e7d720c7*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*0453f934a963c057*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*2e8fd00202ecc90d*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*640d31cdf45b14bf*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*9039b5f60c194180*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*b8110ce0995640e8*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*dabbe2c778636e78*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*009eb4f7f2dd58ab*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*0349d98f1dbacc49*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*6f98c8b1a8ec7602*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*12b87cb1db628f5b*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*27a9bb2cb73c46e3*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*4784b33435ee3911*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*5382225b01764cf9*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*77d611c40b5ab02b*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*e6bb8f72fe2cd875*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*f1d3d60451d84d80*
   .text._ZN14beegate_actors10activation13JobActivati*
   .text._ZN14beegate_actors10job_stream14JobStreamAc*
   .text._ZN14beegate_actors10job_stream5shown60_$LT$*
-  .text._ZN14beegate_actors11idempotency5sweep28_$u7*
   .text._ZN14beegate_actors5fleet10FleetActor4look*
   .text._ZN14beegate_actors5fleet5start28_$u7b$$u7b$*
-  .text._ZN14beegate_actors6leader10connection14Open*36636a25b14ecf04*
-  .text._ZN14beegate_actors6leader10connection14Open*7ca5617a403bf092*
-  .text._ZN14beegate_actors6leader10connection14Open*f3f73fcdbbcde695*
+  .text._ZN14beegate_actors6budget6Budget2of*
+  .text._ZN14beegate_actors6leader10connection14Open*33dc2c169f99c4aa*
+  .text._ZN14beegate_actors6leader10connection14Open*9ac88e83c4f50a21*
+  .text._ZN14beegate_actors6leader10connection14Open*e741f16361347a59*
   .text._ZN14beegate_actors6leader16LeaderConnection*
   .text._ZN14beegate_actors6leader4pool4dial28_$u7b$*
   .text._ZN14beegate_actors6leader6health11HealthChe*
@@ -1368,9 +1413,9 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors8topology6groups52_$LT$im*
   .text._ZN14beegate_actors9supervise7prepare28_$u7b*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*0308b3254af31341*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*7a29228fcbfcb0ca*
-  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*88b58688514b9a3b*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*4d0e041bf6846e3f*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*4e2eb02b181a0c50*
+  .text._ZN4core3ops8function6FnOnce40call_once$u7b$*ca66700e19993c33*
   .text._ZN4core3ptr102drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
   .text._ZN4core3ptr103drop_in_place$LT$tokio..sync.*
@@ -1405,6 +1450,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr45drop_in_place$LT$serde_json..v*
   .text._ZN4core3ptr516drop_in_place$LT$actix..fut..*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
+  .text._ZN4core3ptr54drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr55drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr56drop_in_place$LT$beegate_model*
   .text._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
@@ -1425,8 +1471,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr86drop_in_place$LT$core..option.*
   .text._ZN4core3ptr87drop_in_place$LT$beegate_net..*
   .text._ZN4core3ptr91drop_in_place$LT$beegate_actor*
-  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*2d7b71ff6c742508*
-  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*7f099280e2f33abb*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*e7b6db8aece7599a*
+  .text._ZN4core3ptr94drop_in_place$LT$beegate_net..*f61d5534cfbe6f73*
   .text._ZN4core3ptr98drop_in_place$LT$alloc..collec*
   .text._ZN4core3ptr99drop_in_place$LT$alloc..vec..V*
   .text._ZN4core4hash11BuildHasher8hash_one*
@@ -1435,11 +1481,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5actix12context_impl23ContextFut$LT$A$C$C*
   .text._ZN5actix7address5queue14Queue$LT$T$GT$8pop_*
   .text._ZN5actix7address7channel24AddressReceiver$L*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*989cb37ef35ad144*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*062b0c6320eccecd*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*2b10178d6334e794*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*472532486ca0599d*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*660d85d7779284fc*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*9cc129e5ed6ec749*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*0cf5b77b9cd28321*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*1036693f6e1d1e17*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*7f90725eab9acb19*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*932b90d9c8234c28*
   .text._ZN5alloc11collections5btree3map5entry22Entr*
   .text._ZN5alloc11collections5btree3set21BTreeSet$L*
   .text._ZN5alloc3str17join_generic_copy*
@@ -1449,7 +1495,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
   .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
   .text._ZN5tokio4sync4mpsc9unbounded24UnboundedSend*
-  .text._ZN5tokio4task5local11spawn_local*a9da9722468d26b4*
+  .text._ZN5tokio4task5local11spawn_local*d8e539a38e69ae3a*
   .text._ZN5tokio4task5local7Context5spawn*
   .text._ZN5tokio4task8join_set16JoinSet$LT$T$GT$9jo*
   .text._ZN5tokio4util4wake12drop_arc_raw*
@@ -1458,20 +1504,22 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio7runtime2io12registration12Registra*
   .text._ZN5tokio7runtime4task3raw15try_read_output*
   .text._ZN5tokio7runtime4task3raw17drop_abort_handl*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*d3773de6f44d03c2*
-  .text._ZN5tokio7runtime4task3raw4poll*5d08e1711e5f36b2*
-  .text._ZN5tokio7runtime4task3raw4poll*8f440520f5614ff6*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*e27d8fd3b50216aa*
+  .text._ZN5tokio7runtime4task3raw4poll*38ec2868d4ac9c9b*
+  .text._ZN5tokio7runtime4task3raw4poll*ee57f2dd0f84280e*
   .text._ZN5tokio7runtime4task3raw8schedule*
   .text._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
   .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*2fadbb63709cbfe4*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*54bf754171bdc8f5*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*4d619599000ef6c8*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*9e140d6dadba651f*
   .text._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
   .text._ZN80_$LT$beegate_fleet..announcement..Annou*
   .text._ZN87_$LT$tokio..time..timeout..Timeout$LT$T*
   .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*1eafb90621462bdd*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*ec436500d74e8330*
+  .text._ZN8arc_swap4debt4Debt7pay_all*3eaf09c07728a8da*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*057acf23f96f74db*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*5c3eb631cbeaa92c*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*d952e5e13d7a0274*
   .text._ZN8arc_swap4debt4list9LocalNode4with*
   .text._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text._ZN8chacha208backends4avx29rng_inner*
@@ -1493,21 +1541,21 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN107_$LT$actix_service..map_err..MapErr$LT*
   .text._ZN108_$LT$actix_service..map_err..MapErrFut*
   .text._ZN10actix_http10extensions10Extensions6inse*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*0e3df031222f7898*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*36f09c9895aa9868*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*4869f5b3edf960f7*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*8e4ddad512ac3cb8*
-  .text._ZN10actix_http2h110dispatcher40InnerDispatc*d029bb7af02a901f*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*72ecc3589e412637*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*768ffed9914045b2*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*b2b69d5510133b71*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*bb6a495e28f8b33a*
+  .text._ZN10actix_http2h110dispatcher40InnerDispatc*f834af3b0be3c79f*
   .text._ZN10actix_http6config22GracefulShutdownSign*
   .text._ZN10actix_http6header3map9HeaderMap3get*
-  .text._ZN10serde_core3ser12SerializeMap15serialize*4d4721e0120e199b*
+  .text._ZN10serde_core3ser12SerializeMap15serialize*0533c2e6c3392b83*
   .text._ZN10serde_json3ser18format_escaped_str*
   .text._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text._ZN10serde_json5value8to_value*
   .text._ZN10tokio_util4util8poll_buf13poll_read_buf*
   .text._ZN112_$LT$actix_http..h1..dispatcher..Dispa*
   .text._ZN115_$LT$actix_service..and_then..AndThenS*
-  .text._ZN115_$LT$core..iter..adapters..filter_map.*2c67bf4ec88b9c3a*
+  .text._ZN115_$LT$core..iter..adapters..filter_map.*88d5d252da404311*
   .text._ZN11beegate_api4grpc6server13serve_guarded2*
   .text._ZN11beegate_api5admin10monitoring10Monitori*
   .text._ZN11beegate_api5admin10monitoring14serve_in*
@@ -1590,11 +1638,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr98drop_in_place$LT$tokio..sync..*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
   .text._ZN4core4iter6traits8iterator8Iterator8try_f*
-  .text._ZN4core5slice4sort6shared9smallsort25insert*8783a1f21210015c*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*0cc63dcf8cedc032*
   .text._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*39cb384fbadb6c2d*
-  .text._ZN5alloc11collections5btree3map5entry28Vaca*ac7fedb71ef000b0*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*7e284ed3e1dcacae*
+  .text._ZN5alloc11collections5btree3map5entry28Vaca*b4a7e6b635840497*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$6resize*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
@@ -1606,21 +1654,21 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4sync4mpsc9unbounded26UnboundedRece*
   .text._ZN5tokio4sync9semaphore9Semaphore13acquire_*
   .text._ZN5tokio4task5local11spawn_local*
-  .text._ZN5tokio4task5local7Context5spawn*b8a262f61ab369b8*
-  .text._ZN5tokio7runtime4task3raw4poll*2292173f29b7791b*
+  .text._ZN5tokio4task5local7Context5spawn*4af46286c30d09d1*
+  .text._ZN5tokio7runtime4task3raw4poll*bda7ca132b7cf7ce*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*4dc495cb6c4db11d*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*2423940473dbc1d6*
   .text._ZN72_$LT$core..pin..Pin$LT$P$GT$$u20$as$u20*
   .text._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
-  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*27f0b1c257ba3eec*
-  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*e35c3c664a361a86*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*50a27ea8170bcb2b*
+  .text._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*7df5c22d316c6dcc*
   .text._ZN92_$LT$tokio_util..either..Either$LT$L$C$*
   .text._ZN94_$LT$tokio_util..either..Either$LT$L$C$*
   .text._ZN99_$LT$actix_service..boxed..ServiceWrapp*
   .text._ZN99_$LT$alloc..collections..btree..map..BT*
   .text._ZN9actix_web6config13ServiceConfig15default*
-  .text._ZN9actix_web7handler15handler_service28_$u7*3f56b33b14c3d5a7*
-  .text._ZN9actix_web8response7builder19HttpResponse*b4182e5cb35595fb*
+  .text._ZN9actix_web7handler15handler_service28_$u7*92f50cc60b9c07e0*
+  .text._ZN9actix_web8response7builder19HttpResponse*9675b8527b16a38d*
   .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
 *.beegate_auth.*(
@@ -1735,9 +1783,12 @@ OVERWRITE_SECTIONS { .text : {
 *.beegate_metrics.*(
   .text._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
 )
 *.beegate_model.*(
+  .text._ZN3std4sync4once4Once15call_once_force28_$u*
+  .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
   .text._ZN4core3str4iter22SplitInternal$LT$P$GT$4ne*
 )
 *.beegate_net.*(
@@ -1773,8 +1824,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core4hash11BuildHasher8hash_one*
   .text._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
   .text._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*b64ce3b24b92cc9b*
-  .text._ZN5alloc11collections5btree6remove259_$LT$i*9a8c4c1aebfa14e8*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*5df315e6eef103a3*
+  .text._ZN5alloc11collections5btree6remove259_$LT$i*3ab35bd8f45790bc*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
@@ -1830,7 +1881,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN12beegate_wire4swim6encode12write_member*
   .text._ZN12beegate_wire4swim6encode6member*
   .text._ZN12beegate_wire4swim6encode7members*
-  .text._ZN12beegate_wire5frame6encode12FrameEncoder*
   .text._ZN12beegate_wire6varint8read_u64*
   .text._ZN12beegate_wire7msgpack6writer14put_str_he*
   .text._ZN4core3ptr53drop_in_place$LT$beegate_wire.*
@@ -2097,7 +2147,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN11beegate_tls6server9ServerTls4load*
   .text._ZN11beegate_tls7cluster10ClusterTls4load*
   .text._ZN11parking_lot7condvar7Condvar19wait_until_internal*
-  .text._ZN11parking_lot9raw_mutex8RawMutex9lock_slow*
   .text._ZN11toml_parser5lexer5Lexer8into_vec*
   .text._ZN11toml_parser6parser8document14parse_document*
   .text._ZN11toml_parser6source3Raw10decode_key*
@@ -2112,7 +2161,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN12beegate_wire4swim8datagram8Datagram6decode*
   .text._ZN12beegate_wire4swim8datagram8Datagram6encode*
   .text._ZN12beegate_wire6events13encode_topics*
-  .text._ZN12beegate_wire6record4auth8AuthInfo9anonymous*
   .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$12remove_entry*
   .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$16extend_unchecked*
   .text._ZN12clap_builder4util8flat_map20FlatMap$LT$K$C$V$GT$16insert_unchecked*
@@ -2160,6 +2208,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN142_$LT$alloc..vec..Vec$LT$T$C$A1$GT$$u20$as$u20$alloc..vec..spec_extend..SpecExtend$LT$T$C$alloc*
   .text._ZN14beegate_actors10activation6shards6Shards5start*
   .text._ZN14beegate_actors10activation9give_back8GiveBack3new*
+  .text._ZN14beegate_actors10activation9give_back8GiveBack5apart*
   .text._ZN14beegate_actors10dispatcher5start*
   .text._ZN14beegate_actors10job_stream6shards6Shards5start*
   .text._ZN14beegate_actors10management5start*
@@ -2181,8 +2230,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN14beegate_actors8topology4join5serve*
   .text._ZN14beegate_actors8topology5start*
   .text._ZN14beegate_actors8watchdog5start*
-  .text._ZN14beegate_actors9admission6Budget12with_reserve*
-  .text._ZN14beegate_actors9admission6Budget3new*
   .text._ZN14beegate_actors9admission9Admission3new*
   .text._ZN14beegate_actors9submitter9Submitter3new*
   .text._ZN14beegate_config1_78_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..Grpc$GT*
@@ -2256,7 +2303,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN15beegate_logging6levels6Levels3set*
   .text._ZN15beegate_logging6levels6Levels4most*
   .text._ZN15beegate_metrics4grpc11GrpcMetrics3new*
-  .text._ZN15beegate_metrics4http11HttpMetrics3new*
   .text._ZN15beegate_metrics8Registry3add*
   .text._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*e08bdd8169d52b2c*
   .text._ZN15beegate_routing5quota8accounts8Accounts15limits_anything*
@@ -2318,11 +2364,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN241_$LT$$LT$beegate_config.._..$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_confi*
   .text._ZN3mio3net3tcp8listener11TcpListener4bind*
   .text._ZN3mio3net3udp9UdpSocket4bind*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*2e68dc4d29eab12d*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*3e9af41877020609*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*518f27bb1013e629*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8f52ad349b1b37b4*
-  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*99a14f898e33fcb9*
   .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*ca9070aea981de85*
+  .text._ZN3std3sys9backtrace28__rust_begin_short_backtrace*cba5c2adc13bce7b*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10initialize*
   .text._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Display$GT$3fmt*4e71209fcae3d4dc*
   .text._ZN4core3cmp21default_chaining_impl*
@@ -2343,7 +2389,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core4iter8adapters11try_process*bd0417f7a882a706*
   .text._ZN4core5error5Error5cause*
   .text._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$15partition_point*
-  .text._ZN4core5slice4sort6shared5pivot11median3_rec*c3094f89007225a3*
   .text._ZN4core5slice4sort6shared9smallsort11insert_tail*694d7e5af5542f40*
   .text._ZN4core5slice4sort6shared9smallsort11insert_tail*965c1e480b82bee3*
   .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*0efeb52ee6ec3d75*
@@ -2356,11 +2401,11 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*7a9570c5a7c9d3e4*
   .text._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*b6015b9ad8a6ed46*
   .text._ZN4core5slice4sort6stable14driftsort_main*0c6f3b3502cf1507*
-  .text._ZN4core5slice4sort6stable14driftsort_main*38c51307f6ea3b16*
+  .text._ZN4core5slice4sort6stable14driftsort_main*b3fdd02ae43a83ad*
   .text._ZN4core5slice4sort6stable5drift10create_run*9ea459f523854e61*
   .text._ZN4core5slice4sort6stable5drift4sort*cad0c8fc56c770d3*
-  .text._ZN4core5slice4sort6stable9quicksort9quicksort*070ab20d4ab18fc5*
   .text._ZN4core5slice4sort6stable9quicksort9quicksort*80f48e3ef865cd25*
+  .text._ZN4core5slice4sort6stable9quicksort9quicksort*a25a10550e9cdbf1*
   .text._ZN4core5slice4sort8unstable7ipnsort*ea30bc48e243d6b8*
   .text._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*ef1c8b7dce7b1be6*
   .text._ZN4core5slice4sort8unstable9quicksort9partition*242bf141797686c4*
@@ -2463,24 +2508,23 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$6remove*
   .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$7reserve*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*24face387e1a772c*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*25b309c1b7c350cf*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2793fdca1a4189e4*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*28fb85a50eb10ecf*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3e6fa62fc87f93b6*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*542e85f56758b07a*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*56a5871ef940c239*
-  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5b952e45c5174201*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5c15a658d786a84a*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5d6ca610bbb2754f*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a2f93ddb7a5cb38*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a3aadf3abaa56d3*
+  .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*bb14e436826552ac*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*cda7ac1dcc233f08*
   .text._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*e1dfbc4ba1c0f70e*
   .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$13new_uninit_in*
   .text._ZN5alloc5boxed16Box$LT$T$C$A$GT$17try_new_uninit_in*
   .text._ZN5alloc6borrow12Cow$LT$B$GT$10into_owned*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*06b81485cfec3950*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*1e15661bb0299ad1*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*143b88f092f16abb*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*1fb4e17481a18751*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*23d964a1d69f02e5*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*25b38b44d435e9db*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2735a35c562c72ff*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*289261b6810c287f*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*357e661872722c17*
@@ -2493,13 +2537,14 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*649ca45734282836*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*6649e9eeb8cafad5*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*8d78b8cd45cc347f*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9e3c6114e1971afd*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*a0f45547e85b563a*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b4c144629b3501c2*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b73d57db22a277a7*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b95d14cd433100b1*
+  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*ba20fd8b94c7f232*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb19ae16bf800205*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*d8dd443ec3d3a7f3*
-  .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*e3895cba75c9d97c*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*f5bd372089b40057*
   .text._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*f96a3c24df9bb1f2*
   .text._ZN5tokio4task5local8LocalSet3new*
@@ -2810,8 +2855,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN99_$LT$serde_core..de..value..CowStrDeserializer$LT$E$GT$$u20$as$u20$serde_core..de..Deserializer*
   .text._ZN9getrandom8backends27linux_android_with_fallback4init*
   .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*0db95bd473ff670c*
-  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*195f5367d066d21d*
-  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*2355b5425ecfab23*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*196a880f939d9156*
+  .text._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*f178165a137fface*
   .text._ZN9sd_notify6notify*
   .text.__libc_current_sigrtmax*
   .text.__mi_stat_adjust_decrease_mt*
@@ -2927,7 +2972,6 @@ OVERWRITE_SECTIONS { .text : {
   .text.pthread_self*
   .text.realloc*
   .text.recvfrom*
-  .text.sched_yield*
   .text.sendto*
   .text.sigaction*
   .text.sigaltstack*
@@ -2987,7 +3031,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr480drop_in_place$LT$actix_rt..ar*
   .text._ZN4core3ptr49drop_in_place$LT$beegate_confi*
   .text._ZN4core3ptr51drop_in_place$LT$beegate_actor*
-  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*ee6f00115e1ad79f*
+  .text._ZN4core3ptr51drop_in_place$LT$beegate_confi*4aab23baaeb8a736*
   .text._ZN4core3ptr52drop_in_place$LT$clap_builder.*
   .text._ZN4core3ptr53drop_in_place$LT$beegate_confi*
   .text._ZN4core3ptr54drop_in_place$LT$beegate_api..*
@@ -3008,13 +3052,12 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio4task5local7Context5spawn*
   .text._ZN5tokio4task5local8LocalSet9run_until28_$u*
   .text._ZN5tokio7runtime4task3raw15try_read_output*
-  .text._ZN5tokio7runtime4task3raw21drop_join_handle*a331a5be779f6932*
-  .text._ZN5tokio7runtime4task3raw4poll*ae98553040611275*
-  .text._ZN5tokio7runtime4task3raw4poll*f49ee8b355d4e417*
-  .text._ZN5tokio7runtime4task3raw7dealloc*
+  .text._ZN5tokio7runtime4task3raw21drop_join_handle*e68609fb52ff8245*
+  .text._ZN5tokio7runtime4task3raw4poll*2ee0cbe8de5d0f41*
+  .text._ZN5tokio7runtime4task3raw4poll*f874bc280c3e4254*
   .text._ZN5tokio7runtime4task3raw8schedule*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*3027e3fa6a4839d1*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*a406cbd59334e389*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*0654bc3b2fd2dc26*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*4d776e76ce3b71cb*
   .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
@@ -3030,23 +3073,22 @@ OVERWRITE_SECTIONS { .text : {
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u*
   .text._ZN119_$LT$alloc..collections..btree..set..B*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*0638d5dfb96d7b30*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*368955d81190a107*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3de6d9a9771dd073*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*5cd570ddaec5fc36*
-  .text._ZN121_$LT$actix..address..envelope..SyncEnv*8fd5e701964310ca*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*18727ae928740f76*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*98282b02bc9db212*
-  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*f45f1a102f0be066*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*3233e685e4762bff*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*47a95f06978cb18f*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*54dc04f9c01f3ca2*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*a76560ee6749e349*
+  .text._ZN121_$LT$actix..address..envelope..SyncEnv*c7e24ad7016ce091*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*531c35dde2af586f*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*6bb82a02e74fa30d*
+  .text._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*d8e835fa33d83eed*
   .text._ZN14beegate_actors10activation6shards6Shard*
   .text._ZN14beegate_actors10dispatcher10Dispatcher1*
   .text._ZN14beegate_actors10job_stream6shards6Shard*
-  .text._ZN14beegate_actors10job_stream7brokers60_$L*17f77cc166bebc0c*
-  .text._ZN14beegate_actors10job_stream7brokers60_$L*286ef1f3f8c13f2d*
-  .text._ZN14beegate_actors10job_stream7brokers60_$L*39e302ca7d11590e*
-  .text._ZN14beegate_actors10job_stream7brokers60_$L*740bbf0789841c94*
-  .text._ZN14beegate_actors10job_stream7brokers60_$L*80d7d87013731595*
-  .text._ZN14beegate_actors11idempotency5sweep*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*60454b491e2d3351*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*674832ec8e9603b2*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*7a97f77fde00ab2e*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*aa83749e2bb2f23f*
+  .text._ZN14beegate_actors10job_stream7brokers60_$L*adc3254166416455*
   .text._ZN14beegate_actors11idempotency9Creations3n*
   .text._ZN14beegate_actors5fleet10FleetActor3new*
   .text._ZN14beegate_actors5start6Around9data_path*
@@ -3066,8 +3108,8 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN3std4sync4once4Once15call_once_force28_$u*
   .text._ZN3std4sync4once4Once9call_once28_$u7b$$u7b*
   .text._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
-  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*52c7a10a4e677138*
-  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*eee23003ba65d18a*
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*056c3c70663933c8*
+  .text._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*10c35443d49052f2*
   .text._ZN4core3ptr110drop_in_place$LT$alloc..colle*
   .text._ZN4core3ptr128drop_in_place$LT$tokio..sync.*
   .text._ZN4core3ptr131drop_in_place$LT$alloc..colle*
@@ -3089,19 +3131,19 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ptr86drop_in_place$LT$beegate_actor*
   .text._ZN4core3ptr97drop_in_place$LT$$u5b$alloc..v*
   .text._ZN5alloc11collections5btree3fix178_$LT$impl*
-  .text._ZN5alloc11collections5btree3map25BTreeMap$L*f8d67edba1cf5eb8*
-  .text._ZN5alloc11collections5btree3map25IntoIter$L*e2171cf6d809d051*
+  .text._ZN5alloc11collections5btree3map25BTreeMap$L*12c1981c260ff0c7*
+  .text._ZN5alloc11collections5btree3map25IntoIter$L*c5fec94dda07e849*
   .text._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
   .text._ZN77_$LT$beegate_gossip..broker_directory..*
   .text._ZN79_$LT$beegate_actors..idempotency..Idemp*
-  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*062522d36be3b50d*
+  .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*d6e3e85140018b2d*
   .text._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
 *.beegate_api.*(
   .text._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
   .text._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text._ZN106_$LT$core..iter..adapters..chain..Chai*
-  .text._ZN10serde_core3ser12SerializeMap15serialize*254a398aa7a9491d*
+  .text._ZN10serde_core3ser12SerializeMap15serialize*cf89737cb543f925*
   .text._ZN11beegate_api10handshakes7Secured4load*
   .text._ZN11beegate_api4http5sweep28_$u7b$$u7b$clos*
   .text._ZN11beegate_api4http8frontend8Frontend3new*
@@ -3134,14 +3176,14 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3str4iter22SplitInternal$LT$P$GT$9ne*
   .text._ZN4core4iter6traits8iterator8Iterator7colle*
   .text._ZN4core4iter8adapters11try_process*
-  .text._ZN4core5slice4sort6shared5pivot11median3_re*423053d2785dfb06*
-  .text._ZN4core5slice4sort6shared9smallsort12sort4_*e477816935b69a4a*
-  .text._ZN4core5slice4sort6shared9smallsort25insert*51abeed1fab2ce81*
-  .text._ZN4core5slice4sort6stable5drift4sort*05d24e91c9f04909*
+  .text._ZN4core5slice4sort6shared5pivot11median3_re*aefefa93dcf89c55*
+  .text._ZN4core5slice4sort6shared9smallsort12sort4_*4e621a926bfe7dd5*
+  .text._ZN4core5slice4sort6shared9smallsort25insert*a31229a582f001d5*
+  .text._ZN4core5slice4sort6stable5drift4sort*a549b94343370c7d*
   .text._ZN5tokio4task5spawn5spawn*
-  .text._ZN5tokio7runtime4task3raw4poll*f04dad87809b90ff*
+  .text._ZN5tokio7runtime4task3raw4poll*dabdb6fcd56da954*
   .text._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
-  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*0fab755e2436b622*
+  .text._ZN5tokio7runtime4task7harness20Harness$LT$T*78552786c2eef837*
   .text._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text._ZN69_$LT$beegate_config..tls..ServerTls$u20*
@@ -3657,7 +3699,6 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN4core3ops8function5impls79_$LT$impl$u20$core..ops..function..FnMut$LT$A$GT$$u20$for$u20$$RF$mut$u*
   .text._ZN4core3str21_$LT$impl$u20$str$GT$12trim_matches*
   .text._ZN4core4iter8adapters11try_process*
-  .text._ZN4core5slice4sort6shared5pivot11median3_rec*
   .text._ZN4core5slice4sort6shared9smallsort11insert_tail*
   .text._ZN4core5slice4sort6shared9smallsort12sort4_stable*
   .text._ZN4core5slice4sort6shared9smallsort12sort8_stable*
@@ -3735,6 +3776,7 @@ OVERWRITE_SECTIONS { .text : {
   .text._ZN5tokio7runtime4task3raw21drop_join_handle*
   .text._ZN5tokio7runtime4task3raw4poll*
   .text._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text._ZN8arc_swap4debt4Debt7pay_all*
   .text._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*
 )
 *.beegate_api.*(

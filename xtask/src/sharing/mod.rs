@@ -14,6 +14,7 @@ use crate::{cache, root, skipped};
 
 /// So many that the mailbox of one actor is not used by all.
 const THREADS: usize = 32;
+const WINDOWS: usize = 5;
 const PARTITIONS: u16 = 3;
 /// Job types and connections for each thread.
 const EACH: usize = 4;
@@ -56,8 +57,7 @@ pub fn run() -> Result<()> {
     let mut crowded = Vec::new();
     for call in Call::ALL {
         let lines = watch(&rig, call)?;
-        let writes = lines.iter().fold(0.0, |sum, line| sum + line.writes);
-        println!("{}: {writes:.1} writes to {} lines", call.name(), lines.len());
+        println!("{}: {:.1} writes to {} lines", call.name(), writes(&lines), lines.len());
         lines.iter().for_each(|line| println!("  {:>4.1}  {}", line.writes, line.writer));
         // Four data threads have one actor for pushes, so a busy one hears from all.
         if call != Call::Push
@@ -72,16 +72,25 @@ pub fn run() -> Result<()> {
     Ok(())
 }
 
-/// The lines of one kind of call. One is made at a time, so none waits for valgrind.
+/// The lines of one kind of call. One is made at a time, so none waits for valgrind. Of several windows the one
+/// with the fewest writes counts, because the timers of all connections fall into some.
 fn watch(rig: &Rig, call: Call) -> Result<Vec<Line>> {
     let clients = rig.clients(call, rig.job_types, rig.job_types)?;
     let mut clients: Vec<_> = clients.into_iter().map(|client| vec![client]).collect();
     let mut one_call_each = || clients.iter_mut().try_for_each(|client| rig.run(client, 1));
     // Until each thread is connected to each partition.
     (0..PARTITIONS).try_for_each(|_| one_call_each())?;
-    tell(rig, "zero")?;
-    one_call_each()?;
-    shared(&tell(rig, "dump")?, rig.job_types)
+    let window = |_| {
+        tell(rig, "zero")?;
+        one_call_each()?;
+        shared(&tell(rig, "dump")?, rig.job_types)
+    };
+    let windows = (0..WINDOWS).map(window).collect::<Result<Vec<_>>>()?;
+    Ok(windows.into_iter().min_by(|a, b| writes(a).total_cmp(&writes(b))).unwrap_or_default())
+}
+
+fn writes(lines: &[Line]) -> f64 {
+    lines.iter().fold(0.0, |sum, line| sum + line.writes)
 }
 
 /// Of what the tool printed after so many `calls`, the lines that are not rare and that all data threads
