@@ -1,8 +1,8 @@
 //! A limited number of units, of which any thread takes some for a while.
 //!
 //! While at most half are taken, a thread takes them in batches and keeps what it gets back as its stock, so few calls
-//! write what all threads share (ADR 0014). The limit is exact all the same: nothing is refused before all stocks
-//! were called in.
+//! write what all threads share (ADR 0014). The limit is never exceeded, and all stocks are called in before anything
+//! is refused. Only units that another thread moves at that very moment still count as used.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};

@@ -123,7 +123,8 @@ impl Distribution {
         for (count, more) in self.counts.iter_mut().zip(&other.counts) {
             *count += more;
         }
-        self.sum_ns += other.sum_ns;
+        // As the counter of a histogram does.
+        self.sum_ns = self.sum_ns.wrapping_add(other.sum_ns);
     }
 
     /// Number of observations.

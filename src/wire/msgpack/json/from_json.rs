@@ -1,7 +1,7 @@
 //! JSON text → MsgPack.
 //!
-//! Memory: the output is at most 9/4 of the text (a float such as `1.0` becomes nine bytes), grows
-//! at most once, and an open container costs 16 bytes up to [`JsonDialect::max_depth`].
+//! Memory: the output is at most 9/4 of the text (a float such as `1.0` becomes nine bytes), seldom
+//! grows more than once, and an open container costs 16 bytes up to [`JsonDialect::max_depth`].
 
 use bytes::Bytes;
 
