@@ -64,7 +64,8 @@ cargo xtask <command>
   figures --scaling         how it grows with calls in flight, connections, partitions and payload
   figures --threads         how many cores each kind of call can use before one thread is full
   pgo                       builds the fastest binary, with profile-guided optimisation; needs llvm-profdata
-  order [--check]           writes link/order.ld anew, or fails if the code that a gateway runs has spread
+  order [--check | PROFILE...]
+                            writes link/order.ld anew, or fails if the code that a gateway runs has spread
                             over the binary; needs valgrind
   sharing                   the cache lines that all threads write in a call; fails if one is written more
                             than once; needs valgrind with its headers
@@ -93,8 +94,8 @@ fn main() -> ExitCode {
         ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling" | "--threads")] => {
             figures::run(Some(part))
         }
-        ["order"] => order::write(),
         ["order", "--check"] => order::check(),
+        ["order", profiles @ ..] => order::write(profiles),
         ["sharing"] => sharing::run(),
         ["pgo"] => pgo::build(),
         ["counts", options @ ..] => counts::run(options),

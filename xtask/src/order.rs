@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::ops::Range;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -42,9 +43,13 @@ struct Ran {
     with_calls: BTreeSet<String>,
 }
 
-/// Writes the script anew.
-pub fn write() -> Result<()> {
-    let (ran, functions) = (watch(REST)?, functions()?);
+/// Writes the script anew. What ran in the `profiles` of callgrind counts, too.
+pub fn write(profiles: &[&str]) -> Result<()> {
+    let (mut ran, functions) = (watch(REST)?, functions()?);
+    for profile in profiles {
+        let more = &names_in(profile.as_ref())? - &ran.without_calls;
+        ran.with_calls.extend(more);
+    }
     let any = &ran.without_calls | &ran.with_calls;
     let (used, mut unused): (Vec<_>, Vec<_>) =
         functions.iter().partition(|one| any.contains(&one.name));
@@ -79,14 +84,15 @@ pub fn write() -> Result<()> {
         writeln!(script, "/* {title} */")?;
         let mut by_object = BTreeMap::<_, String>::new();
         for (object, pattern) in group {
-            writeln!(by_object.entry(object).or_default(), "  .text.{pattern}")?;
+            // The section of a function that is marked as cold begins with `.text.unlikely`.
+            writeln!(by_object.entry(object).or_default(), "  .text*.{pattern}")?;
         }
         for (object, sections) in by_object {
             let file = object.map(|name| format!(".{name}.*")).unwrap_or_default();
             writeln!(script, "*{file}(\n{sections})")?;
         }
     }
-    // Constructors and functions that are marked as cold have sections of other names; many run once.
+    // Constructors run once, and what is cold may run after all.
     script
         .push_str("*(.text.startup.* .text.unlikely.*)\n/* all others */\n*(.text .text.*)\n} }\n");
     Ok(std::fs::write(root().join(SCRIPT), script)?)
@@ -116,9 +122,7 @@ fn watch(rest: Duration) -> Result<Ran> {
     let rig = Rig::start(&under_valgrind(&folder, options)?, 3, 1024, SETTINGS)?;
     let dump = |number: usize| -> Result<BTreeSet<String>> {
         tell(&rig, "dump")?;
-        let profile = std::fs::read_to_string(folder.join(format!("out.{number}")))?;
-        let names = profile.lines().filter_map(|line| line.strip_prefix("fn=")?.split('\'').next());
-        Ok(names.map(str::to_owned).collect())
+        names_in(&folder.join(format!("out.{number}")))
     };
     std::thread::sleep(rest);
     let without_calls = dump(1)?;
@@ -134,6 +138,14 @@ fn watch(rest: Duration) -> Result<Ran> {
     }
     std::thread::sleep(rest);
     Ok(Ran { without_calls, with_calls: dump(2)? })
+}
+
+/// The functions in a profile of callgrind.
+fn names_in(profile: &Path) -> Result<BTreeSet<String>> {
+    let text =
+        std::fs::read_to_string(profile).with_context(|| format!("cannot read {profile:?}"))?;
+    let names = text.lines().filter_map(|line| line.strip_prefix("fn=")?.split('\'').next());
+    Ok(names.map(str::to_owned).collect())
 }
 
 fn functions() -> Result<Vec<Function>> {
