@@ -46,7 +46,7 @@ pub struct Reader<'a> {
     budget: usize,
 }
 
-const NEVER_USED: u8 = 0xc1;
+pub(super) const NEVER_USED: u8 = 0xc1;
 
 impl<'a> Reader<'a> {
     /// A reader at the start of `bytes`.
@@ -189,8 +189,19 @@ impl<'a> Reader<'a> {
     }
 
     /// An integer that fits 64 signed bits.
-    #[inline]
+    #[inline(always)]
     pub fn int(&mut self) -> Result<i64, DecodeError> {
+        // Small numbers and keys are most of those in records.
+        let (value, len) = match self.bytes.get(self.pos..).and_then(<[u8]>::first_chunk::<9>) {
+            Some([small @ (0x00..=0x7f | 0xe0..=0xff), ..]) => (i64::from(small.cast_signed()), 1),
+            Some([0xcf, key @ ..]) if key[0] < 0x80 => (i64::from_be_bytes(*key), 9),
+            _ => return self.any_int(),
+        };
+        self.pos += len;
+        Ok(value)
+    }
+
+    fn any_int(&mut self) -> Result<i64, DecodeError> {
         const WHAT: &str = "an integer";
         let offset = self.pos;
         Ok(match self.u8(WHAT)? {
@@ -211,7 +222,7 @@ impl<'a> Reader<'a> {
 
     /// Reads a text in its shortest form if it is `name`; else nothing. `name` is shorter than 32
     /// bytes, or never found.
-    #[inline]
+    #[inline(always)]
     pub fn name_if(&mut self, name: &'static str) -> bool {
         let rest = self.bytes.get(self.pos..).unwrap_or_default();
         let Some((header, rest)) = rest.split_first() else { return false };
@@ -237,6 +248,15 @@ impl<'a> Reader<'a> {
     #[inline]
     pub fn str(&mut self) -> Result<&'a str, DecodeError> {
         let text = self.str_bytes()?;
+        self.checked(text)
+    }
+
+    /// What [`Reader::str_bytes`] just gave, as text.
+    #[inline]
+    pub fn checked(&self, text: &'a [u8]) -> Result<&'a str, DecodeError> {
+        if text.is_empty() {
+            return Ok("");
+        }
         let offset = self.pos - text.len();
         std::str::from_utf8(text).map_err(|_| DecodeError::InvalidUtf8 { offset })
     }

@@ -45,7 +45,7 @@ fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError
     let lenient = dialect == JsonDialect::Lenient;
     let pos = if lenient && text.starts_with('\u{feff}') { 3 } else { 0 };
     let mut converter =
-        Converter { text: text.as_bytes(), pos, lenient, out: Output::new(&mut out) };
+        Converter { text: text.as_bytes(), pos, lenient, out: Output::new(&mut out, text.len()) };
     match converter.run(dialect.max_depth(), &mut patches) {
         Ok(()) => {
             let length = converter.pos;
@@ -302,7 +302,10 @@ impl Converter<'_> {
     fn series(&mut self) -> u32 {
         let Some(b'-' | b'0'..=b'9') = self.token() else { return 0 };
         let rest = &self.text[self.pos..];
-        let done = self.out.series(|room| series::to_msgpack(rest, room));
+        let done = self.out.fill(|out, at| {
+            let done = series::to_msgpack(rest, &mut out[at..]);
+            (at + done.written, done)
+        });
         self.pos += done.read;
         done.numbers as u32
     }

@@ -1,5 +1,7 @@
 //! Numbers of JSON text.
 
+use std::num::NonZero;
+
 use super::JsonError;
 use super::text::Fault;
 use crate::msgpack::writer::put_int;
@@ -56,6 +58,55 @@ impl From<Fault> for Stop {
     fn from(fault: Fault) -> Self {
         Self::Fault(fault)
     }
+}
+
+/// Bytes that a [`short_number`] and its comma have at most.
+const SHORT: usize = 8;
+
+/// Masks for so many bytes at the start of a word.
+const FIRST: [u64; SHORT + 1] = {
+    let (mut all, mut bytes) = ([0; SHORT + 1], 1);
+    while bytes < all.len() {
+        all[bytes] = all[bytes - 1] << 8 | 0xff;
+        bytes += 1;
+    }
+    all
+};
+
+/// Converts a number without sign and exponent at the start of `text`, if a comma follows it. Gives the
+/// bytes read and written.
+#[inline(always)]
+pub(super) fn short_number(
+    text: &[u8; SHORT],
+    room: &mut [u8; NUMBER_MAX],
+) -> Option<(usize, usize)> {
+    let (digits, others) = split(text);
+    let point = NonZero::new(others)?.trailing_zeros() as usize / 8;
+    if point == 0 || (digits as u8 == 0 && point > 1) {
+        return None;
+    }
+    if text[point] == b',' {
+        let value = value_of(digits << (64 - 8 * point)) as u32;
+        let (bytes, len) = match value {
+            0x1_0000.. => (0xce << 56 | u64::from(value) << 24, 5),
+            0x100.. => (0xcd << 56 | u64::from(value) << 40, 3),
+            0x80.. => (0xcc << 56 | u64::from(value) << 48, 2),
+            _ => (u64::from(value) << 56, 1),
+        };
+        room[..8].copy_from_slice(&bytes.to_be_bytes());
+        return Some((point, len));
+    }
+    let later = NonZero::new(others & (others - 1))?;
+    let end = later.trailing_zeros() as usize / 8;
+    if text[point] != b'.' || end == point + 1 || text[end] != b',' {
+        return None;
+    }
+    // The digits before the point move over it, and zeros follow the last one.
+    let value = value_of((digits & FIRST[point]) << 8 | digits & FIRST[end] & !FIRST[point + 1]);
+    room[0] = 0xcb;
+    // As in `decimal`.
+    room[1..].copy_from_slice(&(f64::from(value as i32) / POWERS[7 - point]).to_be_bytes());
+    Some((end, NUMBER_MAX))
 }
 
 /// The number at the start of `text` and its length, if it has up to 19 digits, and up to 7 of them before a point.

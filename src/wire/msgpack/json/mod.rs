@@ -1,6 +1,8 @@
 //! JSON text ↔ MsgPack, each in one pass without a tree of values and without recursion
 //! (command-api §2.2, §2.3; gateway-behaviour §5).
 
+mod any_value;
+mod digits;
 mod duplicates;
 mod error;
 mod from_json;
@@ -8,8 +10,11 @@ mod literal;
 mod number;
 mod output;
 mod patch;
+mod printer;
 mod scan;
 mod series;
+#[cfg(test)]
+mod tests;
 mod text;
 mod to_json;
 

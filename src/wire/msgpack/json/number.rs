@@ -2,116 +2,17 @@
 
 use std::fmt::Write;
 
-use super::output::{ROOM, Room};
-
-/// What a number without a sign may touch.
-type Digits = [u8; ROOM - 1];
-
-/// Prints the MsgPack at the start of `next` if it is a number of a frequent kind. Gives its size there, and the
-/// length of its text.
-#[inline(always)]
-pub(super) fn write_number(room: &mut Room, next: &[u8; 9]) -> Option<(usize, usize)> {
-    let [first, after @ ..] = *next;
-    let after = u64::from_be_bytes(after);
-    match first {
-        0x00..=0x7f => Some((1, write_digits(room, first.into()))),
-        0xcc..=0xcf => {
-            let width = 1 << (first - 0xcc);
-            Some((1 + width, write_digits(room, after >> (64 - 8 * width))))
-        }
-        0xcb if is_decimal(f64::from_bits(after).abs()) => {
-            let sign = (after >> 63) as usize;
-            room[0] = b'-';
-            let digits = room[sign..].first_chunk_mut()?;
-            Some((9, sign + write_decimal(digits, f64::from_bits(after).abs())))
-        }
-        _ => None,
-    }
-}
+use super::digits::{NUMBER_ROOM, is_decimal, write_decimal, write_whole};
 
 /// Appends a whole number that MsgPack can hold.
 pub(super) fn push_integer(out: &mut Vec<u8>, value: i128) {
     if value < 0 {
         out.push(b'-');
     }
-    let mut room = [0; ROOM];
+    let mut room = [0; NUMBER_ROOM];
     // No integer of MsgPack is larger.
-    let len = write_digits(&mut room, value.unsigned_abs() as u64);
+    let len = write_whole(value.unsigned_abs() as u64, &mut room);
     out.extend_from_slice(&room[..len]);
-}
-
-const EIGHT_DIGITS: u64 = 100_000_000;
-const ZEROS: u64 = u64::from_le_bytes([b'0'; 8]);
-
-/// The digits of a number below [`EIGHT_DIGITS`], one in each byte, the first in the lowest. It is halved three
-/// times; each multiplication and shift divides all parts at once, by 100 and then by 10.
-#[inline(always)]
-fn digit_bytes(value: u64) -> u64 {
-    let fours = (value / 10_000) | (value % 10_000) << 32;
-    let hundreds = ((fours * 10_486) >> 20) & 0x0000_007f_0000_007f;
-    let twos = hundreds | (fours - hundreds * 100) << 16;
-    let tens = ((twos * 103) >> 10) & 0x000f_000f_000f_000f;
-    tens | (twos - tens * 10) << 8
-}
-
-/// Writes a number that has no sign, and gives its length.
-#[inline(always)]
-fn write_digits<const N: usize>(room: &mut [u8; N], value: u64) -> usize {
-    match value {
-        0..10 => {
-            room[0] = b'0' + value as u8;
-            1
-        }
-        10..EIGHT_DIGITS => {
-            let digits = digit_bytes(value);
-            let leading = digits.trailing_zeros() / 8;
-            room[..8].copy_from_slice(&((digits | ZEROS) >> (8 * leading)).to_le_bytes());
-            8 - leading as usize
-        }
-        _ => write_many_digits(room, value),
-    }
-}
-
-fn write_many_digits<const N: usize>(room: &mut [u8; N], value: u64) -> usize {
-    let len = write_digits(room, value / EIGHT_DIGITS);
-    let last = digit_bytes(value % EIGHT_DIGITS) | ZEROS;
-    room[len..len + 8].copy_from_slice(&last.to_le_bytes());
-    len + 8
-}
-
-/// Whether Java prints it without an exponent, and it is not zero.
-#[inline(always)]
-fn is_decimal(magnitude: f64) -> bool {
-    (1e-3..1e7).contains(&magnitude)
-}
-
-/// Writes a number that [`is_decimal`], and gives its length.
-#[inline(always)]
-fn write_decimal(room: &mut Digits, magnitude: f64) -> usize {
-    // Most are prices. A decimal of up to 15 digits that reads as this double is the shortest that does.
-    // From 2^52 on a double has no fraction, so the sum is rounded and its low bits are the number.
-    const WHOLE: f64 = (1_u64 << 52) as f64;
-    let rounded = magnitude * 100.0 + WHOLE;
-    let cents = u64::from(rounded.to_bits() as u32);
-    if cents >= EIGHT_DIGITS || (rounded - WHOLE) / 100.0 != magnitude {
-        return write_shortest(room, magnitude);
-    }
-    let digits = digit_bytes(cents);
-    // The sixth digit is the last before the point, and stays if it is a zero.
-    let leading = (digits | 1 << 40).trailing_zeros() / 8;
-    let (text, point) = (digits | ZEROS, 6 - leading as usize);
-    room[..8].copy_from_slice(&(text >> (8 * leading)).to_le_bytes());
-    let after = (text >> 48 << 8) as u32 | u32::from(b'.');
-    room[point..point + 4].copy_from_slice(&after.to_le_bytes());
-    point + 2 + usize::from(digits >> 56 != 0)
-}
-
-#[inline(never)]
-fn write_shortest(room: &mut Digits, magnitude: f64) -> usize {
-    let mut buffer = zmij::Buffer::new();
-    let text = buffer.format_finite(magnitude);
-    room[..text.len()].copy_from_slice(text.as_bytes());
-    text.len()
 }
 
 /// Appends `value`: `1.0`, `0.001`, `1.0E7`; infinities and NaN as quoted text.
@@ -131,8 +32,8 @@ pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
         return out.extend_from_slice(b"0.0");
     }
     if is_decimal(magnitude) {
-        let mut room = [0; ROOM - 1];
-        let len = write_decimal(&mut room, magnitude);
+        let mut room = [0; NUMBER_ROOM];
+        let len = write_decimal(magnitude, &mut room);
         return out.extend_from_slice(&room[..len]);
     }
     let (digits, exponent) = shortest(magnitude);
@@ -198,15 +99,6 @@ mod tests {
         let mut out = Vec::new();
         push_double(&mut out, value);
         String::from_utf8(out).unwrap()
-    }
-
-    #[test]
-    fn write_digits_is_right_for_all_halves() {
-        let mut room = [0; ROOM];
-        for value in (0..10_000).flat_map(|half| [half, half * 10_001, half * 10_000 + 9_999]) {
-            let len = write_digits(&mut room, value);
-            assert_eq!(&room[..len], value.to_string().as_bytes());
-        }
     }
 
     #[test]

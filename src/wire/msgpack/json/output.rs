@@ -4,30 +4,28 @@
 
 /// Bytes that one piece may touch.
 pub(super) const ROOM: usize = 48;
-/// Room is made for so many bytes at a time.
-const STEP: usize = 512;
+/// Least and most bytes that room is made for at a time. It has to be zeroed, so it grows with what was needed.
+const STEP_MIN: usize = 256;
+const STEP_MAX: usize = 1536;
 
 pub(super) type Room = [u8; ROOM];
-
-/// How far a series was converted.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Progress {
-    pub numbers: usize,
-    pub read: usize,
-    pub written: usize,
-}
 
 /// See the module. The vector is longer than what was written until [`Output::finish`].
 pub(super) struct Output<'a> {
     bytes: &'a mut Vec<u8>,
     len: usize,
+    /// Where the last [`Output::append`] ended, which gave all room up.
+    appended: usize,
 }
 
 // All is inlined, so that the length stays in a register.
 impl<'a> Output<'a> {
+    /// With room for the bytes that are `expected`.
     #[inline(always)]
-    pub fn new(bytes: &'a mut Vec<u8>) -> Self {
-        Self { len: bytes.len(), bytes }
+    pub fn new(bytes: &'a mut Vec<u8>, expected: usize) -> Self {
+        let len = bytes.len();
+        grow(bytes, len, ROOM, expected);
+        Self { bytes, len, appended: len }
     }
 
     #[inline(always)]
@@ -51,7 +49,7 @@ impl<'a> Output<'a> {
     pub fn piece(&mut self, write: impl FnOnce(&mut Room) -> usize) {
         let room = match self.bytes.get_mut(self.len..).and_then(<[u8]>::first_chunk_mut) {
             Some(room) => room,
-            None => make_room(self.bytes, self.len),
+            None => make_room(self.bytes, self.len, self.appended),
         };
         self.len += write(room);
     }
@@ -60,17 +58,31 @@ impl<'a> Output<'a> {
     pub fn push(&mut self, byte: u8) {
         match self.bytes.get_mut(self.len) {
             Some(place) => *place = byte,
-            None => make_room(self.bytes, self.len)[0] = byte,
+            None => make_room(self.bytes, self.len, self.appended)[0] = byte,
         }
         self.len += 1;
     }
 
-    /// Lets `write` fill all room that is made already.
+    /// Gives `write` all that was written and the room behind it, and where they meet. It says where they do afterwards.
     #[inline(always)]
-    pub fn series(&mut self, write: impl FnOnce(&mut [u8]) -> Progress) -> Progress {
-        let done = write(&mut self.bytes[self.len..]);
-        self.len += done.written;
-        done
+    pub fn fill<T>(&mut self, write: impl FnOnce(&mut [u8], usize) -> (usize, T)) -> T {
+        let result;
+        (self.len, result) = write(self.bytes, self.len);
+        result
+    }
+
+    /// Sees to it that there is room for so many bytes.
+    #[inline(always)]
+    pub fn ensure(&mut self, needed: usize) {
+        if self.bytes.len() - self.len < needed {
+            grow(self.bytes, self.len, needed, STEP_MIN + self.len - self.appended);
+        }
+    }
+
+    /// Removes the last byte if it is this one.
+    #[inline(always)]
+    pub fn take_back(&mut self, byte: u8) {
+        self.len -= usize::from(self.written().last() == Some(&byte));
     }
 
     /// For what is large or rare: lets `write` append to the vector itself.
@@ -78,7 +90,7 @@ impl<'a> Output<'a> {
     pub fn append<T>(&mut self, write: impl FnOnce(&mut Vec<u8>) -> T) -> T {
         self.bytes.truncate(self.len);
         let result = write(self.bytes);
-        self.len = self.bytes.len();
+        (self.len, self.appended) = (self.bytes.len(), self.bytes.len());
         result
     }
 
@@ -89,7 +101,13 @@ impl<'a> Output<'a> {
 }
 
 #[cold]
-fn make_room(bytes: &mut Vec<u8>, at: usize) -> &mut Room {
-    bytes.resize(bytes.capacity().clamp(at + ROOM, at + STEP), 0);
+fn make_room(bytes: &mut Vec<u8>, at: usize, appended: usize) -> &mut Room {
+    grow(bytes, at, ROOM, STEP_MIN + at - appended);
     bytes[at..].first_chunk_mut().expect("it was just made")
+}
+
+/// The vector is moved for what is `needed`, never for what is `wanted` besides.
+fn grow(bytes: &mut Vec<u8>, at: usize, needed: usize, wanted: usize) {
+    let least = at + needed;
+    bytes.resize(bytes.capacity().clamp(least, least + wanted.min(STEP_MAX)), 0);
 }

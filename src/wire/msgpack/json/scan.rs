@@ -5,6 +5,9 @@ use wide::{CmpEq as _, CmpLt as _, i8x16};
 /// Bytes that are looked at together.
 pub(super) const BLOCK: usize = 16;
 
+/// The same in longer texts.
+pub(super) const STRIDE: usize = 2 * BLOCK;
+
 type Block = [u8; BLOCK];
 
 #[inline(always)]
@@ -35,12 +38,50 @@ pub(super) fn plain_in(block: &Block, quote: u8) -> usize {
     before(special(load(block), quote))
 }
 
+/// What is special or not ASCII.
+#[inline(always)]
+fn special_or_wide(bytes: i8x16) -> i8x16 {
+    // With a sign, what is not ASCII is below a blank, too. One bit makes the quote the next above those.
+    (bytes ^ all(2)).cmp_lt(all(b' ' + 1)) | bytes.cmp_eq(all(b'\\'))
+}
+
+/// What is special, or begins a character of four bytes.
+#[inline(always)]
+fn special_or_longest(bytes: i8x16) -> i8x16 {
+    special(bytes, b'"') | (bytes & all(0xf0)).cmp_eq(all(0xf0))
+}
+
 /// [`ascii_prefix`] of one block.
 #[inline(always)]
 pub(super) fn ascii_in(block: &Block) -> usize {
-    let bytes = load(block);
-    // With a sign, what is not ASCII is below a blank, too.
-    before(bytes.cmp_eq(all(b'"')) | bytes.cmp_eq(all(b'\\')) | bytes.cmp_lt(all(b' ')))
+    before(special_or_wide(load(block)))
+}
+
+/// Copies the [`ascii_prefix`], and gives its length. Both sides are used in whole strides: more may be copied, and
+/// the prefix ends with the last one.
+#[inline(always)]
+pub(super) fn copy_ascii(from: &[u8], to: &mut [u8]) -> usize {
+    copy_prefix(from, to, special_or_wide)
+}
+
+/// The same for the [`unescaped_prefix`].
+#[inline(always)]
+pub(super) fn copy_unescaped(from: &[u8], to: &mut [u8]) -> usize {
+    copy_prefix(from, to, special_or_longest)
+}
+
+#[inline(always)]
+fn copy_prefix(from: &[u8], to: &mut [u8], find: impl Fn(i8x16) -> i8x16) -> usize {
+    let mut len = 0;
+    for (from, to) in from.as_chunks::<STRIDE>().0.iter().zip(to.as_chunks_mut().0) {
+        *to = *from;
+        let [low, high] = bytemuck::cast::<_, [i8x16; 2]>(*from).map(&find);
+        if (low | high).any() {
+            return len + (low.move_mask() | high.move_mask() << BLOCK).trailing_zeros() as usize;
+        }
+        len += STRIDE;
+    }
+    len
 }
 
 /// Length of the prefix of `bytes` without `quote`, backslash and control characters.
@@ -55,10 +96,7 @@ pub(super) fn ascii_prefix(bytes: &[u8]) -> usize {
 
 /// Length of the prefix of `text` that JSON output takes unchanged. Characters of four bytes are escaped.
 pub(super) fn unescaped_prefix(text: &[u8]) -> usize {
-    prefix(text, |block| {
-        let bytes = load(block);
-        before(special(bytes, b'"') | (bytes & all(0xf0)).cmp_eq(all(0xf0)))
-    })
+    prefix(text, |block| before(special_or_longest(load(block))))
 }
 
 #[inline(always)]

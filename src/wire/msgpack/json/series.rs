@@ -1,16 +1,22 @@
 //! Numbers that follow each other in an array, in loops that look for nothing else.
 //!
 //! Only elements with a successor are converted here, and only into room that is made already. All else, errors
-//! included, is left to the converter or printer.
+//! included, is left to the converter.
 
 use super::literal::{self, NUMBER_MAX};
-use super::number::write_number;
-use super::output::{Progress, ROOM};
+use super::output::ROOM;
+
+/// How far a series was converted.
+pub(super) struct Progress {
+    pub numbers: usize,
+    pub read: usize,
+    pub written: usize,
+}
 
 /// Converts the numbers at the start of `text`, each with its comma. Leaves [`ROOM`] in `out`.
 #[inline(never)]
 pub(super) fn to_msgpack(text: &[u8], out: &mut [u8]) -> Progress {
-    let mut done = Progress::default();
+    let mut done = short_numbers(text, out);
     while let Some(next) = text.get(done.read..).and_then(<[u8]>::first_chunk)
         && let Some(room) =
             out.get_mut(done.written..).and_then(<[u8]>::first_chunk_mut::<{ NUMBER_MAX + ROOM }>)
@@ -27,21 +33,21 @@ pub(super) fn to_msgpack(text: &[u8], out: &mut [u8]) -> Progress {
     done
 }
 
-/// Prints up to `most` numbers at the start of `msgpack`, each with a comma.
+/// The same, as long as each is a [`literal::short_number`].
 #[inline(never)]
-pub(super) fn to_json(msgpack: &[u8], most: usize, out: &mut [u8]) -> Progress {
-    let mut done = Progress::default();
-    while done.numbers < most
-        && let Some(next) = msgpack.get(done.read..).and_then(<[u8]>::first_chunk)
-        && let Some(room) = out.get_mut(done.written..).and_then(<[u8]>::first_chunk_mut)
-        && let Some((read, len)) = write_number(room, next)
+fn short_numbers(text: &[u8], mut out: &mut [u8]) -> Progress {
+    let (size, mut rest, mut numbers) = (out.len(), text, 0);
+    while out.len() >= NUMBER_MAX + ROOM
+        && let (Some(next), Some(room)) = (rest.first_chunk(), out.first_chunk_mut())
+        && let Some((read, written)) = literal::short_number(next, room)
     {
-        room[len] = b',';
-        done.written += len + 1;
-        done.read += read;
-        done.numbers += 1;
+        (rest, out) = (&rest[read + 1..], &mut out[written..]);
+        if let [b' ', behind @ ..] = rest {
+            rest = behind;
+        }
+        numbers += 1;
     }
-    done
+    Progress { numbers, read: text.len() - rest.len(), written: size - out.len() }
 }
 
 #[cfg(test)]
@@ -70,9 +76,6 @@ mod tests {
         let done = to_msgpack(text.as_bytes(), &mut out);
         assert_eq!((done.numbers, done.read), (3, 12));
         assert_eq!(out[..done.written], *b"\x07\xcb\xbf\xf8\0\0\0\0\0\0\xcd\x01\x2c");
-        let mut printed = [0; 100];
-        let done = to_json(&out, 2, &mut printed);
-        assert_eq!((&printed[..done.written], done.read), (&b"7,-1.5,"[..], 10));
     }
 
     proptest! {

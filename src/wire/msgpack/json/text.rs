@@ -1,12 +1,51 @@
 //! Strings of JSON text: their escapes.
 
-use super::scan::plain_prefix;
+use super::scan::{STRIDE, copy_ascii, copy_unescaped, plain_prefix};
 
 /// What is wrong, and at which byte of the text.
 #[derive(Debug)]
 pub(super) struct Fault {
     pub at: usize,
     pub what: &'static str,
+}
+
+/// A longer text is copied faster in one piece.
+const QUOTED_MAX: usize = 0xff;
+/// Room that [`quote`] needs for a text without escapes.
+pub(super) const TEXT_ROOM: usize = 2 + QUOTED_MAX + STRIDE;
+
+/// Prints the text at the start of `msgpack` and the byte `behind` it. Gives the bytes read and written. None if it
+/// is too long, not UTF-8 or has a rare escape, and if either side has less than a stride to spare.
+#[inline(never)]
+pub(super) fn quote(msgpack: &[u8], behind: u8, out: &mut [u8]) -> Option<(usize, usize)> {
+    let (mut read, end) = match *msgpack {
+        [first @ 0xa0..=0xbf, ..] => (1, 1 + usize::from(first & 0x1f)),
+        [0xd9, len, ..] => (2, 2 + usize::from(len)),
+        _ => return None,
+    };
+    let (text, mut written) = (msgpack.get(..end + STRIDE - 1)?, 1);
+    let mut is_checked = false;
+    loop {
+        let (rest, room) = (&text[read..], out.get_mut(written..)?);
+        let plain = if is_checked { copy_unescaped(rest, room) } else { copy_ascii(rest, room) };
+        let plain = plain.min(end - read);
+        (read, written) = (read + plain, written + plain);
+        let room = out.get_mut(written..)?.first_chunk_mut()?;
+        if read == end {
+            (*room, out[0]) = ([b'"', behind], b'"');
+            return Some((end, written + 2));
+        }
+        *room = match text[read] {
+            same @ (b'"' | b'\\') => [b'\\', same],
+            b'\n' => *b"\\n",
+            0x80.. if !is_checked && std::str::from_utf8(&text[read..end]).is_ok() => {
+                is_checked = true;
+                continue;
+            }
+            _ => return None,
+        };
+        (read, written) = (read + 1, written + 2);
+    }
 }
 
 /// Appends the string that begins at `pos`, after its opening `quote`, without the quotes and with

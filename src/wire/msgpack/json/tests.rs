@@ -1,0 +1,70 @@
+//! The quick loops against references, with values at every distance from the ends of input and room.
+
+use bytes::Bytes;
+use proptest::prelude::*;
+use serde_json::Value;
+
+use super::{JsonDialect, json_to_msgpack, msgpack_to_json, write_json};
+use crate::msgpack::Reader;
+
+/// Values that Java and serde print alike.
+fn value() -> impl Strategy<Value = Value> {
+    let text = || {
+        prop_oneof![
+            4 => "[a-c]{0,18}",
+            2 => r#"[a-z !#"\\/\n,:ü€]{0,40}"#,
+            1 => r#"[a-z]{200,260}["\t\nü]{0,3}"#,
+        ]
+    };
+    let whole = || (any::<u64>(), 0..64).prop_map(|(value, cut)| Value::from(value >> cut));
+    let decimal = || {
+        (1..10_000_000_i32, 0..7_u32, 0..4, any::<bool>()).prop_map(
+            |(digits, cut, places, negative)| {
+                let (digits, sign) =
+                    ((digits / 10_i32.pow(cut)).max(1), if negative { "-" } else { "" });
+                Value::from(format!("{sign}{digits}e-{places}").parse::<f64>().unwrap())
+            },
+        )
+    };
+    let scalar = prop_oneof![
+        any::<Option<bool>>().prop_map(Value::from),
+        (any::<i64>(), 0..64).prop_map(|(value, cut)| Value::from(value >> cut)),
+        whole(),
+        decimal(),
+        text().prop_map(Value::from),
+        prop::collection::vec(prop_oneof![whole(), decimal()], 14..40).prop_map(Value::from),
+    ];
+    scalar.prop_recursive(3, 80, 20, move |inner| {
+        prop_oneof![
+            prop::collection::vec(inner.clone(), 0..20).prop_map(Value::from),
+            prop::collection::vec((text(), inner.clone()), 0..20).prop_map(Value::from_iter),
+            (inner, 12..20).prop_map(|(value, depth)| {
+                (0..depth).fold(value, |value, _| Value::from(vec![value, Value::Null]))
+            }),
+        ]
+    })
+}
+
+proptest! {
+    #[test]
+    fn a_value_is_what_serde_makes_of_it_both_ways(value in value(), room in 0..600_usize) {
+        let (text, msgpack) = (value.to_string(), Bytes::from(rmp_serde::to_vec(&value).unwrap()));
+        for text in [&text, &format!("{value:#}")] {
+            for dialect in [JsonDialect::Lenient, JsonDialect::Strict] {
+                prop_assert_eq!(&json_to_msgpack(text, dialect).unwrap(), &msgpack);
+            }
+        }
+        let mut out = Vec::with_capacity(room);
+        out.push(b',');
+        write_json(&msgpack, &mut out).unwrap();
+        prop_assert_eq!(String::from_utf8(out).unwrap(), format!(",{text}"));
+    }
+
+    #[test]
+    fn a_value_that_is_cut_off_is_an_error_and_prints_nothing_wrong(value in value(), cut in 1..50_usize) {
+        let msgpack = Bytes::from(rmp_serde::to_vec(&value).unwrap());
+        let (short, mut out) = (msgpack.slice(..msgpack.len().saturating_sub(cut)), Vec::new());
+        prop_assert_eq!(write_json(&short, &mut out), Reader::new(&short).skip());
+        prop_assert!(msgpack_to_json(&msgpack).unwrap().as_bytes().starts_with(&out));
+    }
+}
