@@ -11,9 +11,8 @@ use std::time::Duration;
 
 use tonic::Status;
 
-use super::convert::activated::{self, WrittenJob};
+use super::convert::activated;
 use super::framing::{self, PREFIX};
-use super::proto as pb;
 use super::response::{Response, Stop};
 use super::status::status;
 use super::transport::ClientSocket;
@@ -21,6 +20,7 @@ use beegate_actors::gateway::{ActivatedJob, JobDeliveries, JobDelivery, Returned
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
 use beegate_model::Millis;
+use beegate_wire::record::JobRecord;
 
 /// Deliveries that are ready go out together until they have so many bytes.
 const BURST: usize = 32 * 1024;
@@ -121,8 +121,8 @@ impl Jobs {
         let jobs = std::mem::take(&mut delivery.jobs);
         out.reserve(PREFIX + jobs.iter().map(activated::size_hint).sum::<usize>());
         let (returned, reason) = match self.form {
-            Form::Poll => self.write_batch(jobs, out)?,
-            Form::Stream { .. } => self.write_pushed(jobs, out),
+            Form::Poll => self.write_batch(&jobs, out)?,
+            Form::Stream { .. } => self.write_pushed(&jobs, out),
         };
         Ok(Outgoing { delivery, returned, reason })
     }
@@ -131,14 +131,14 @@ impl Jobs {
     /// (command-api §4.1). A job too large for any message loses a retry; the last one leaves an incident.
     fn write_batch(
         &self,
-        jobs: Vec<ActivatedJob>,
+        jobs: &[ActivatedJob],
         out: &mut Vec<u8>,
     ) -> Result<(Vec<Returned>, String), GatewayError> {
         let (limit, count, mut returned) = (self.limit, jobs.len(), Vec::new());
         let message = framing::begin(out);
-        for (index, job) in jobs.into_iter().enumerate() {
+        for (index, job) in jobs.iter().enumerate() {
             let before = out.len();
-            let job = activated::write_element(job, self.compatibility, out)?;
+            let variables = activated::write_element(job, self.compatibility, out)?;
             if out.len() - message - PREFIX <= limit {
                 continue;
             }
@@ -147,7 +147,7 @@ impl Jobs {
             returned.push(if bytes <= limit {
                 Returned::at_once(index)
             } else {
-                let fault = Some(too_large(&job, bytes, limit));
+                let fault = Some(too_large(job, bytes, variables, limit));
                 Returned { index, pause: OVERSIZED_PAUSE, fault }
             });
         }
@@ -166,9 +166,9 @@ impl Jobs {
 
     /// Writes a message for each job. One that cannot be written as JSON, or that would break the client's
     /// stream by its size, is refused; the broker then leaves it to polls.
-    fn write_pushed(&self, jobs: Vec<ActivatedJob>, out: &mut Vec<u8>) -> (Vec<Returned>, String) {
+    fn write_pushed(&self, jobs: &[ActivatedJob], out: &mut Vec<u8>) -> (Vec<Returned>, String) {
         let (mut returned, mut reason) = (Vec::new(), String::new());
-        for (index, job) in jobs.into_iter().enumerate() {
+        for (index, job) in jobs.iter().enumerate() {
             let (key, message) = (job.key, framing::begin(out));
             let written = activated::write(job, self.compatibility, out);
             let bytes = out.len() - message - PREFIX;
@@ -177,7 +177,7 @@ impl Jobs {
                     framing::end(out, message, false);
                     continue;
                 }
-                Ok(job) => too_large(&job, bytes, self.limit),
+                Ok(variables) => too_large(job, bytes, variables, self.limit),
                 Err(e) => {
                     log::warn!("event=pushed_job_not_written key={key} cause=\"{e}\"");
                     format!("Failed to send activated jobs to client, failed with: {e}")
@@ -191,9 +191,9 @@ impl Jobs {
 }
 
 /// Logs a job that no message can hold, and says what is wrong with it.
-fn too_large(job: &WrittenJob, bytes: usize, limit: usize) -> String {
-    let pb::ActivatedJob { key, r#type, bpmn_process_id, element_id, .. } = &job.fields;
-    let (instance, variables) = (job.fields.process_instance_key, job.variable_bytes);
+fn too_large(job: &ActivatedJob, bytes: usize, variables: usize, limit: usize) -> String {
+    let JobRecord { job_type: r#type, bpmn_process_id, element_id, .. } = &job.record;
+    let (key, instance) = (job.key, job.record.process_instance_key);
     log::warn!(
         "event=job_too_large_for_a_message key={key} type={type} process={bpmn_process_id} \
          element={element_id} instance={instance} bytes={bytes} variables={variables} max={limit}"

@@ -70,18 +70,23 @@ macro_rules! record {
                     }
                 )*
                 for _ in 0..left {
-                    match input.str()? {
-                        $($property => {
+                    match input.str_bytes()? {
+                        $(name if name == $property.as_bytes() => {
                             let value = <$ty as $crate::record::Property>::read(input)
                                 .map_err(|e| e.in_property($property))?;
                             $field = Some(value);
                         })*
-                        $($($nproperty => {
+                        $($(name if name == $nproperty.as_bytes() => {
                             let value = <$nty as $crate::record::Property>::read(input)
                                 .map_err(|e| e.in_property($nproperty))?;
                             $newer = Some(value);
                         })*)?
-                        _ => input.skip()?,
+                        name => {
+                            if !name.is_ascii() {
+                                input.checked(name)?;
+                            }
+                            input.skip()?;
+                        }
                     }
                 }
                 Ok(Self {

@@ -11,7 +11,7 @@ use crate::msgpack::{Reader, Writer, int_len, list_header_len, str_len};
 pub type Symbol = Cow<'static, str>;
 
 /// The constants that nearly every record carries, so that reading them allocates nothing.
-fn known_symbol(text: &str) -> Option<&'static str> {
+fn known_symbol(text: &[u8]) -> Option<&'static str> {
     const KNOWN: [&str; 7] = [
         "BPMN_ELEMENT",
         "UNSPECIFIED",
@@ -21,7 +21,7 @@ fn known_symbol(text: &str) -> Option<&'static str> {
         "PROPAGATE",
         "LOCAL",
     ];
-    KNOWN.into_iter().find(|known| *known == text)
+    KNOWN.into_iter().find(|known| known.as_bytes() == text)
 }
 
 /// A type a property can have.
@@ -119,8 +119,11 @@ impl Property for Symbol {
     }
 
     fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let text = input.str()?;
-        Ok(known_symbol(text).map_or_else(|| Cow::Owned(text.to_owned()), Cow::Borrowed))
+        let text = input.str_bytes()?;
+        Ok(match known_symbol(text) {
+            Some(known) => Cow::Borrowed(known),
+            None => Cow::Owned(input.checked(text)?.to_owned()),
+        })
     }
 }
 

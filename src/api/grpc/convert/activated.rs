@@ -1,8 +1,8 @@
 //! Activated jobs as protobuf. Their JSON texts are printed straight into the buffer that is sent.
 
 use bytes::Bytes;
-use prost::encoding::{WireType, encode_key, encode_varint};
-use prost::{Message as _, length_delimiter_len};
+use prost::encoding::{WireType, encode_varint, message, string};
+use prost::length_delimiter_len;
 
 use super::document::not_json;
 use crate::call::UserTask;
@@ -14,16 +14,31 @@ use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::write_json;
 use pb::activated_job::{JobKind, ListenerEventType};
 
-/// Numbers of fields: one of `ActivateJobsResponse`, two of `ActivatedJob`.
+/// The field of `ActivateJobsResponse`.
 const JOBS: u32 = 1;
-const CUSTOM_HEADERS: u32 = 9;
-const VARIABLES: u32 = 13;
 
-/// What is left of a job that was written.
-pub struct WrittenJob {
-    /// All but its headers and variables.
-    pub fields: pb::ActivatedJob,
-    pub variable_bytes: usize,
+/// The fields of `ActivatedJob`.
+mod field {
+    pub const KEY: u32 = 1;
+    pub const TYPE: u32 = 2;
+    pub const PROCESS_INSTANCE_KEY: u32 = 3;
+    pub const BPMN_PROCESS_ID: u32 = 4;
+    pub const PROCESS_DEFINITION_VERSION: u32 = 5;
+    pub const PROCESS_DEFINITION_KEY: u32 = 6;
+    pub const ELEMENT_ID: u32 = 7;
+    pub const ELEMENT_INSTANCE_KEY: u32 = 8;
+    pub const CUSTOM_HEADERS: u32 = 9;
+    pub const WORKER: u32 = 10;
+    pub const RETRIES: u32 = 11;
+    pub const DEADLINE: u32 = 12;
+    pub const VARIABLES: u32 = 13;
+    pub const TENANT_ID: u32 = 14;
+    pub const USER_TASK: u32 = 15;
+    pub const KIND: u32 = 16;
+    pub const LISTENER_EVENT_TYPE: u32 = 17;
+    pub const TAGS: u32 = 18;
+    pub const PRIORITY: u32 = 19;
+    pub const JOB_LEASE_TOKEN: u32 = 21;
 }
 
 /// Bytes that are usually enough for a job.
@@ -37,57 +52,96 @@ pub fn size_hint(job: &ActivatedJob) -> usize {
 /// # Errors
 /// As [`write()`].
 pub fn write_element(
-    job: ActivatedJob,
+    job: &ActivatedJob,
     compatibility: Compatibility,
     out: &mut Vec<u8>,
-) -> Result<WrittenJob, GatewayError> {
-    delimited(JOBS, size_hint(&job), out, |out| write(job, compatibility, out))
+) -> Result<usize, GatewayError> {
+    delimited(JOBS, size_hint(job), out, |out| write(job, compatibility, out))
 }
 
-/// Appends an `ActivatedJob`; exactly as of 8.6 it does not say what it is for.
+/// Appends an `ActivatedJob`; exactly as of 8.6 it does not say what it is for. Gives the length of its variables.
 ///
 /// # Errors
 /// [`GatewayError::Internal`] when its documents cannot be written as JSON. A part of it stays in `out`.
 pub fn write(
-    ActivatedJob { key, record: job }: ActivatedJob,
+    ActivatedJob { key, record: job }: &ActivatedJob,
     compatibility: Compatibility,
     out: &mut Vec<u8>,
-) -> Result<WrittenJob, GatewayError> {
-    let (kind, listener_event_type, user_task) = match compatibility.exact {
-        true => (0, 0, None),
-        false => (
-            kind(&job.job_kind) as i32,
-            listener_event(&job.job_listener_event_type) as i32,
-            UserTask::of(&job).map_err(unreadable)?.map(user_task),
-        ),
-    };
-    let fields = pb::ActivatedJob {
-        key: key.0,
-        r#type: job.job_type,
-        process_instance_key: job.process_instance_key,
-        bpmn_process_id: job.bpmn_process_id,
-        process_definition_version: job.process_definition_version,
-        process_definition_key: job.process_definition_key,
-        element_id: job.element_id,
-        element_instance_key: job.element_instance_key,
-        custom_headers: String::new(),
-        worker: job.worker,
-        retries: job.retries,
-        deadline: job.deadline,
-        variables: String::new(),
-        tenant_id: job.tenant_id,
-        user_task,
-        kind,
-        listener_event_type,
-        tags: job.tags,
-        priority: job.priority,
-        job_lease_token: Some(job.job_lease_token).filter(|token| !token.is_empty()),
-    };
-    // Empty fields are not encoded, and protobuf takes fields in any order.
-    fields.encode_raw(out);
-    write_document(CUSTOM_HEADERS, &job.custom_headers.0, out)?;
-    let variable_bytes = write_document(VARIABLES, job.variables.as_msgpack(), out)?;
-    Ok(WrittenJob { fields, variable_bytes })
+) -> Result<usize, GatewayError> {
+    number(field::KEY, key.0, out);
+    text(field::TYPE, &job.job_type, out);
+    number(field::PROCESS_INSTANCE_KEY, job.process_instance_key, out);
+    text(field::BPMN_PROCESS_ID, &job.bpmn_process_id, out);
+    number(field::PROCESS_DEFINITION_VERSION, job.process_definition_version.into(), out);
+    number(field::PROCESS_DEFINITION_KEY, job.process_definition_key, out);
+    text(field::ELEMENT_ID, &job.element_id, out);
+    number(field::ELEMENT_INSTANCE_KEY, job.element_instance_key, out);
+    write_document(field::CUSTOM_HEADERS, &job.custom_headers.0, out)?;
+    text(field::WORKER, &job.worker, out);
+    number(field::RETRIES, job.retries.into(), out);
+    number(field::DEADLINE, job.deadline, out);
+    let variable_bytes = write_document(field::VARIABLES, job.variables.as_msgpack(), out)?;
+    text(field::TENANT_ID, &job.tenant_id, out);
+    if !compatibility.exact {
+        if let Some(task) = UserTask::of(job).map_err(unreadable)? {
+            message::encode(field::USER_TASK, &user_task(task), out);
+        }
+        number(field::KIND, kind(&job.job_kind) as i64, out);
+        number(
+            field::LISTENER_EVENT_TYPE,
+            listener_event(&job.job_listener_event_type) as i64,
+            out,
+        );
+    }
+    string::encode_repeated(field::TAGS, &job.tags, out);
+    number(field::PRIORITY, job.priority.into(), out);
+    text(field::JOB_LEASE_TOKEN, &job.job_lease_token, out);
+    Ok(variable_bytes)
+}
+
+/// Appends a field, unless it has its default.
+#[inline(always)]
+fn number(field: u32, value: i64, out: &mut Vec<u8>) {
+    if value != 0 {
+        key(field, WireType::Varint, out);
+        varint(value.cast_unsigned(), out);
+    }
+}
+
+#[inline(always)]
+fn text(field: u32, value: &str, out: &mut Vec<u8>) {
+    if !value.is_empty() {
+        key(field, WireType::LengthDelimited, out);
+        varint(value.len() as u64, out);
+        out.extend_from_slice(value.as_bytes());
+    }
+}
+
+#[inline(always)]
+fn key(field: u32, kind: WireType, out: &mut Vec<u8>) {
+    varint((field << 3 | kind as u32).into(), out);
+}
+
+#[inline(always)]
+fn varint(value: u64, out: &mut Vec<u8>) {
+    match value {
+        ..0x80 => out.push(value as u8),
+        _ => long_varint(value, out),
+    }
+}
+
+/// Room is checked once, not for each byte as by prost.
+fn long_varint(mut value: u64, out: &mut Vec<u8>) {
+    let (start, mut last) = (out.len(), 0);
+    out.extend_from_slice(&[0; 10]);
+    for (index, byte) in out[start..start + 10].iter_mut().enumerate() {
+        if value < 0x80 {
+            (*byte, last) = (value as u8, index);
+            break;
+        }
+        (*byte, value) = (value as u8 | 0x80, value >> 7);
+    }
+    out.truncate(start + last + 1);
 }
 
 /// Appends a field with the JSON text of a value; gives the length of the text.
@@ -107,7 +161,7 @@ fn delimited<T>(
     out: &mut Vec<u8>,
     content: impl FnOnce(&mut Vec<u8>) -> Result<T, GatewayError>,
 ) -> Result<T, GatewayError> {
-    encode_key(field, WireType::LengthDelimited, out);
+    key(field, WireType::LengthDelimited, out);
     let room = out.len()..out.len() + length_delimiter_len(guess);
     out.resize(room.end, 0);
     let written = content(out)?;
@@ -148,10 +202,65 @@ fn listener_event(name: &str) -> ListenerEventType {
 
 #[cfg(test)]
 mod tests {
+    use prost::Message as _;
+
     use super::super::document::variables;
     use super::*;
     use beegate_model::Key;
-    use beegate_wire::record::JobRecord;
+    use beegate_wire::record::{JobRecord, RawValue};
+
+    #[test]
+    fn write_gives_the_bytes_that_prost_does() {
+        let headers = r#"{"io.camunda.zeebe:action":"claim"}"#;
+        for large in (0..64).map(|bits| 1_i64 << bits).chain([-1, 0, 127]) {
+            let record = JobRecord {
+                job_type: "t".repeat(200),
+                process_instance_key: large,
+                bpmn_process_id: "process".to_owned(),
+                process_definition_version: -1,
+                process_definition_key: 6,
+                element_id: "element".to_owned(),
+                element_instance_key: 8,
+                custom_headers: RawValue(variables(headers).unwrap().as_msgpack().clone()),
+                worker: "worker".to_owned(),
+                retries: 11,
+                deadline: 12,
+                job_kind: "TASK_LISTENER".into(),
+                job_listener_event_type: "UPDATING".into(),
+                tags: vec!["a".to_owned(), String::new()],
+                priority: -19,
+                job_lease_token: "token".to_owned(),
+                ..Default::default()
+            };
+            let action = Some("claim".to_owned());
+            // No default for the rest: a new field has to be thought of.
+            let expected = pb::ActivatedJob {
+                key: 1,
+                r#type: "t".repeat(200),
+                process_instance_key: large,
+                bpmn_process_id: "process".to_owned(),
+                process_definition_version: -1,
+                process_definition_key: 6,
+                element_id: "element".to_owned(),
+                element_instance_key: 8,
+                custom_headers: headers.to_owned(),
+                worker: "worker".to_owned(),
+                retries: 11,
+                deadline: 12,
+                variables: "{}".to_owned(),
+                tenant_id: "<default>".to_owned(),
+                user_task: Some(pb::UserTaskProperties { action, ..Default::default() }),
+                kind: JobKind::TaskListener.into(),
+                listener_event_type: ListenerEventType::Updating.into(),
+                tags: vec!["a".to_owned(), String::new()],
+                priority: -19,
+                job_lease_token: Some("token".to_owned()),
+            };
+            let (job, mut out) = (ActivatedJob { key: Key(1), record }, Vec::new());
+            write(&job, Compatibility { exact: false }, &mut out).unwrap();
+            assert_eq!(out, expected.encode_to_vec());
+        }
+    }
 
     #[test]
     fn write_element_has_the_right_lengths_where_they_get_another_digit() {
@@ -162,8 +271,8 @@ mod tests {
         for text in &texts {
             let record = JobRecord { variables: variables(text).unwrap(), ..Default::default() };
             let job = ActivatedJob { key: Key(7), record };
-            let written = write_element(job, Compatibility { exact: false }, &mut out).unwrap();
-            assert_eq!(written.variable_bytes, text.len());
+            let written = write_element(&job, Compatibility { exact: false }, &mut out).unwrap();
+            assert_eq!(written, text.len());
         }
         let read = pb::ActivateJobsResponse::decode(&*out).unwrap();
         assert_eq!(read.encoded_len(), out.len());

@@ -203,7 +203,7 @@ fn answer(rpc: &str, reply: &Reply) -> Option<Value> {
             let job = |(key, record)| {
                 let job = beegate_actors::gateway::ActivatedJob { key: Key(key), record };
                 let mut out = Vec::new();
-                super::activated::write(job, exact, &mut out).unwrap();
+                super::activated::write(&job, exact, &mut out).unwrap();
                 crate::grpc::proto::ActivatedJob::decode(&*out).unwrap()
             };
             let jobs = jobs.map(job).collect();
