@@ -9,7 +9,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use actix_web::http::header::{self, HeaderMap, HeaderValue};
+use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse};
 
@@ -18,6 +18,7 @@ use crate::http::problem::Problem;
 /// Names of hosts that nobody can own outside a private network (RFC 6761, 6762, 8375 and ICANN's
 /// `internal`).
 const PRIVATE: [&str; 6] = ["localhost", "local", "internal", "test", "lan", "home.arpa"];
+const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// Seconds for which a browser need not ask again.
 const ASK_AGAIN: &str = "600";
 
@@ -61,9 +62,9 @@ impl<'r> Signs<'r> {
         let authority = || request.uri().authority().map(|authority| authority.as_str());
         let arrived = request.conn_data::<Arrived>();
         Self {
-            host: text("host").or_else(authority),
-            origin: text("origin"),
-            site: text("sec-fetch-site"),
+            host: text(header::HOST).or_else(authority),
+            origin: text(header::ORIGIN),
+            site: text(SEC_FETCH_SITE),
             over_loopback: arrived.is_some_and(|arrived| arrived.over_loopback),
         }
     }
@@ -79,7 +80,7 @@ impl<'r> Signs<'r> {
     }
 }
 
-fn text<'r>(headers: &'r HeaderMap, name: &str) -> Option<&'r str> {
+fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
     headers.get(name).map(|value| value.to_str().unwrap_or("?"))
 }
 
@@ -89,8 +90,11 @@ fn is_private(host: &str) -> bool {
         Some(rest) => rest.split_once(']').map_or("", |(ip, _)| ip),
         None => host.rsplit_once(':').map_or(host, |(name, _)| name),
     };
-    let name = name.trim_end_matches('.').to_ascii_lowercase();
-    let ends = |end: &&str| name.strip_suffix(*end).is_some_and(|rest| rest.ends_with('.'));
+    let name = name.trim_end_matches('.');
+    let ends = |end: &&str| {
+        let last = name.as_bytes().get(name.len().wrapping_sub(end.len() + 1)..);
+        matches!(last, Some([b'.', last @ ..]) if last.eq_ignore_ascii_case(end.as_bytes()))
+    };
     !name.contains('.') || name.parse::<IpAddr>().is_ok() || PRIVATE.iter().any(ends)
 }
 
@@ -143,7 +147,7 @@ impl Pages {
     ) -> Option<HttpResponse> {
         let asks = request.method() == Method::OPTIONS
             && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
-        if !asks || !text(request.headers(), "origin").is_some_and(|one| self.allows(one)) {
+        if !asks || !text(request.headers(), header::ORIGIN).is_some_and(|one| self.allows(one)) {
             return None;
         }
         let methods: Vec<String> = methods().iter().map(ToString::to_string).collect();

@@ -91,6 +91,18 @@ mod bad_input {
     }
 
     #[test]
+    fn pipelined_requests_with_bodies_are_all_answered() {
+        without_brokers(config(), |to, _| async move {
+            let last = Request::new("POST", "/v2/process-instances").json("{}").bytes();
+            let last = String::from_utf8(last).expect("text");
+            let all = last.replace("Connection: close\r\n", "").repeat(4) + &last;
+            let first = crate::http::exchange(to, all.as_bytes()).await;
+            let others = first.body.matches("HTTP/1.1 400 ").count();
+            assert_eq!((first.status, others), (400, 4), "{first:?}");
+        });
+    }
+
+    #[test]
     fn a_body_over_the_limit_is_refused_before_it_is_read() {
         let mut config = config();
         config.rest.max_body_size = 1000;

@@ -9,13 +9,6 @@ use beegate_runtime::clock::instant;
 /// Header and metadata that name an idempotency key. Both are known to both frontends.
 pub(crate) const IDEMPOTENCY_HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 
-/// The idempotency key that a call names, found with `header`.
-pub(crate) fn idempotency_key<'a>(
-    header: impl Fn(&'static str) -> Option<&'a [u8]>,
-) -> Option<&'a [u8]> {
-    IDEMPOTENCY_HEADERS.into_iter().find_map(header)
-}
-
 /// Sends a command and waits for its answer.
 ///
 /// # Errors

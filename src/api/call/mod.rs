@@ -25,7 +25,7 @@ mod newer;
 mod user_task;
 
 pub(crate) use caller::{Caller, is_blank};
-pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_as, idempotency_key};
+pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_as};
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
 pub(crate) use newer::{Newer, TooOld};

@@ -9,6 +9,7 @@ use std::time::Duration;
 use actix_web::http::Version;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
+use super::turn::Turn;
 use crate::addresses::Counted;
 use crate::limits::activity::Activity;
 use crate::limits::farewell::Wish;
@@ -32,6 +33,8 @@ pub(super) struct Connection {
     pub(super) timeouts: Rc<Cell<u32>>,
     /// Whether its client can say anything more.
     pub(super) last_word: Rc<LastWord>,
+    /// How its requests wait for their bodies.
+    pub(super) turn: Rc<Turn>,
     /// How it came.
     pub(super) arrived: Arrived,
     pub(super) _place: Option<(OwnedSemaphorePermit, Counted)>,
@@ -142,6 +145,7 @@ impl Connection {
             parting,
             timeouts: Rc::default(),
             last_word: Rc::new(last_word),
+            turn: Rc::default(),
             arrived,
             _place: place,
         }

@@ -3,7 +3,7 @@
 //! Path of a request: `router` finds its row in the table `v2::ENDPOINTS`, `body` reads what
 //! it carries, the row's translation turns that into a command, the connection's session executes
 //! it, and the row's answer is written from the reply. What only the cluster's own REST API can answer is in
-//! another table, and passed on by `reads`. `dispatch` is that sequence. Failures
+//! another table, and passed on by `reads`. `dispatch` and `action` are that sequence. Failures
 //! before an endpoint is chosen look as `fallback` writes them, all later ones are a
 //! `problem::Problem`.
 //!
@@ -16,6 +16,7 @@
 //! there.
 
 mod accept;
+mod action;
 mod body;
 mod charset;
 mod connection;
@@ -37,6 +38,7 @@ pub(crate) mod problem;
 mod reads;
 mod router;
 mod socket;
+mod turn;
 mod unauthenticated;
 mod upgrade;
 mod v2;

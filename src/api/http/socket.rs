@@ -9,6 +9,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connection::{Connection, LastWord};
+use super::turn::Turn;
 
 /// Bytes both ways.
 pub(super) trait Bytes: AsyncRead + AsyncWrite + Unpin {}
@@ -19,6 +20,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Bytes for T {}
 pub(super) struct ClientIo {
     io: Box<dyn Bytes>,
     last_word: Rc<LastWord>,
+    turn: Rc<Turn>,
     /// What is left to write of a question whether the client is there.
     question: &'static [u8],
     connection: RefCell<Option<Connection>>,
@@ -30,8 +32,8 @@ const QUESTION: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 impl ClientIo {
     /// See the type.
     pub(super) fn new(io: Box<dyn Bytes>, connection: Connection) -> Self {
-        let last_word = Rc::clone(&connection.last_word);
-        Self { io, last_word, question: &[], connection: RefCell::new(Some(connection)) }
+        let (last_word, turn) = (Rc::clone(&connection.last_word), Rc::clone(&connection.turn));
+        Self { io, last_word, turn, question: &[], connection: RefCell::new(Some(connection)) }
     }
 
     /// What the requests are to know; it is there once.
@@ -74,6 +76,7 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        self.turn.end(cx);
         ready!(self.poll_question(cx))?;
         Pin::new(&mut self.io).poll_write(cx, bytes)
     }
@@ -83,6 +86,7 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        self.turn.end(cx);
         ready!(self.poll_question(cx))?;
         Pin::new(&mut self.io).poll_write_vectored(cx, slices)
     }
@@ -93,6 +97,7 @@ impl AsyncWrite for ClientIo {
 
     /// actix-http calls it whenever it ran and everything before is written.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.turn.end(cx);
         if self.last_word.asks() {
             self.question = QUESTION;
         }

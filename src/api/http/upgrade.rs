@@ -53,17 +53,20 @@ impl<T: AsyncRead + Unpin> AsyncRead for WithoutOffers<T> {
 /// Where the option `upgrade` of the header `connection` stands in a head that offers HTTP/2.
 fn offer(head: &[u8]) -> Option<Range<usize>> {
     let (mut offered, mut option, mut at) = (false, None, 0);
-    for line in head.split_inclusive(|byte| *byte == b'\n') {
-        let start = at;
-        at += line.len();
-        if line.trim_ascii().is_empty() {
+    for end in memchr::memchr_iter(b'\n', head) {
+        let start = std::mem::replace(&mut at, end + 1);
+        let line = &head[start..end];
+        if line.trim_ascii_start().is_empty() {
             return option.filter(|_| offered);
         }
-        let Some(colon) = line.iter().position(|byte| *byte == b':') else { continue };
+        let is_colon = |at: &usize| line.get(*at) == Some(&b':');
+        let Some(colon) = [UPGRADE.len(), CONNECTION.len()].into_iter().find(is_colon) else {
+            continue;
+        };
         let (name, value) = line.split_at(colon);
-        if name.eq_ignore_ascii_case(b"upgrade") {
+        if name.eq_ignore_ascii_case(UPGRADE) {
             offered |= value.get(1..)?.trim_ascii().eq_ignore_ascii_case(b"h2c");
-        } else if name.eq_ignore_ascii_case(b"connection") {
+        } else if name.eq_ignore_ascii_case(CONNECTION) {
             let place =
                 value.windows(UPGRADE.len()).position(|it| it.eq_ignore_ascii_case(UPGRADE));
             option = option.or(place.map(|place| {
@@ -77,6 +80,7 @@ fn offer(head: &[u8]) -> Option<Range<usize>> {
 }
 
 const UPGRADE: &[u8] = b"upgrade";
+const CONNECTION: &[u8] = b"connection";
 
 impl<T: AsyncWrite + Unpin> AsyncWrite for WithoutOffers<T> {
     fn poll_write(

@@ -109,7 +109,7 @@ impl Object<'_> {
     /// An integer.
     pub(in crate::http) fn int(&mut self, name: &'static str, value: impl Into<i64>) {
         self.name(name);
-        write!(self.out, "{}", value.into()).expect("a string takes everything");
+        self.out.push_str(itoa::Buffer::new().format(value.into()));
     }
 
     /// Whether members that 8.6 does not have are left out.
@@ -154,12 +154,10 @@ impl Object<'_> {
 
     /// The key of an entity, in the form the client wants (rest-v2 §2).
     pub(in crate::http) fn key(&mut self, name: &'static str, value: i64) {
-        self.name(name);
         match self.style.keys {
-            KeyForm::Number => write!(self.out, "{value}"),
-            KeyForm::String => write!(self.out, "\"{value}\""),
+            KeyForm::Number => self.int(name, value),
+            KeyForm::String => self.text(name, itoa::Buffer::new().format(value)),
         }
-        .expect("a string takes everything");
     }
 
     /// A key under the name that newer versions have for it, unless they break the client.

@@ -1,0 +1,72 @@
+//! Lets a request of HTTP/1.1 wait for the body that came with its head.
+//!
+//! actix-http polls a handler when it has read the head, decodes the body, and polls the handler again. A handler
+//! that waits for the body in between needs a timer, and has the whole connection polled once more for nothing.
+
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::task::{Context, Poll};
+
+/// Of one connection.
+#[derive(Debug, Default)]
+pub(super) struct Turn {
+    /// Whether a handler waits, and nothing would wake it.
+    passed: Cell<bool>,
+}
+
+impl Turn {
+    /// Resolves when it is polled again.
+    pub(super) async fn pass(&self) {
+        let mut is_first = true;
+        poll_fn(|_| {
+            let passes = std::mem::take(&mut is_first);
+            self.passed.set(passes);
+            if passes { Poll::Pending } else { Poll::Ready(()) }
+        })
+        .await;
+    }
+
+    /// The connection is about to write, as it is at the end of each run. A handler that was not polled again, such
+    /// as that of a pipelined request, gets another run.
+    pub(super) fn end(&self, cx: &Context<'_>) {
+        if self.passed.take() {
+            cx.waker().wake_by_ref();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+    use std::task::{Wake, Waker};
+
+    use super::*;
+
+    #[derive(Default)]
+    struct Wakes(AtomicUsize);
+
+    impl Wake for Wakes {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, Relaxed);
+        }
+    }
+
+    #[test]
+    fn only_a_handler_that_was_not_polled_again_is_woken() {
+        let (turn, wakes) = (Turn::default(), Arc::new(Wakes::default()));
+        let waker = Waker::from(Arc::clone(&wakes));
+        let mut cx = Context::from_waker(&waker);
+        let mut polled_twice = pin!(turn.pass());
+        assert!(polled_twice.as_mut().poll(&mut cx).is_pending());
+        assert!(polled_twice.poll(&mut cx).is_ready());
+        turn.end(&cx);
+        assert_eq!(wakes.0.load(Relaxed), 0);
+
+        assert!(pin!(turn.pass()).poll(&mut cx).is_pending());
+        turn.end(&cx);
+        turn.end(&cx);
+        assert_eq!(wakes.0.load(Relaxed), 1);
+    }
+}
