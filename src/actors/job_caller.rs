@@ -82,6 +82,12 @@ impl JobCaller {
         self.owes_end = false;
     }
 
+    /// Whether it [may end early](Self::may_end_early), as a poll may that was sent jobs.
+    #[must_use]
+    pub fn has_jobs(&self) -> bool {
+        !self.owes_end
+    }
+
     /// Ends the call without an error.
     pub fn complete(mut self) {
         self.owes_end = false;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::activation::{self, Activate, GiveBack, JobsAvailable};
+use super::activation::{self, GiveBack, JobsAvailable};
 use super::job_caller::{DeliverySender, JobCaller};
 use super::job_deliveries::Server;
 use super::job_stream::{self, Open, Recreate};
@@ -105,9 +105,8 @@ impl Jobs {
     /// Begins a poll of a client on this data thread. It is over when the sender is dropped, given up when it is
     /// closed.
     pub(super) fn activate(&self, poll: ActivateJobs, thread: usize, to: DeliverySender) -> Server {
-        let actor = self.activation.of(&poll.job_type);
-        actor.send(Activate { poll, thread, caller: JobCaller::new(to, activation::KIND) });
-        Server::Activation(actor.clone())
+        let caller = JobCaller::new(to, activation::KIND);
+        Server::Activation(self.activation.activate(poll, thread, caller).clone())
     }
 
     /// Opens a stream of pushed jobs. It is over when the sender is closed.

@@ -168,7 +168,7 @@ impl GiveBack {
 
     /// Gives back jobs that turn out to be unread after they were delivered.
     #[must_use]
-    pub fn on_unconfirmed(&self, owed: Vec<Owed>) -> OnUnconfirmed {
+    pub fn on_unconfirmed(&self, owed: Arc<[Owed]>) -> OnUnconfirmed {
         let this = self.clone();
         Box::new(move |unconfirmed, returned| {
             let delivered = owed.iter().enumerate();

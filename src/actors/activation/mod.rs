@@ -7,9 +7,11 @@
 //! the answer is read there.
 //!
 //! Invariant: an activated job is delivered or given back. An answer carries the duty from the
-//! connection to this actor, a [`JobDelivery`] from here to the client; dropping either gives back.
+//! connection to this actor, a delivery from here to the client; dropping either gives back.
 
+mod backlogs;
 mod batch;
+mod deliver;
 mod gauges;
 mod give_back;
 mod shards;
@@ -21,6 +23,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use actix::{Actor, Context, Handler, Supervised};
 
+use backlogs::{Backlogs, GUESTS_MAX, QueueHash};
 use batch::{command, is_exhausted, read, terms};
 use gauges::Gauges;
 use wait::wait;
@@ -29,7 +32,7 @@ pub use give_back::{GiveBack, NOT_SENT, Owed, Why};
 pub use shards::Shards;
 
 use super::alarm::Alarm;
-use super::gateway::{ActivatedJob, Delivered, JobDelivery};
+use super::gateway::ActivatedJob;
 use super::job_caller::{CallerLeft, JobCaller};
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{Retire, Shared, ViewChanged};
@@ -42,7 +45,7 @@ use beegate_model::{
     ActivateJobs, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route,
 };
 use beegate_routing::long_poll::{
-    AskId, LongPolls, NewPoll, Output, PartitionAnswer, PollId, QueueKey, Settings, Share,
+    AskId, LongPolls, NewPoll, Output, PartitionAnswer, PollId, QueueKey, Settings, Wait,
 };
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::Address;
@@ -57,13 +60,23 @@ const IDS_PER_LIFE: u32 = 48;
 
 /// A poll of a client.
 #[derive(Debug)]
-pub struct Activate {
-    /// What it asks for.
-    pub poll: ActivateJobs,
+struct Activate {
+    poll: ActivateJobs,
     /// The data thread of its client.
-    pub thread: usize,
+    thread: usize,
     /// Who gets the jobs. The poll is given up when the client went away.
-    pub caller: JobCaller,
+    caller: JobCaller,
+    way: Way,
+}
+
+/// How a poll comes to an actor, see [`backlogs`].
+#[derive(Debug)]
+enum Way {
+    Home,
+    /// It goes to this home unless it gets jobs.
+    Guest(Mailbox<JobActivation>),
+    /// It was a guest elsewhere.
+    Returning,
 }
 
 /// A broker says that jobs became available at a partition that it leads.
@@ -84,6 +97,7 @@ struct Answered {
     ask: AskId,
     poll: PollId,
     partition: PartitionId,
+    max_jobs: i32,
     outcome: Result<(Activated, bool), GatewayError>,
 }
 
@@ -125,6 +139,8 @@ struct ActivationParts {
     give_back: GiveBack,
     gauges: Arc<Gauges>,
     waiting: Arc<WaitingPolls>,
+    /// By data thread.
+    backlogs: Arc<[Backlogs]>,
 }
 
 /// A poll's request and its client.
@@ -132,6 +148,7 @@ struct Open {
     request: ActivateJobs,
     thread: usize,
     caller: JobCaller,
+    way: Way,
     _waits: Waits,
 }
 
@@ -214,27 +231,44 @@ impl JobActivation {
     }
 
     fn arrive(&mut self, activate: Activate) -> Vec<Output> {
-        let Activate { poll: request, thread, caller } = activate;
-        self.parts.gauges.polls.fetch_add(1, Relaxed);
+        let Activate { poll: request, thread, caller, way } = activate;
+        let mut out = Vec::new();
+        match way {
+            // Nobody would say so again.
+            Way::Returning if caller.is_gone() => return out,
+            Way::Returning => {}
+            Way::Home | Way::Guest(_) => _ = self.parts.gauges.polls.fetch_add(1, Relaxed),
+        }
         if self.parts.gauges.retired.load(Relaxed) {
             // As if there were no jobs: the worker asks again, and by then elsewhere.
             caller.complete();
-            return Vec::new();
+            return out;
         }
-        let mut out = Vec::new();
-        let new = NewPoll {
-            queue: QueueKey {
-                job_type: request.job_type.clone(),
-                tenant_ids: request.tenant_ids.clone(),
-            },
-            terms: terms(&request),
-            max_jobs: request.max_jobs,
-            wait: wait(&self.parts.shared.config().long_polling, request.request_timeout_ms),
+        let config = self.parts.shared.config();
+        let queue = QueueKey {
+            job_type: request.job_type[..].into(),
+            tenant_ids: request.tenant_ids[..].into(),
         };
+        let wait = if let Way::Guest(home) = &way {
+            if self.polls.len_of(&queue) >= GUESTS_MAX.min(config.limits.polls_per_job_type) {
+                home.send(Activate { poll: request, thread, caller, way: Way::Returning });
+                return out;
+            }
+            Wait::Never
+        } else {
+            // A poll that returns knows better.
+            if let (Way::Home, Some(backlogs)) = (&way, self.parts.backlogs.get(thread))
+                && self.polls.has_backlog(&queue)
+            {
+                backlogs.insert(QueueHash::of(&request));
+            }
+            wait(&config.long_polling, request.request_timeout_ms)
+        };
+        let new = NewPoll { queue, terms: terms(&request), max_jobs: request.max_jobs, wait };
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {
                 let _waits = self.parts.waiting.enter(&request.job_type);
-                self.open.insert(id, Box::new(Open { request, thread, caller, _waits }));
+                self.open.insert(id, Box::new(Open { request, thread, caller, way, _waits }));
             }
             Err(full) => caller.fail(GatewayError::Overloaded {
                 limit: "limits.polls_per_job_type",
@@ -266,23 +300,42 @@ impl JobActivation {
                     None => self.withdraw(ask, poll, out),
                 }
             }
-            Output::Complete { poll } => self.complete(poll),
-            // Without long polling the JVM gateway does not tell either (command-api §4.2).
-            Output::Exhausted { poll } if !self.parts.shared.config().long_polling.enabled => {
-                self.complete(poll);
-            }
-            Output::Exhausted { poll } => {
-                if let Some(open) = self.open.remove(&poll) {
-                    open.caller
-                        .fail(GatewayError::JobsExhausted { job_type: open.request.job_type });
+            Output::Complete { poll } => {
+                if let Some(open) = self.end(poll) {
+                    open.caller.complete();
                 }
             }
+            Output::Exhausted { poll } => match self.end(poll) {
+                // Without long polling the JVM gateway does not tell either (command-api §4.2).
+                Some(open) if !self.parts.shared.config().long_polling.enabled => {
+                    open.caller.complete()
+                }
+                Some(Open { request, caller, .. }) => {
+                    caller.fail(GatewayError::JobsExhausted { job_type: request.job_type });
+                }
+                None => {}
+            },
         }
     }
 
-    fn complete(&mut self, poll: PollId) {
-        if let Some(open) = self.open.remove(&poll) {
-            open.caller.complete();
+    /// Takes a poll out, and gives it if its client is to be answered. A guest without jobs goes home instead.
+    fn end(&mut self, poll: PollId) -> Option<Open> {
+        if !self.open.get(&poll)?.caller.has_jobs() {
+            self.doubt_backlog(poll);
+        }
+        let open = *self.open.remove(&poll)?;
+        let waits = |request: &ActivateJobs| {
+            let config = self.parts.shared.config();
+            wait(&config.long_polling, request.request_timeout_ms) != Wait::Never
+        };
+        match open {
+            Open { way: Way::Guest(home), request, thread, caller, .. }
+                if !caller.has_jobs() && waits(&request) =>
+            {
+                home.send(Activate { poll: request, thread, caller, way: Way::Returning });
+                None
+            }
+            open => Some(open),
         }
     }
 
@@ -313,15 +366,21 @@ impl JobActivation {
             let activated =
                 |(jobs, truncated)| (Activated { jobs, why: Why::Late, give_back }, truncated);
             let outcome = answer.and_then(|reply| read(&reply)).map(activated);
-            mailbox.send(Answered { ask, poll, partition, outcome });
+            mailbox.send(Answered { ask, poll, partition, max_jobs, outcome });
         };
         self.parts.submitter.submit_on(open.thread, command, ReplyTo::Callback(Box::new(answered)));
     }
 
     fn answered(&mut self, answered: Answered) -> Vec<Output> {
-        let Answered { ask, poll, partition, outcome } = answered;
+        let Answered { ask, poll, partition, max_jobs, outcome } = answered;
         let now = self.now();
         let mut out = Vec::new();
+        let is_full = |(activated, truncated): &(Activated, bool)| {
+            *truncated || i32::try_from(activated.jobs.len()) == Ok(max_jobs)
+        };
+        if !outcome.as_ref().is_ok_and(is_full) {
+            self.doubt_backlog(poll);
+        }
         match outcome {
             Ok((mut jobs, truncated)) => {
                 jobs.why = Why::NotSent;
@@ -346,12 +405,13 @@ impl JobActivation {
         out
     }
 
-    /// Each poll gets its share, in order; what is left goes back.
-    fn distribute(&mut self, mut jobs: Activated, shares: &[Share]) {
-        for Share { poll, count } in shares {
-            if let Some(open) = self.open.get_mut(poll) {
-                deliver(&self.parts, *poll, open, jobs.next(*count));
-            }
+    /// If this poll is a guest, the next ones of its thread go home.
+    fn doubt_backlog(&self, poll: PollId) {
+        if let Some(open) = self.open.get(&poll)
+            && let (Way::Guest(_), Some(backlogs)) =
+                (&open.way, self.parts.backlogs.get(open.thread))
+        {
+            backlogs.remove(QueueHash::of(&open.request));
         }
     }
 
@@ -399,48 +459,6 @@ impl JobActivation {
         self.polls.on_time(now, &mut out);
         self.carry_out(out, context);
     }
-}
-
-/// Sends jobs to the client of a poll.
-fn deliver(parts: &Arc<ActivationParts>, poll: PollId, open: &mut Open, jobs: Vec<ActivatedJob>) {
-    let owed: Vec<Owed> = jobs.iter().map(Owed::from).collect();
-    let (parts, mailbox) = (parts.clone(), parts.mailbox.clone());
-    let on_unconfirmed = parts.give_back.on_unconfirmed(owed.clone());
-    let settle = Box::new(move |delivered| settle(&parts, poll, &owed, delivered));
-    let of = jobs.len();
-    let taken = Box::new(move |count| mailbox.send(Progress::Taken { poll, count, of }));
-    let delivery = JobDelivery::new(jobs, settle).with_on_taken(taken);
-    open.caller.send(delivery.with_on_unconfirmed(on_unconfirmed));
-    open.caller.may_end_early();
-}
-
-/// What became of a delivery: gives back what is owed, and ends the poll of a client that is gone.
-/// Runs on the frontend's thread.
-fn settle(parts: &ActivationParts, poll: PollId, owed: &[Owed], delivered: Delivered) {
-    let count = match delivered {
-        Delivered::All => owed.len(),
-        Delivered::Except { returned, reason } => {
-            // The JVM gateway has one reason and takes no retry (gateway-behaviour §8.1).
-            let exact = parts.shared.config().compatibility.exact;
-            let count = owed.len().saturating_sub(returned.len());
-            for one in returned {
-                let Some(job) = owed.get(one.index).map(|job| job.clone().after(one.pause)) else {
-                    continue;
-                };
-                match one.fault.as_ref().filter(|_| !exact) {
-                    Some(fault) => parts.give_back.jobs(Why::TooLarge, [job.charged()], fault),
-                    None => parts.give_back.jobs(Why::NoRoom, [job], &reason),
-                }
-            }
-            count
-        }
-        Delivered::Nothing => {
-            parts.give_back.jobs(Why::NotSent, owed.iter().cloned(), NOT_SENT);
-            parts.mailbox.send(Progress::Gone { poll });
-            0
-        }
-    };
-    parts.gauges.delivered_jobs.fetch_add(count as u64, Relaxed);
 }
 
 impl Actor for JobActivation {

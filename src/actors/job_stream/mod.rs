@@ -317,7 +317,7 @@ impl JobStreamActor {
     fn deliver(&self, client: ClientId, push: PushId, job: JobPush) {
         let job = ActivatedJob { key: Key(job.key), record: job.record };
         let owed = Owed::from(&job);
-        let on_unconfirmed = self.parts.give_back.on_unconfirmed(vec![owed.clone()]);
+        let on_unconfirmed = self.parts.give_back.on_unconfirmed([owed.clone()].into());
         let mailbox = self.parts.mailbox.clone();
         let settle = move |delivered| {
             let taken = match delivered {

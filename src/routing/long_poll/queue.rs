@@ -1,6 +1,7 @@
 //! What is known about the jobs of one type.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::parked::Parked;
 use beegate_model::{Millis, PartitionId};
@@ -11,13 +12,13 @@ const MAX_PAUSE: Millis = Millis(5_000);
 /// A partition that keeps having jobs is asked this many questions at the same time.
 const MAX_WIDTH: u32 = 64;
 
-/// Jobs that can be asked for together.
+/// Jobs that can be asked for together. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QueueKey {
     /// Job type. First, so that all queues of a type are neighbours.
-    pub job_type: String,
+    pub job_type: Arc<str>,
     /// Tenants the jobs may belong to.
-    pub tenant_ids: Vec<String>,
+    pub tenant_ids: Arc<[String]>,
 }
 
 /// The time, and how long emptiness is believed.

@@ -5,7 +5,7 @@ use super::*;
 pub(super) const NEVER: Millis = Millis(i64::MAX / 4);
 
 fn queue(job_type: &str) -> QueueKey {
-    QueueKey { job_type: job_type.to_owned(), tenant_ids: vec!["<default>".to_owned()] }
+    QueueKey { job_type: job_type.into(), tenant_ids: ["<default>".to_owned()].into() }
 }
 
 fn poll(max_jobs: i32, wait: Wait) -> NewPoll {
@@ -56,6 +56,21 @@ fn answer_all_empty(polls: &mut LongPolls, mut out: Vec<Output>, now: i64) -> us
         polls.answered(ask, NO_JOBS, Millis(now), &mut out);
     }
     asked
+}
+
+#[test]
+fn a_backlog_takes_many_full_answers_of_each_partition_and_ends_with_one_that_is_not() {
+    let mut polls = scheduler(2);
+    let mut answer = |count| {
+        let (id, mut out) = arrive(&mut polls, 5, Wait::Never, 0);
+        let Some(Output::Ask { ask, .. }) = out.pop() else { panic!("no question") };
+        polls.answered(ask, PartitionAnswer::Jobs { count, truncated: false }, Millis(0), &mut out);
+        polls.cancel(id, Millis(0), &mut out);
+        assert!(!polls.has_backlog(&queue("other")));
+        polls.has_backlog(&queue("t"))
+    };
+    assert_eq!((1..100).find(|_| answer(5)), Some(32));
+    assert!(!answer(4));
 }
 
 #[test]

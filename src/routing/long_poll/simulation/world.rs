@@ -150,7 +150,7 @@ impl World {
         };
         let tenants = TENANTS[rng.random_range(0..TENANTS.len())];
         let queue = QueueKey {
-            job_type: TYPES[any_type(rng)].to_owned(),
+            job_type: TYPES[any_type(rng)].into(),
             tenant_ids: tenants.iter().map(|&tenant| tenant.to_owned()).collect(),
         };
         // Two frontends, or two kinds of worker: only equal ones may get each other's jobs.
@@ -399,5 +399,5 @@ fn any_type(rng: &mut StdRng) -> usize {
 
 /// Whether polls of this queue take such a job.
 fn takes(queue: &QueueKey, (job_type, tenant): Kind) -> bool {
-    queue.job_type == TYPES[job_type] && tenant < queue.tenant_ids.len()
+    *queue.job_type == *TYPES[job_type] && tenant < queue.tenant_ids.len()
 }
