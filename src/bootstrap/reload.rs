@@ -1,5 +1,7 @@
 //! Reads the configuration again on SIGHUP and when its file changed, and passes it on.
 
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::signal::unix::Signal;
@@ -11,6 +13,7 @@ use beegate_auth::Authenticator;
 use beegate_config::{InForce, Reloaded};
 use beegate_logging as logging;
 use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::Millis;
 use beegate_runtime::clock;
 use beegate_runtime::task;
 
@@ -86,15 +89,44 @@ impl Seen {
     }
 }
 
+/// What changes with a file's text, and costs less to read.
+#[derive(Debug, PartialEq)]
+struct Stamp {
+    inode: (u64, u64),
+    len: u64,
+    /// No program can set this time back.
+    changed: (i64, i64),
+}
+
+impl Stamp {
+    /// Some file systems count whole seconds, or two.
+    const COARSE: Millis = Millis(3_000);
+
+    /// None for a file that changed so lately that it may again, with the same stamp.
+    fn of(path: &Path, now: Millis) -> Option<Self> {
+        // Opened, because only then a network file system asks its server.
+        let file = std::fs::File::open(path).ok()?.metadata().ok()?;
+        let (inode, changed) = ((file.dev(), file.ino()), (file.ctime(), file.ctime_nsec()));
+        let is_settled = Millis(changed.0.saturating_mul(1000)) < now - Self::COARSE;
+        is_settled.then_some(Self { inode, len: file.len(), changed })
+    }
+}
+
 /// Tells when the file has changed. A thread of its own reads it, so no other wakes up for nothing.
 fn watch_file(force: InForce, seen: Seen) -> mpsc::Receiver<()> {
     let ((changed, changes), every) = (mpsc::channel(1), force.config().reload.check_every);
     let watch = move || {
+        let (path, mut same_as) = (force.file_path().unwrap_or_default(), None);
         while !every.is_zero() && !changed.is_closed() {
             std::thread::sleep(every);
-            if seen.is_outdated_by(force.file_text().as_deref())
-                && changed.blocking_send(()).is_err()
-            {
+            let stamp = Stamp::of(&path, clock::wall());
+            if stamp.is_some() && stamp == same_as {
+                continue;
+            }
+            let text = force.file_text();
+            let is_outdated = seen.is_outdated_by(text.as_deref());
+            same_as = stamp.filter(|_| text.is_some() && !is_outdated);
+            if is_outdated && changed.blocking_send(()).is_err() {
                 return;
             }
         }
@@ -125,5 +157,30 @@ async fn reload(
         }
         Ok(Reloaded::Unchanged | Reloaded::Refused(_)) => {}
         Err(error) => log::error!("event=configuration_not_reloaded cause=\"{error}\""),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stamp_counts_only_when_it_has_settled_and_changes_with_the_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let [path, other] = ["config.toml", "next.toml"].map(|name| folder.path().join(name));
+        let later = clock::wall() + Millis(60_000);
+        assert_eq!(Stamp::of(&path, later), None);
+        std::fs::write(&path, "a = 1").unwrap();
+        assert_eq!(Stamp::of(&path, clock::wall()), None);
+        let first = Stamp::of(&path, later).unwrap();
+        assert_eq!(Stamp::of(&path, later).unwrap(), first);
+
+        std::thread::sleep(std::time::Duration::from_millis(30));
+        std::fs::write(&path, "a = 2").unwrap();
+        let second = Stamp::of(&path, later).unwrap();
+        assert_ne!(second, first);
+        std::fs::write(&other, "a = 3").unwrap();
+        std::fs::rename(&other, &path).unwrap();
+        assert_ne!(Stamp::of(&path, later).unwrap(), second);
     }
 }

@@ -105,6 +105,12 @@ impl InForce {
         text::read(&self.arguments.as_ref()?.path()).ok()
     }
 
+    /// Where that file is.
+    #[must_use]
+    pub fn file_path(&self) -> Option<std::path::PathBuf> {
+        Some(self.arguments.as_ref()?.path())
+    }
+
     /// Reads the configuration again, because of `cause`, and logs what came of it. Blocks.
     pub fn reload(&self, cause: &'static str, now_ms: i64) -> Reloaded {
         let Some(arguments) = &self.arguments else { return Reloaded::Unchanged };

@@ -124,7 +124,7 @@ impl Listener {
                 Ok((stream, peer)) => {
                     // IPv4 as it is usually written.
                     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-                    sockets::tune(&stream);
+                    sockets::tune_accepted(&stream);
                     let (endpoint, handlers) = (endpoint.clone(), Arc::clone(&handlers));
                     let serving = serve_peer(stream, peer, endpoint, handlers, options);
                     connections.spawn_on(serving, helper.unwrap_or(&Handle::current()));

@@ -21,6 +21,8 @@ mod system {
 
     /// Idle time before the kernel probes a silent peer.
     const TCP_KEEP_ALIVE: Duration = Duration::from_secs(60);
+    /// Whether an accepted socket has the options of its listener. Each probe of a broker is one.
+    const INHERITS_OPTIONS: bool = cfg!(target_os = "linux");
 
     /// The addresses of a host name.
     ///
@@ -36,6 +38,14 @@ mod system {
     /// # Errors
     /// None can.
     pub async fn listen(candidates: &[SocketAddr]) -> io::Result<TcpListener> {
+        let listener = bind(candidates).await?;
+        if INHERITS_OPTIONS {
+            set_options(&SockRef::from(&listener));
+        }
+        Ok(listener)
+    }
+
+    async fn bind(candidates: &[SocketAddr]) -> io::Result<TcpListener> {
         if let [SocketAddr::V4(any)] = candidates
             && any.ip().is_unspecified()
         {
@@ -58,15 +68,41 @@ mod system {
         TcpStream::from_std(stream.into_std()?)
     }
 
-    /// Sets what every connection of the transport has: no delay, keep-alive. A socket that refuses
-    /// an option still works, so that is only logged.
+    /// Sets what every connection of the transport has: no delay, keep-alive.
     pub fn tune(stream: &TcpStream) {
-        let socket = SockRef::from(stream);
+        set_options(&SockRef::from(stream));
+    }
+
+    /// The same for one that was accepted where [`listen`] listens.
+    pub fn tune_accepted(stream: &TcpStream) {
+        if !INHERITS_OPTIONS {
+            tune(stream);
+        }
+    }
+
+    /// A socket that refuses an option still works, so that is only logged.
+    fn set_options(socket: &SockRef<'_>) {
         let keep_alive = TcpKeepalive::new().with_time(TCP_KEEP_ALIVE);
         for result in [socket.set_tcp_nodelay(true), socket.set_tcp_keepalive(&keep_alive)] {
             if let Err(error) = result {
                 log::debug!("event=socket_option_refused error=\"{error}\"");
             }
+        }
+    }
+
+    #[cfg(test)]
+    mod tests {
+        use super::*;
+
+        #[tokio::test]
+        async fn an_accepted_connection_has_the_options() {
+            let listener = listen(&[([127, 0, 0, 1], 0).into()]).await.unwrap();
+            let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let (accepted, _) = listener.accept().await.unwrap();
+            tune_accepted(&accepted);
+            let socket = SockRef::from(&accepted);
+            assert!(socket.tcp_nodelay().unwrap() && socket.keepalive().unwrap());
+            assert_eq!(socket.tcp_keepalive_time().unwrap(), TCP_KEEP_ALIVE);
         }
     }
 }
@@ -138,6 +174,7 @@ mod simulated {
 
     /// A simulated connection has no options.
     pub fn tune(_: &TcpStream) {}
+    pub use tune as tune_accepted;
 
     impl Transport for TcpStream {
         type Read = OwnedReadHalf;

@@ -65,6 +65,8 @@ pub(super) struct Driver {
     waiting: HashMap<u64, Responder>,
     next_reply: u64,
     contacts: Vec<Contact>,
+    /// The last answer to a probe, and its bytes. It is the same until this member changes.
+    probed: Option<(Response, Bytes)>,
 }
 
 /// What the driver does outputs with.
@@ -84,7 +86,7 @@ impl Driver {
         let clock = Clock::system();
         let contacts = contact_points.iter().cloned().map(Contact::new).collect();
         let swim = Swim::new(config, identity, contact_points, seed, clock.now());
-        Self { swim, clock, waiting: HashMap::new(), next_reply: 1, contacts }
+        Self { swim, clock, waiting: HashMap::new(), next_reply: 1, contacts, probed: None }
     }
 
     pub(super) async fn run(
@@ -188,7 +190,7 @@ impl Driver {
                 }
                 Output::Reply { token, response } => {
                     if let Some(responder) = self.waiting.remove(&token.0) {
-                        responder.reply(Bytes::from(response.encode()));
+                        responder.reply(self.encode(response));
                     }
                 }
                 Output::Datagram { to, updates } => reach.gossip(to, &updates),
@@ -196,6 +198,17 @@ impl Driver {
             }
         }
         events
+    }
+
+    fn encode(&mut self, response: Response) -> Bytes {
+        if let Some((_, bytes)) = self.probed.as_ref().filter(|(last, _)| *last == response) {
+            return bytes.clone();
+        }
+        let bytes = Bytes::from(response.encode());
+        if matches!(response, Response::Member(_)) {
+            self.probed = Some((response, bytes.clone()));
+        }
+        bytes
     }
 
     fn snapshot(&self) -> Members {

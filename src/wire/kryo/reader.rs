@@ -167,8 +167,9 @@ impl<'a> Reader<'a> {
         let rest = self.rest();
         let last = rest.iter().position(|byte| *byte >= 0x80);
         let last = last.ok_or_else(|| self.end(1, "a string"))?;
-        let bytes = self.take(last + 1, "a string")?;
-        Ok(bytes.iter().map(|byte| char::from(byte & 0x7f)).collect())
+        let mut bytes = self.take(last + 1, "a string")?.to_vec();
+        bytes[last] &= 0x7f;
+        Ok(String::from_utf8(bytes).expect("no byte has its high bit"))
     }
 
     /// `count` UTF-16 units, each on its own as one to three bytes.
@@ -176,9 +177,11 @@ impl<'a> Reader<'a> {
         const WHAT: &str = "a string";
         let offset = self.pos;
         let count = count as usize;
-        if let Some(ascii) = self.rest().get(..count).filter(|bytes| bytes.is_ascii()) {
+        if let Some(Ok(text)) = self.rest().get(..count).map(std::str::from_utf8)
+            && text.is_ascii()
+        {
             self.pos += count;
-            return Ok(ascii.iter().copied().map(char::from).collect());
+            return Ok(text.to_owned());
         }
         if count > self.rest().len() {
             return Err(self.end(count - self.rest().len(), WHAT));

@@ -63,9 +63,8 @@ impl Writer {
         let Some(above) = level.checked_sub(1) else { return };
         let mut chunk = std::mem::take(&mut self.levels[above]);
         if !chunk.is_empty() {
-            let mut length = Vec::with_capacity(5);
-            varint::write_u32(&mut length, chunk.len() as u32);
-            self.fill(above, &length);
+            let length = chunk.len() as u32;
+            self.fill(above, short(&mut [0; 5], |out| varint::write_u32(out, length)));
             self.fill(above, &chunk);
         }
         self.flush(above);
@@ -95,16 +94,12 @@ impl Writer {
 
     /// A 32-bit variable-length integer.
     pub fn varint(&mut self, value: u32) {
-        let mut bytes = Vec::with_capacity(5);
-        varint::write_u32(&mut bytes, value);
-        self.whole(&bytes);
+        self.whole(short(&mut [0; 5], |out| varint::write_u32(out, value)));
     }
 
     /// A 64-bit signed integer in zig-zag form.
     pub fn zigzag64(&mut self, value: i64) {
-        let mut bytes = Vec::with_capacity(9);
-        varint::write_u64(&mut bytes, varint::zigzag(value));
-        self.whole(&bytes);
+        self.whole(short(&mut [0; 9], |out| varint::write_u64(out, varint::zigzag(value))));
     }
 
     /// A 32-bit signed integer in zig-zag form.
@@ -123,13 +118,13 @@ impl Writer {
     }
 
     fn flagged(&mut self, flag: bool, value: u32) {
-        let mut bytes = Vec::with_capacity(6);
-        let more = value > 0x3f;
-        bytes.put_u8((value & 0x3f) as u8 | u8::from(more) << 6 | u8::from(flag) << 7);
-        if more {
-            varint::write_u32(&mut bytes, value >> 6);
-        }
-        self.whole(&bytes);
+        self.whole(short(&mut [0; 6], |out| {
+            let more = value > 0x3f;
+            out.put_u8((value & 0x3f) as u8 | u8::from(more) << 6 | u8::from(flag) << 7);
+            if more {
+                varint::write_u32(out, value >> 6);
+            }
+        }));
     }
 
     /// A null string.
@@ -141,12 +136,12 @@ impl Writer {
     pub fn string(&mut self, text: &str) {
         if text.is_empty() {
             self.u8(0x81);
-        } else if text.is_ascii() && (2..=32).contains(&text.len()) {
-            let mut bytes = text.as_bytes().to_vec();
-            if let Some(last) = bytes.last_mut() {
-                *last |= 0x80;
-            }
-            self.raw(&bytes);
+        } else if let [first @ .., last] = text.as_bytes()
+            && text.is_ascii()
+            && (2..=32).contains(&text.len())
+        {
+            self.raw(first);
+            self.u8(last | 0x80);
         } else {
             // Payloads stay far below 2 GiB, so the count fits.
             self.flagged(true, text.encode_utf16().count() as u32 + 1);
@@ -229,4 +224,12 @@ impl Writer {
         let ended = self.levels.pop();
         debug_assert!(ended.is_some_and(|buffer| buffer.is_empty()), "bytes outside a field");
     }
+}
+
+/// What `write` puts into `room`.
+fn short(room: &mut [u8], write: impl FnOnce(&mut &mut [u8])) -> &[u8] {
+    let mut rest = &mut *room;
+    write(&mut rest);
+    let unused = rest.len();
+    &room[..room.len() - unused]
 }
