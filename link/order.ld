@@ -8,7 +8,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvNtNtNtNtCsgEmfK2I1SDS_4core3num7flt2dec8strategy5grisu19format_shortest_opt*
   .text*._RNvXs7_NtNtCsgEmfK2I1SDS_4core3fmt5floatdNtB7_7Display3fmt*
   .text*._RNvXs_NvXsf_NtNtCslNYArtu3iFV_5alloc5boxed7convertINtBc_3BoxDNtNtCsgEmfK2I1SDS_4core5error5ErrorNtN*
-  .text*._RNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB5_8DurationNtNtB7_3fmt5Debug3fmt*
   .text*._RNvXsb_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_7ReadDirNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits8ite*
   .text*._RNvXsc_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_9DirStreamNtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop4d*
   .text*._ZN100_$LT$beegate_api..http..json..read..Variables$u20$as$u20$beegate_api..http..json..read..FromJs*
@@ -22,6 +21,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*c25f2314139b5759*
   .text*._ZN105_$LT$beegate_wire..record..message..MessageRecord$u20$as$u20$beegate_wire..record..property..P*
   .text*._ZN105_$LT$beegate_wire..sbe..command..ExecuteCommandResponse$u20$as$u20$beegate_wire..sbe..layout..*
+  .text*._ZN10actix_http6header3map9HeaderMap5clear*
   .text*._ZN10actix_http8requests4head11RequestHead7upgrade*
   .text*._ZN110_$LT$beegate_proto..gateway..CompleteJobRequest$u20$as$u20$beegate_api..grpc..convert..newer..*
   .text*._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*fbabdb69247cc9cf*
@@ -58,12 +58,12 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api4http5input5Input3raw*
   .text*._ZN11beegate_api4http5media8answered*
   .text*._ZN11beegate_api4http6accept4Door5admit*
+  .text*._ZN11beegate_api4http6action4Call4peer*
+  .text*._ZN11beegate_api4http6action4Call7session*
   .text*._ZN11beegate_api4http6router3Row7matches*
   .text*._ZN11beegate_api4http6router6Router4find*
   .text*._ZN11beegate_api4http7charset7to_utf8*
   .text*._ZN11beegate_api4http7upgrade5offer*
-  .text*._ZN11beegate_api4http8dispatch4Call4peer*
-  .text*._ZN11beegate_api4http8dispatch4Call7session*
   .text*._ZN11beegate_api4http8dispatch5begin*
   .text*._ZN11beegate_api4http8dispatch5named*
   .text*._ZN11beegate_api4http8endpoint8Endpoint9operation*
@@ -75,7 +75,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api6limits8shedding4Pool5enter*
   .text*._ZN11beegate_api9addresses9Addresses5enter*
   .text*._ZN11beegate_net8handlers9Responder4hold*
-  .text*._ZN11parking_lot9raw_mutex8RawMutex9lock_slow*
   .text*._ZN120_$LT$beegate_proto..gateway..CreateProcessInstanceRequest$u20$as$u20$beegate_api..grpc..conver*
   .text*._ZN122_$LT$beegate_wire..record..process_instance..ProcessInstanceRecord$u20$as$u20$beegate_wire..re*2834fa1607bee76a*
   .text*._ZN122_$LT$beegate_wire..record..process_instance..ProcessInstanceRecord$u20$as$u20$beegate_wire..re*7f3a8df8c9672224*
@@ -87,6 +86,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_wire7msgpack6reader6Reader3bin*
   .text*._ZN12beegate_wire7msgpack6reader6Reader3raw*
   .text*._ZN12beegate_wire7msgpack6reader6Reader4skip*
+  .text*._ZN12beegate_wire7msgpack6reader6Reader7any_int*
   .text*._ZN12beegate_wire7msgpack6writer6Writer3bin*
   .text*._ZN12beegate_wire7msgpack6writer6Writer3int*
   .text*._ZN12beegate_wire7msgpack6writer6Writer3map*
@@ -100,6 +100,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN13beegate_model7command45_$LT$impl$u20$beegate_model..class..Class$GT$2of*
   .text*._ZN13beegate_model8protocol9ValueType9from_wire*
   .text*._ZN13beegate_proto7gateway13activated_job17ListenerEventType13from_str_name*
+  .text*._ZN14beegate_actors10activation6shards6Shards8activate*
   .text*._ZN14beegate_actors10job_caller14DeliverySender7channel*
   .text*._ZN14beegate_actors10job_caller9JobCaller4send*
   .text*._ZN14beegate_actors10job_stream6shards6Shards4push*
@@ -146,6 +147,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*bbb50907dfd2854c*
   .text*._ZN15beegate_routing11job_streams7windows65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text*._ZN15beegate_routing8versions3fit*
+  .text*._ZN15beegate_routing9long_poll9scheduler9LongPolls11has_backlog*
   .text*._ZN15beegate_routing9long_poll9scheduler9LongPolls5taken*
   .text*._ZN15beegate_routing9long_poll9scheduler9LongPolls6arrive*
   .text*._ZN15beegate_routing9long_poll9scheduler9LongPolls7on_time*
@@ -204,47 +206,49 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*9d101c551b7acfca*
   .text*._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*b0dd70a10200187a*
   .text*._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*db41e8c3af9a29b0*
-  .text*._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*f18d5e5c9086a52d*
+  .text*._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*e0afaabc047dc623*
   .text*._ZN5alloc11collections9vec_deque21VecDeque$LT$T$C$A$GT$4grow*fda6aaaae5112170*
   .text*._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*a1facf6609f14b9d*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*066d6ceb8b970205*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0ad618e432ed86fc*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0b3a95b186a80fba*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0cdf3feabc9b91e0*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0e27ff7705152763*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0ecc873cf30948c0*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0fbf1c45f18715a9*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*194836d39947a868*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*21f7f3ca08a01d6a*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*24447930d08be625*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*276ec4be64c125b3*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2c3babce2a9ed662*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4b3ecadc93d27f98*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*66ac2b0c7409f92e*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*370a12cfde4c4552*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4ede56b1c7c545e6*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*7ae97e1b01977275*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8dbdba3a656005e0*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8e6e098d182ef6bb*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*95fd4577335d1b78*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9d6bf604225d1ab1*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*a6614057fa1e30ed*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*a9ffa46a3411f77b*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*acc5e6a96aec1307*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*b8ece4f6850596c0*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*cf97da25b3ed8980*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*e529c9fabe82de77*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*eebb669d7a625fa4*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*f5e68e2c39845344*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*faace2b09acbbca5*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0124698441a84508*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*02cbf52602715794*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*039d1e13f94eaf2b*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0e4fe103697bc8ec*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*14fa444049e836f3*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*210906c880aa705c*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2076103775dbb3ad*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3f916f903bbe8c5c*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*57da947d0b27e38f*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5aa1a9ca044492ee*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5d9edc658f380853*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*65665f98f019f910*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*657d1082178c3256*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*838ea504a9b9a96e*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*8f6e25f8f44feb3a*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9153d91c7283fc21*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*a9ba3aa7565a333a*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*bc598d3de450b9d5*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cf64a9733fd25e8b*
   .text*._ZN5bytes5bytes13static_to_mut*
+  .text*._ZN5bytes5bytes20promotable_even_drop*
   .text*._ZN5bytes5bytes5Bytes15copy_from_slice*
   .text*._ZN5bytes5bytes5Bytes9slice_ref*
   .text*._ZN5tokio3net3tcp6stream9TcpStream10local_addr*
@@ -254,12 +258,14 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5tokio4time5sleep5Sleep11new_timeout*
   .text*._ZN5tokio7runtime7context5defer*
   .text*._ZN63_$LT$h2..share..RecvStream$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN64_$LT$i32$u20$as$u20$beegate_wire..record..property..Property$GT$4read*
+  .text*._ZN64_$LT$i64$u20$as$u20$beegate_wire..record..property..Property$GT$4read*
   .text*._ZN68_$LT$bytes..bytes_mut..BytesMut$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN6memchr4arch6x86_646memchr10memchr_raw6detect*
   .text*._ZN6memchr4arch6x86_646memchr11memchr2_raw6detect*
   .text*._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$10ignore_str*
   .text*._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$13parse_str_raw*
   .text*._ZN71_$LT$beegate_metrics..polls..Waits$u20$as$u20$core..ops..drop..Drop$GT$4drop*
-  .text*._ZN71_$LT$beegate_net..reply..RequestError$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text*._ZN72_$LT$beegate_actors..ticket..Ticket$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN72_$LT$http..uri..scheme..Scheme$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
   .text*._ZN73_$LT$beegate_api..addresses..Counted$u20$as$u20$core..ops..drop..Drop$GT$4drop*
@@ -297,6 +303,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN88_$LT$beegate_actors..leader..gauges..Gauges$u20$as$u20$beegate_actors..cell..Observe$GT$7observ*
   .text*._ZN8foldhash15hash_bytes_long*
   .text*._ZN90_$LT$alloc..borrow..Cow$LT$str$GT$$u20$as$u20$beegate_wire..record..property..Property$GT$4read*
+  .text*._ZN90_$LT$beegate_api..http..socket..ClientIo$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$10pol*
   .text*._ZN91_$LT$beegate..bootstrap..reload..ReloadMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
   .text*._ZN91_$LT$beegate_actors..job_stream..shown..Totals$u20$as$u20$beegate_actors..cell..Observe$GT$7obs*
   .text*._ZN91_$LT$beegate_actors..queue_time..QueueRefusals$u20$as$u20$beegate_metrics..text..Source$GT$6exp*
@@ -328,10 +335,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*.mi_arena_try_claim_abandoned*
   .text*.mi_bitmap_try_find_and_claim*
   .text*.opendir*
-  .text*.sched_yield*
 )
 *.actix_http.*(
   .text*._ZN10actix_http6header3map9HeaderMap12contai*
+  .text*._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
   .text*._ZN4core3ptr78drop_in_place$LT$core..cell..R*
   .text*._ZN4core3ptr80drop_in_place$LT$core..option.*
   .text*._ZN4core3ptr87drop_in_place$LT$alloc..collec*
@@ -345,19 +352,20 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_actors5start8start_on28_$u7b$$u*
   .text*._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
   .text*._ZN4core3ptr154drop_in_place$LT$actix..addre*
+  .text*._ZN5tokio7runtime4task3raw7dealloc*
 )
 *.beegate_actors.*(
   .text*._ZN102_$LT$core..iter..adapters..map..Map$LT*e18dc09d48d0cab5*
   .text*._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text*._ZN10serde_json5value8to_value*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*0fcada2c81f37157*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*1716c6ffa245a37d*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*1d497d47e9ba30b7*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*269b5f0f1bde4963*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*3551b7402226573e*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*7ef0a9c45f2bec47*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*a67b130af77d0272*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*afe79d0a3ac315aa*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*d8617e45c6cc8ec8*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*daee77cdc49ec8ec*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*dc98d28f61c7dc83*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*e47dda85d99a3933*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*1999db83f568e9fa*
@@ -366,6 +374,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*8968069143143083*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*fbfeb0b681840258*
   .text*._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
+  .text*._ZN14beegate_actors10activation8backlogs9Que*
   .text*._ZN14beegate_actors10dispatcher10Dispatcher8*
   .text*._ZN14beegate_actors10job_stream7brokers60_$L*e019bdf406ba5638*
   .text*._ZN14beegate_actors10job_stream8messages7enc*
@@ -385,17 +394,16 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN15beegate_routing11round_robin10RoundRobi*
   .text*._ZN15futures_channel4mpsc24UnboundedSender$L*
   .text*._ZN15futures_channel4mpsc26UnboundedReceiver*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*1212b64213b33a06*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*09eaa00827235900*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*13c89f28b015794e*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*2a002530f4779558*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*47fc6e56dfa1473a*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*631fa721f15df4e9*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*7292447cec9b5a2e*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*bce43cadf681c492*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*c810bf3099b349ef*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*c1eb4664470d74d8*
   .text*._ZN4core3ops8function6FnOnce9call_once*
   .text*._ZN4core3ptr100drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr101drop_in_place$LT$actix..addre*
-  .text*._ZN4core3ptr101drop_in_place$LT$core..result*
   .text*._ZN4core3ptr113drop_in_place$LT$beegate_acto*
   .text*._ZN4core3ptr121drop_in_place$LT$core..option*
   .text*._ZN4core3ptr143drop_in_place$LT$actix..addre*
@@ -421,7 +429,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr90drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr92drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core3ptr92drop_in_place$LT$beegate_actor*
-  .text*._ZN4core3ptr94drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr98drop_in_place$LT$beegate_actor*
   .text*._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*29c596da87deaa94*
   .text*._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*d4c0477611cef232*
@@ -430,17 +437,16 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*13884c7fb0b4a93b*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*3afdaafa2330480b*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*53dd2ad46b7f45bb*
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*8ef955880019f7c1*
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*fc6159e77ade2e03*
   .text*._ZN5alloc11collections5btree3map5entry30Occu*
   .text*._ZN5alloc11collections5btree4node29Balancing*748f7db4d5b75ee1*
-  .text*._ZN5alloc11collections5btree4node29Balancing*a2cbd3a5a181d003*
-  .text*._ZN5alloc11collections5btree4node29Balancing*bea53ea2fbbb56bc*
+  .text*._ZN5alloc11collections5btree4node29Balancing*d5d7ee5f2e250baf*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*15309f1aeee2be79*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*25c50ce48d88b0c1*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*336088d72626bfea*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*af556b08d5bc743f*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*d27c5a1b57bf77d3*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*ea2c2badd28b8f3d*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*e7570270df62fb4a*
   .text*._ZN5bytes5bytes12static_clone*
   .text*._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text*._ZN89_$LT$serde_json..value..ser..SerializeM*
@@ -455,11 +461,11 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN106_$LT$beegate_api..limits..frame_guard.*
   .text*._ZN108_$LT$beegate_api..limits..frame_guard.*
   .text*._ZN10actix_http12http_message11HttpMessage7c*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*59fa72c464823167*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*87eb674840bb9e69*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*8c711756cba83052*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*bc836091b39c83ef*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*fadfc603c8e97f4b*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*308ae7806e219790*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*497643a3bcd39d65*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*6ca7e91fa56517bf*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*803bca6bdcfcd34c*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*bef6162e36e94e43*
   .text*._ZN10actix_http2h17payload13PayloadSender8fe*
   .text*._ZN10actix_http2h17payload13PayloadSender9fe*
   .text*._ZN115_$LT$beegate_api..http..v2..process_in*
@@ -471,7 +477,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api4call6caller6Caller6tenant*
   .text*._ZN11beegate_api4call6caller8is_blank*
   .text*._ZN11beegate_api4call7execute10execute_as28_*
-  .text*._ZN11beegate_api4call9user_task8UserTask2of*caac646bda3162a3*
+  .text*._ZN11beegate_api4call9user_task8UserTask2of*911e501cf90dc082*
   .text*._ZN11beegate_api4grpc10connection10Connectio*
   .text*._ZN11beegate_api4grpc4rpcs5Input7request*
   .text*._ZN11beegate_api4grpc4rpcs5empty*
@@ -482,18 +488,20 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api4grpc7convert4read*
   .text*._ZN11beegate_api4grpc7convert7command*
   .text*._ZN11beegate_api4grpc7convert8document9varia*
+  .text*._ZN11beegate_api4grpc7convert9activated11lon*
   .text*._ZN11beegate_api4grpc7convert9activated14wri*
   .text*._ZN11beegate_api4grpc7convert9activated5writ*
   .text*._ZN11beegate_api4grpc7framing6framed*
   .text*._ZN11beegate_api4grpc8response8Response4send*
   .text*._ZN11beegate_api4http10connection8LastWord4s*
   .text*._ZN11beegate_api4http13serve_guarded28_$u7b$*
-  .text*._ZN11beegate_api4http2v217process_instances6*4e6961b7ebf94d14*
-  .text*._ZN11beegate_api4http2v217process_instances7*49b5e44d2e11b588*
+  .text*._ZN11beegate_api4http2v217process_instances6*1c8b98bada46dc06*
+  .text*._ZN11beegate_api4http2v217process_instances7*50e1cc5698a612ed*
   .text*._ZN11beegate_api4http4body7collect28_$u7b$$u*
   .text*._ZN11beegate_api4http4json4read8document*
   .text*._ZN11beegate_api4http4json4read8unescape*
   .text*._ZN11beegate_api4http4json5write4text*
+  .text*._ZN11beegate_api4http4json5write6Object3key*
   .text*._ZN11beegate_api4http4json5write6Object5text*
   .text*._ZN11beegate_api4http4json6cursor6Cursor4tak*
   .text*._ZN11beegate_api4http4json6cursor6Cursor4wal*
@@ -502,6 +510,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api4http5media8answered28_$u7b$*
   .text*._ZN11beegate_api4http6accept5serve28_$u7b$$u*
   .text*._ZN11beegate_api4http6accept5sniff28_$u7b$$u*
+  .text*._ZN11beegate_api4http6action4Call3run28_$u7b*
+  .text*._ZN11beegate_api4http6action4Call4json*cee4ca3eb14d188c*
+  .text*._ZN11beegate_api4http6action4Call4read*
+  .text*._ZN11beegate_api4http6action4Call7command28_*
   .text*._ZN11beegate_api4http6router6Router11with_me*
   .text*._ZN11beegate_api4http6router6Router5place*
   .text*._ZN11beegate_api4http6router6Router8matching*
@@ -509,10 +521,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api4http7problem10Violations11e*
   .text*._ZN11beegate_api4http7problem10Violations19o*
   .text*._ZN11beegate_api4http7problem10Violations5ch*
-  .text*._ZN11beegate_api4http8dispatch4Call3run28_$u*
-  .text*._ZN11beegate_api4http8dispatch4Call4json*79bc3ab8de37e8c4*
-  .text*._ZN11beegate_api4http8dispatch4Call4read*
-  .text*._ZN11beegate_api4http8dispatch4Call7command2*
   .text*._ZN11beegate_api4http8dispatch5serve28_$u7b$*
   .text*._ZN11beegate_api4http8frontend8Frontend4read*
   .text*._ZN11beegate_api5admin15gateway_metrics10par*
@@ -532,28 +540,28 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_actors7gateway13SessionHandle14*
   .text*._ZN15beegate_journal5entry5About7Process*
   .text*._ZN15beegate_metrics4text10Exposition6sample*
-  .text*._ZN2h25codec12framed_write16Encoder$LT$B$GT$*587965226e119e35*
-  .text*._ZN2h25codec12framed_write24FramedWrite$LT$T*79e2003f3edd6814*
-  .text*._ZN2h25proto10connection22DynConnection$LT$B*afb13e376d8bee0a*
+  .text*._ZN2h25codec12framed_write16Encoder$LT$B$GT$*9e17e3d0f21fa5d4*
+  .text*._ZN2h25codec12framed_write24FramedWrite$LT$T*20fb44abdaad8a56*
+  .text*._ZN2h25proto10connection22DynConnection$LT$B*f3043e06ed47c5c4*
   .text*._ZN2h25proto10connection27Connection$LT$T$C$*
-  .text*._ZN2h25proto7streams10prioritize10Prioritize*031fb4191fa2ed57*
-  .text*._ZN2h25proto7streams10prioritize10Prioritize*089b330fe50c16a6*
+  .text*._ZN2h25proto7streams10prioritize10Prioritize*929b434b56649ced*
+  .text*._ZN2h25proto7streams10prioritize10Prioritize*ebd8c9405986ee03*
   .text*._ZN2h25proto7streams4send4Send12send_headers*
   .text*._ZN2h25proto7streams7streams18StreamRef$LT$B*
-  .text*._ZN2h25proto7streams7streams19DynStreams$LT$*bfa9aa8160f9a230*
-  .text*._ZN2h25proto7streams7streams19DynStreams$LT$*df6fc19a9ad020e6*
+  .text*._ZN2h25proto7streams7streams19DynStreams$LT$*91d13011ee458205*
+  .text*._ZN2h25proto7streams7streams19DynStreams$LT$*a478ef67a5da5812*
   .text*._ZN2h25proto7streams7streams7Actions33reset_*
   .text*._ZN2h26server21SendResponse$LT$B$GT$13send_r*
   .text*._ZN3std3sys12thread_local6native4lazy20Stora*
-  .text*._ZN4core3ops8function6FnOnce9call_once*4dae6de866d4c3be*
-  .text*._ZN4core3ops8function6FnOnce9call_once*8dce402ba6f2c871*
-  .text*._ZN4core3ops8function6FnOnce9call_once*9ff00ffb367e2f22*
-  .text*._ZN4core3ops8function6FnOnce9call_once*aae929bd3480b653*
-  .text*._ZN4core3ops8function6FnOnce9call_once*b018d0016ce12ecd*
-  .text*._ZN4core3ops8function6FnOnce9call_once*bb316034e40b2a93*
-  .text*._ZN4core3ops8function6FnOnce9call_once*d466d9b005c2c891*
-  .text*._ZN4core3ops8function6FnOnce9call_once*d4ff4904b28f7a71*
-  .text*._ZN4core3ops8function6FnOnce9call_once*ead9d00df1c36cf6*
+  .text*._ZN4core3ops8function6FnOnce9call_once*19d711025f9dbaa3*
+  .text*._ZN4core3ops8function6FnOnce9call_once*23333ae540c7421e*
+  .text*._ZN4core3ops8function6FnOnce9call_once*2692afc26eb2b032*
+  .text*._ZN4core3ops8function6FnOnce9call_once*422c64bfc8239e20*
+  .text*._ZN4core3ops8function6FnOnce9call_once*45bfb39e55b2b1e6*
+  .text*._ZN4core3ops8function6FnOnce9call_once*5bfd3707600c694a*
+  .text*._ZN4core3ops8function6FnOnce9call_once*a424a035c0436780*
+  .text*._ZN4core3ops8function6FnOnce9call_once*c237dafbae9df787*
+  .text*._ZN4core3ops8function6FnOnce9call_once*d00a812193c436ba*
   .text*._ZN4core3ptr100drop_in_place$LT$beegate_api.*
   .text*._ZN4core3ptr103drop_in_place$LT$arc_swap..Gu*
   .text*._ZN4core3ptr103drop_in_place$LT$h2..proto..s*
@@ -601,6 +609,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr317drop_in_place$LT$actix_http..*
   .text*._ZN4core3ptr348drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr359drop_in_place$LT$actix_web..h*
+  .text*._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text*._ZN4core3ptr41drop_in_place$LT$http..request*
   .text*._ZN4core3ptr42drop_in_place$LT$h2..share..Re*
   .text*._ZN4core3ptr42drop_in_place$LT$std..io..erro*
@@ -615,7 +624,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr56drop_in_place$LT$beegate_api..*
   .text*._ZN4core3ptr56drop_in_place$LT$beegate_model*
   .text*._ZN4core3ptr57drop_in_place$LT$beegate_api..*
-  .text*._ZN4core3ptr57drop_in_place$LT$beegate_proto*
   .text*._ZN4core3ptr57drop_in_place$LT$beegate_wire.*
   .text*._ZN4core3ptr57drop_in_place$LT$h2..codec..fr*
   .text*._ZN4core3ptr59drop_in_place$LT$beegate_actor*
@@ -650,10 +658,11 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr92drop_in_place$LT$beegate_api..*
   .text*._ZN4core3ptr93drop_in_place$LT$core..pin..Pi*
   .text*._ZN4core3ptr96drop_in_place$LT$$u5b$http..he*
+  .text*._ZN4core3ptr96drop_in_place$LT$actix_http..m*
   .text*._ZN4core3ptr972drop_in_place$LT$tokio_util..*
   .text*._ZN4core3ptr978drop_in_place$LT$tokio_util..*
   .text*._ZN4core3ptr99drop_in_place$LT$beegate_api..*
-  .text*._ZN4core5slice4sort6shared9smallsort25insert*098f0211a72f5c45*
+  .text*._ZN4core5slice4sort6shared9smallsort25insert*ca80c851cef6d254*
   .text*._ZN4core6option15Option$LT$T$GT$3map*
   .text*._ZN4http6header3map15hash_elem_using*
   .text*._ZN4http6header3map18HeaderMap$LT$T$GT$11try*
@@ -661,11 +670,11 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4http6header3map18HeaderMap$LT$T$GT$17try*
   .text*._ZN4http6header4name14StandardHeader6as_str*
   .text*._ZN4slab13Slab$LT$T$GT$9insert_at*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*054b85c9af1d1a28*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*94b33fea8e1af45e*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*9b8ccb7b3ce44eed*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*19eede911169472f*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*5c2ee5d5c97a0607*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*18318604865d4e9b*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*32620673b98d65dd*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*ddf3efaf045b1ae4*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*958bd99f62acada7*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*ce119a524551117b*
   .text*._ZN5alloc11collections9vec_deque21VecDeque$L*
   .text*._ZN5alloc3vec16in_place_collect18from_iter_i*
   .text*._ZN5bytes5bytes12static_clone*
@@ -673,24 +682,24 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5prost8encoding6varint13decode_varint*
   .text*._ZN5prost8encoding6varint13encode_varint*
   .text*._ZN5prost8encoding6varint19decode_varint_sli*
-  .text*._ZN5tokio4task5local7Context5spawn*1df519bfb9cc8109*
-  .text*._ZN5tokio4task5local7Context5spawn*2f8e0473723c41de*
-  .text*._ZN5tokio4task5local7Context5spawn*48e0f2cd944de715*
-  .text*._ZN5tokio4task5local7Context5spawn*bfeb441c35284706*
-  .text*._ZN5tokio7runtime4task3raw15try_read_output*41db982cbcfa10ad*
-  .text*._ZN5tokio7runtime4task3raw15try_read_output*8d79a5672bfec8e7*
-  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*2fb3ab11e18ed2bb*
-  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*b94c2d32ef5854fa*
-  .text*._ZN5tokio7runtime4task3raw4poll*2362e0911bdc4c5e*
-  .text*._ZN5tokio7runtime4task3raw4poll*61650e17ca802246*
-  .text*._ZN5tokio7runtime4task3raw4poll*b555733bf4a0f7fd*
-  .text*._ZN5tokio7runtime4task3raw4poll*d8f4ff2224e5824d*
+  .text*._ZN5tokio4task5local7Context5spawn*099dcd7d63432199*
+  .text*._ZN5tokio4task5local7Context5spawn*b540268c149e4a51*
+  .text*._ZN5tokio4task5local7Context5spawn*d24e11af9ee542b4*
+  .text*._ZN5tokio4task5local7Context5spawn*d800dd3883ff0b1d*
+  .text*._ZN5tokio7runtime4task3raw15try_read_output*01c974ce996f6c75*
+  .text*._ZN5tokio7runtime4task3raw15try_read_output*6f76cdc6d20aa3f2*
+  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*33ee0bc8071a14e5*
+  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*6a2d89fc0300f8d2*
+  .text*._ZN5tokio7runtime4task3raw4poll*51026b294e1dfd1b*
+  .text*._ZN5tokio7runtime4task3raw4poll*66988216d40f5b91*
+  .text*._ZN5tokio7runtime4task3raw4poll*6f6816d271aca6a8*
+  .text*._ZN5tokio7runtime4task3raw4poll*76101babafdeddc2*
   .text*._ZN5tokio7runtime4task3raw7dealloc*
   .text*._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*b2d3a09bde586a5f*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*d18eac223f069829*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*eafa0b1d1341b04d*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*ee5b17241f23778c*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*08473fc05658bd03*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*2092a65aa072d1f3*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*61f534a5c0179fe2*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*77a4864388ae99c7*
   .text*._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
   .text*._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$*
   .text*._ZN78_$LT$beegate_proto..gateway..BrokerInfo*
@@ -704,7 +713,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN98_$LT$$RF$mut$u20$serde_json..de..Deseri*
   .text*._ZN98_$LT$beegate_api..proxies..opening..Ear*
   .text*._ZN99_$LT$beegate_api..http..socket..Timeout*
-  .text*._ZN9actix_web7handler15handler_service28_$u7*b53f52ca7328dac5*
+  .text*._ZN9actix_web7handler15handler_service28_$u7*18396fe49398b905*
 )
 *.beegate_auth.*(
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
@@ -727,12 +736,8 @@ OVERWRITE_SECTIONS { .text : {
 *.beegate_gossip.*(
   .text*._ZN14beegate_gossip4swim4Swim12probe_failed*
   .text*._ZN14beegate_gossip4swim4Swim14purpose_faile*
-  .text*._ZN14beegate_gossip4swim4Swim7condemn*
-  .text*._ZN14beegate_gossip7members7Members7advance*
-  .text*._ZN14beegate_gossip7members7Members7enqueue*
   .text*._ZN4rand3rng6RngExt12random_range*
   .text*._ZN4rand3seq18increasing_uniform26Increasing*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*cad1a84dbda520fc*
 )
 *.beegate_journal.*(
   .text*._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
@@ -764,11 +769,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN61_$LT$$u5b$V$u5d$$u20$as$u20$alloc..slic*
   .text*._ZN96_$LT$alloc..collections..btree..map..BT*
 )
-*.beegate_net.*(
-  .text*._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*2f2bf4c16aa1a6d6*
-  .text*._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
-  .text*._ZN4core3ptr53drop_in_place$LT$beegate_net..*
-)
 *.beegate_otlp.*(
   .text*._ZN5bytes5bytes12static_clone*
 )
@@ -796,10 +796,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*fd5e44b86bf28277*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*14d9366bd05ef26a*
   .text*._ZN5alloc11collections5btree3map5entry28Vaca*1fe77cdf891b92e0*
-  .text*._ZN5alloc11collections5btree4node29Balancing*023ced1d16180607*
   .text*._ZN5alloc11collections5btree4node29Balancing*0816c3e63072a09c*
   .text*._ZN5alloc11collections5btree4node29Balancing*162a234340932d5b*
-  .text*._ZN5alloc11collections5btree4node29Balancing*1a8e269241d48d5b*
   .text*._ZN5alloc11collections5btree4node29Balancing*618b0055e82dc86d*
   .text*._ZN5alloc11collections5btree4node29Balancing*c5f1ba2f9bf23516*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*42361502bf052a02*
@@ -823,17 +821,16 @@ OVERWRITE_SECTIONS { .text : {
 *.beegate_wire.*(
   .text*._ZN12beegate_wire3sbe6layout4Body3var*
   .text*._ZN12beegate_wire3sbe6layout4Body4text*
+  .text*._ZN12beegate_wire7msgpack4json4text5quote*
+  .text*._ZN12beegate_wire7msgpack4json6digits11write*
   .text*._ZN12beegate_wire7msgpack4json6output9make_r*
-  .text*._ZN12beegate_wire7msgpack4json7to_json5print*
-  .text*._ZN12beegate_wire7msgpack4json7to_json8AnyVa*3befff917801b2da*
-  .text*._ZN12beegate_wire7msgpack4json7to_json8AnyVa*7230482be0059741*
-  .text*._ZN12beegate_wire7msgpack4json7to_json8AnyVa*c7b5f42ed279af4c*
+  .text*._ZN12beegate_wire7msgpack4json7printer5print*
+  .text*._ZN12beegate_wire7msgpack4json7to_json8Docum*
+  .text*._ZN12beegate_wire7msgpack4json9any_value8Any*4802d5e3384a1a2b*
   .text*._ZN12beegate_wire7msgpack4json9from_json10pu*
   .text*._ZN12beegate_wire7msgpack4json9from_json7con*
-  .text*._ZN12beegate_wire7msgpack6reader6Reader3int*
   .text*._ZN12beegate_wire7msgpack6reader6Reader3str*
   .text*._ZN12beegate_wire7msgpack6reader6Reader6int1*
-  .text*._ZN12beegate_wire7msgpack6reader6Reader7name*
   .text*._ZN12beegate_wire7msgpack6writer8put_uint*
   .text*._ZN4core3ptr128drop_in_place$LT$core..option*
   .text*._ZN4core3ptr93drop_in_place$LT$core..option.*
@@ -845,7 +842,6 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.bytes.*(
   .text*._ZN5bytes5bytes11static_drop*
-  .text*._ZN5bytes5bytes12shared_clone*
   .text*._ZN5bytes5bytes12static_clone*
 )
 *.compiler_builtins.*(
@@ -853,10 +849,7 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.core.*(
   .text*._RINvNtNtCsgEmfK2I1SDS_4core3fmt5float32floa*
-  .text*._RNCNvNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB9_8*
   .text*._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Forma*
-  .text*._RNvNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB7_8Du*
-  .text*._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtReNtB6_7Di*
 )
 *.crossbeam_utils.*(
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
@@ -932,7 +925,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4jiff3fmt8temporal7printer11SpanPrinter28*
 )
 *.memchr.*(
+  .text*._ZN6memchr4arch6x86_644avx26memchr3One13find*
+  .text*._ZN6memchr4arch6x86_644avx26memchr3One8find_*
   .text*._ZN6memchr4arch6x86_644avx26memchr3Two8find_*
+  .text*._ZN6memchr4arch6x86_646memchr10memchr_raw9fi*
   .text*._ZN6memchr4arch6x86_646memchr11memchr2_raw9f*
 )
 *.rusqlite.*(
@@ -964,89 +960,39 @@ OVERWRITE_SECTIONS { .text : {
 *.tracing_core.*(
   .text*._ZN12tracing_core10subscriber10Subscriber12c*
 )
-/* both */
+/* rest */
 *(
-  .text*._RNvMNtCsjrHSEGnQ3l9_3std4timeNtB2_7Instant7elapsed*
-  .text*._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6String15from_utf8_lossy*
-  .text*._RNvMs0_NtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync4once5futexNtB5_4Once4call*
-  .text*._RNvMs16_NtCsjrHSEGnQ3l9_3std4pathNtB6_4Path12__starts_with*
-  .text*._RNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner10deallocateCsduwmD7cSIQq_5gimli*
   .text*._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVecINtNtB7_3vec3VechEE8grow_oneCsjrHSEGnQ3l9_3std*
-  .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner15try_allocate_inCsduwmD7cSIQq_5gimli*
-  .text*._RNvMs8_NtCsjrHSEGnQ3l9_3std4pathNtB5_10Components7as_path*
-  .text*._RNvMs9_NtNtCsgEmfK2I1SDS_4core3net6parserNtNtB7_11socket_addr10SocketAddr11parse_ascii*
+  .text*._RNvMs3_NtNtCsgEmfK2I1SDS_4core3ffi5c_strNtB5_4CStr19from_bytes_with_nul*
   .text*._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Formatter12pad_integral*
   .text*._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Formatter3pad*
-  .text*._RNvMsr_NtCsjrHSEGnQ3l9_3std4pathNtB5_7PathBuf3pop*
-  .text*._RNvMsu_NtNtCsgEmfK2I1SDS_4core3str7patternNtB5_11StrSearcher3new*
   .text*._RNvNtCsgEmfK2I1SDS_4core3fmt5write*
   .text*._RNvNtCsjrHSEGnQ3l9_3std2rt19lang_start_internal*
   .text*._RNvNtCslNYArtu3iFV_5alloc4sync32arcinner_layout_for_value_layout*
   .text*._RNvNtNtCsgEmfK2I1SDS_4core3str8converts9from_utf8*
-  .text*._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr7memrchr*
-  .text*._RNvNtNtCsjrHSEGnQ3l9_3std3sys2fs8metadata*
-  .text*._RNvNtNtCsjrHSEGnQ3l9_3std6thread9functions21available_parallelism*
-  .text*._RNvNtNtNtCsgEmfK2I1SDS_4core3num7dec2flt5parse12parse_number*
-  .text*._RNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thread_local11destructors10linux_like8register*
-  .text*._RNvNvNtCsjrHSEGnQ3l9_3std2fs14read_to_string5inner*
-  .text*._RNvNvNtCsjrHSEGnQ3l9_3std2fs4read5inner*
-  .text*._RNvNvNtCslNYArtu3iFV_5alloc3fmt6format12format_inner*
-  .text*._RNvXNtNtNtCsgEmfK2I1SDS_4core3fmt3num3imphNtB6_7Display3fmt*
-  .text*._RNvXs1_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVechENtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop4dropCsd*
-  .text*._RNvXs2_NtNtCsgEmfK2I1SDS_4core3num7dec2fltdNtNtNtB9_3str6traits7FromStr8from_str*
-  .text*._RNvXs2_NtNtCsgEmfK2I1SDS_4core3str5lossyNtB5_10Utf8ChunksNtNtNtNtB9_4iter6traits8iterator8Iterator4*
   .text*._RNvXs3_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3imptNtB9_7Display3fmt*
-  .text*._RNvXs4_NtCslNYArtu3iFV_5alloc6stringNtB5_6StringNtNtCsgEmfK2I1SDS_4core5clone5Clone5clone*
-  .text*._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net11socket_addrNtB5_12SocketAddrV4NtNtB9_3fmt7Display3fmt*
-  .text*._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net7ip_addrNtB5_8Ipv4AddrNtNtB9_3fmt7Display3fmt*
-  .text*._RNvXs7_NtCsjrHSEGnQ3l9_3std2fsRNtB5_4FileNtNtB7_2io4Read14read_to_string*
   .text*._RNvXs9_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3implNtB9_7Display3fmt*
-  .text*._RNvXsd_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3impyNtB9_7Display3fmt*
-  .text*._RNvXse_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3impxNtB9_7Display3fmt*
-  .text*._RNvXsi_NtCsjrHSEGnQ3l9_3std4pathNtB5_10ComponentsNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits8iterator8I*
-  .text*._RNvXsj_NtCsjrHSEGnQ3l9_3std4pathNtB5_10ComponentsNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits12double_en*
-  .text*._RNvXss_NtNtCsjrHSEGnQ3l9_3std2io5stdioNtB5_10StderrLockNtB7_5Write9write_all*
-  .text*._ZN108_$LT$jiff..fmt..strtime..BrokenDownTime$u20$as$u20$core..convert..From$LT$jiff..timestamp..Tim*
-  .text*._ZN10actix_http10extensions10Extensions6extend*
-  .text*._ZN10actix_http2h15timer10TimerState12set_and_init*
-  .text*._ZN10actix_http6header3map9HeaderMap5clear*
-  .text*._ZN10actix_http6header3map9HeaderMap6append*
-  .text*._ZN10actix_http6header3map9HeaderMap6insert*
-  .text*._ZN10actix_http9responses4head17BoxedResponseHead3new*
   .text*._ZN10tokio_util4sync18cancellation_token17CancellationToken12is_cancelled*
-  .text*._ZN10tokio_util4task12task_tracker16TaskTrackerInner10notify_now*
   .text*._ZN112_$LT$tokio_util..sync..cancellation_token..WaitForCancellationFuture$u20$as$u20$core..future..*
-  .text*._ZN114_$LT$actix_http..responses..response..Response$LT$$LP$$RP$$GT$$u20$as$u20$actix_http..h1..enco*
-  .text*._ZN117_$LT$tokio_util..sync..cancellation_token..WaitForCancellationFutureOwned$u20$as$u20$core..fut*
-  .text*._ZN119_$LT$actix_web..app_service..AppRouting$u20$as$u20$actix_service..Service$LT$actix_web..servic*
-  .text*._ZN11beegate_api5admin10monitoring10Monitoring7respond*
-  .text*._ZN11beegate_api5admin7answers4path*
-  .text*._ZN11beegate_api5pages5Pages7refusal*
   .text*._ZN11beegate_net10keep_alive9KeepAlive3due*
   .text*._ZN11beegate_net10membership6driver6Driver4emit*
   .text*._ZN11beegate_net10membership6driver6Driver4note*
   .text*._ZN11beegate_net10membership6driver6Driver4wait*
   .text*._ZN11beegate_net10membership6driver6Driver8snapshot*
   .text*._ZN11beegate_net4peer4Peer6let_go*
-  .text*._ZN11beegate_net4peer7Pending6settle*
   .text*._ZN11beegate_net5reply7outcome*
-  .text*._ZN11beegate_net7sockets6system4tune*
+  .text*._ZN11beegate_net7sockets6system11set_options*
   .text*._ZN11beegate_net8handlers8Handlers3get*
   .text*._ZN11beegate_net8handlers9Responder4send*
-  .text*._ZN11beegate_net9messaging9Messenger7enqueue*
-  .text*._ZN12actix_router6quoter6Quoter17requote_str_lossy*
-  .text*._ZN12actix_router6quoter6Quoter3new*
-  .text*._ZN12actix_router6quoter6Quoter7requote*
-  .text*._ZN12actix_router8resource11ResourceDef5parse*
   .text*._ZN12beegate_wire4kryo6reader6Reader10collection*
   .text*._ZN12beegate_wire4kryo6reader6Reader11field_names*
   .text*._ZN12beegate_wire4kryo6reader6Reader6string*
   .text*._ZN12beegate_wire4kryo6reader6Reader7chunked*
+  .text*._ZN12beegate_wire4kryo6writer6Writer10collection*
   .text*._ZN12beegate_wire4kryo6writer6Writer12begin_object*
   .text*._ZN12beegate_wire4kryo6writer6Writer4fill*
   .text*._ZN12beegate_wire4kryo6writer6Writer5flush*
   .text*._ZN12beegate_wire4kryo6writer6Writer6string*
-  .text*._ZN12beegate_wire4kryo6writer6Writer6varint*
   .text*._ZN12beegate_wire4kryo6writer6Writer8zigzag64*
   .text*._ZN12beegate_wire4swim11RequestKind14decode_request*
   .text*._ZN12beegate_wire4swim11RequestKind15decode_response*
@@ -1057,20 +1003,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_wire5frame6encode12FrameEncoder4head*
   .text*._ZN12beegate_wire5frame6encode12FrameEncoder5reply*
   .text*._ZN12beegate_wire5frame6encode12FrameEncoder7request*
-  .text*._ZN12thread_local9thread_id8get_slow*
-  .text*._ZN133_$LT$actix_web..app_service..AppRoutingFactory$u20$as$u20$actix_service..ServiceFactory$LT$act*
-  .text*._ZN13beegate_fleet4pace4Pace8announce*
-  .text*._ZN13beegate_fleet4view5Fleet7replace*
-  .text*._ZN13beegate_model7release7Release2of*
   .text*._ZN14beegate_actors4cell8Registry5cells*
-  .text*._ZN14beegate_actors4cell8Registry8register*
-  .text*._ZN14beegate_actors6budget6Budget10with_stock*
   .text*._ZN14beegate_actors6leader7channel5State3due*
-  .text*._ZN14beegate_actors6leader7channel7Channel4open*
-  .text*._ZN14beegate_actors6shared6Shared8register*
-  .text*._ZN14beegate_actors7spawner7Spawner12for_operator*
-  .text*._ZN14beegate_actors7spawner9of_thread*
-  .text*._ZN14beegate_config4text6decode*
   .text*._ZN14beegate_gossip16broker_directory10partitions10Partitions5views*
   .text*._ZN14beegate_gossip16broker_directory11member_view*
   .text*._ZN14beegate_gossip16broker_directory15BrokerDirectory11broker_view*
@@ -1079,72 +1013,33 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_gossip4swim4Swim6handle*
   .text*._ZN14beegate_gossip6groups6Groups6forget*
   .text*._ZN156_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..handler..Handler$LT$beegate_actors..*
-  .text*._ZN157_$LT$$LT$alloc..vec..into_iter..IntoIter$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$..dr*
-  .text*._ZN15beegate_journal6render8iso_time*
-  .text*._ZN15beegate_logging6levels6Levels9effective*
-  .text*._ZN15beegate_metrics8requests14RequestMetrics9partition*
   .text*._ZN15beegate_metrics9messaging5Asked5ended*
   .text*._ZN15beegate_metrics9messaging7Traffic3row*
-  .text*._ZN15beegate_routing11job_streams7brokers65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
-  .text*._ZN15beegate_routing8versions7subject*
-  .text*._ZN164_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
-  .text*._ZN166_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
-  .text*._ZN223_$LT$actix_http..h1..codec..Codec$u20$as$u20$tokio_util..codec..encoder..Encoder$LT$actix_http*
-  .text*._ZN291_$LT$actix_http..requests..request..Request$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$dyn$u20$*
-  .text*._ZN38_$LT$u64$u20$as$u20$itoa..Unsigned$GT$3fmt*
   .text*._ZN3mio3net3tcp6stream9TcpStream7connect*
   .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*07db1b90a324f8f5*
   .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*551e3eaf25182246*
   .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*6333cb802d388ab4*
-  .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*a23449356050d446*
-  .text*._ZN49_$LT$log..Level$u20$as$u20$core..fmt..Display$GT$3fmt*
-  .text*._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$12strip_prefix*
-  .text*._ZN4http3uri3Uri11from_shared*b6216d9b8f80ef6f*
-  .text*._ZN4http3uri4path12PathAndQuery11from_shared*
-  .text*._ZN4http6header4name10HeaderName10from_bytes*
-  .text*._ZN4http6header4name14StandardHeader10from_bytes*
-  .text*._ZN4http6method6Method10from_bytes*305fa32aa7ee78f7*
-  .text*._ZN4http6status10StatusCode16canonical_reason*
-  .text*._ZN4jiff3fmt7strtime7printer18Formatter$LT$L$GT$6format*
-  .text*._ZN4jiff3fmt7strtime9Extension11parse_width*
-  .text*._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$3log*
+  .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*9942edb3b7088e05*
   .text*._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$5flush*
-  .text*._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$7enabled*
-  .text*._ZN59_$LT$actix_http..date..Date$u20$as$u20$core..fmt..Write$GT$9write_str*
-  .text*._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0682feba2a61daa0*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0c7ce701553b1de9*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0e0827a05af02cdc*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*105e3735a64f60fb*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*32246fbbbdb52222*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*322ac7a6f53031d1*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3c10365d79d01835*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4c260aa4a6511888*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4f377cb08e271754*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*638425ef40be7a0c*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a762a9de2dfd9bf*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*a4ab983bcbd2f5f6*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*af7c23c4889efc71*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*d5d5ae6c1b4c0173*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0562665efd0b26d4*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0a553eaae4580a07*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2c10ad48a1b9ffdc*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3069417e9b3ccbd4*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3733045a62f1ad7f*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5fa2ca4e41b00e8a*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9ddd1bd634513aa9*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b2a12c1a99da9bd5*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb14719d93a8473f*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*deff57c88148231b*
-  .text*._ZN5bytes5bytes20promotable_even_drop*
-  .text*._ZN5bytes5bytes21promotable_even_clone*
   .text*._ZN5bytes9bytes_mut13shared_v_drop*
   .text*._ZN5bytes9bytes_mut14shared_v_clone*
   .text*._ZN5bytes9bytes_mut8BytesMut13reserve_inner*
   .text*._ZN5bytes9bytes_mut8BytesMut17advance_unchecked*
   .text*._ZN5bytes9bytes_mut8BytesMut8split_to*
-  .text*._ZN5tokio3net3tcp6stream9TcpStream8into_std*
-  .text*._ZN5tokio3net3tcp8listener11TcpListener11poll_accept*
   .text*._ZN5tokio4sync4task12atomic_waker11AtomicWaker15register_by_ref*
   .text*._ZN5tokio4sync5watch10big_notify9BigNotify14notify_waiters*
   .text*._ZN5tokio4sync6notify11NotifyGuard14notify_waiters*
@@ -1153,12 +1048,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5tokio4time5sleep5Sleep5reset*
   .text*._ZN5tokio4time5sleep5sleep*
   .text*._ZN5tokio4time7timeout10poll_delay*
-  .text*._ZN5tokio4time8interval8Interval9poll_tick*
   .text*._ZN5tokio7runtime2io12registration12Registration10poll_ready*
   .text*._ZN5tokio7runtime2io16registration_set15RegistrationSet8allocate*
   .text*._ZN5tokio7runtime4task5waker10drop_waker*
   .text*._ZN5tokio7runtime4task5waker11clone_waker*
-  .text*._ZN5tokio7runtime4task5waker11wake_by_ref*
   .text*._ZN5tokio7runtime4task5waker11wake_by_val*
   .text*._ZN5tokio7runtime4task7harness15can_read_output*
   .text*._ZN5tokio7runtime4time5entry1_91_$LT$impl$u20$core..ops..drop..Drop$u20$for$u20$tokio..runtime..time*
@@ -1169,60 +1062,30 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5tokio7runtime9scheduler14current_thread7Context4park*
   .text*._ZN5tokio7runtime9scheduler14current_thread7Context8run_task*
   .text*._ZN5tokio7runtime9scheduler6Handle7current*
-  .text*._ZN63_$LT$A$u20$as$u20$core..slice..cmp..SlicePartialEq$LT$B$GT$$GT$17equal_same_length*
-  .text*._ZN63_$LT$httpdate..date..HttpDate$u20$as$u20$core..fmt..Display$GT$3fmt*
-  .text*._ZN66_$LT$jiff..fmt..strtime..Display$u20$as$u20$core..fmt..Display$GT$3fmt*
-  .text*._ZN67_$LT$beegate_model..ids..BrokerId$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text*._ZN69_$LT$beegate_wire..address..Address$u20$as$u20$core..fmt..Display$GT$3fmt*
-  .text*._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*3cbca18877b5a6d7*
-  .text*._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*f70361dace280e54*
-  .text*._ZN70_$LT$beegate_model..ids..PartitionId$u20$as$u20$core..fmt..Display$GT$3fmt*
-  .text*._ZN72_$LT$alloc..sync..Weak$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
-  .text*._ZN73_$LT$T$u20$as$u20$core..array..equality..SpecArrayEq$LT$Other$C$_$GT$$GT$7spec_eq*
-  .text*._ZN73_$LT$actix_web..request..HttpRequest$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN74_$LT$bytes..bytes_mut..BytesMut$u20$as$u20$bytes..buf..buf_mut..BufMut$GT$9put_slice*
   .text*._ZN74_$LT$tokio..time..sleep..Sleep$u20$as$u20$core..future..future..Future$GT$4poll*
-  .text*._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*c54f019ba7d3955d*
-  .text*._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*d1eb9d2d73d4c7ff*
-  .text*._ZN77_$LT$beegate_wire..address..Address$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
   .text*._ZN77_$LT$tokio..task..coop..RestoreOnPending$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN79_$LT$tokio..sync..batch_semaphore..Acquire$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN7beegate9bootstrap3run*
-  .text*._ZN7beegate9bootstrap6reload4Seen14is_outdated_by*
   .text*._ZN7socket26socket6Socket17set_tcp_keepalive*
   .text*._ZN80_$LT$tokio..sync..notify..NotifyWaitersList$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN81_$LT$actix_rt..arbiter..ArbiterRunner$u20$as$u20$core..future..future..Future$GT$4poll*
   .text*._ZN81_$LT$beegate_net..stream..Reading$u20$as$u20$tokio..io..async_read..AsyncRead$GT$9poll_read*
   .text*._ZN81_$LT$beegate_net..stream..Stream$u20$as$u20$beegate_net..transport..Transport$GT$11into_halves*
-  .text*._ZN82_$LT$actix_http..requests..head..RequestHead$u20$as$u20$core..default..Default$GT$7default*
   .text*._ZN83_$LT$beegate_net..stream..Writing$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$10poll_flush*
   .text*._ZN83_$LT$beegate_net..stream..Writing$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$10poll_write*
-  .text*._ZN84_$LT$actix_http..h1..codec..Codec$u20$as$u20$tokio_util..codec..decoder..Decoder$GT$6decode*
-  .text*._ZN86_$LT$alloc..vec..into_iter..IntoIter$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN86_$LT$tokio..sync..batch_semaphore..Acquire$u20$as$u20$core..future..future..Future$GT$4poll*
-  .text*._ZN88_$LT$actix_http..responses..head..BoxedResponseHead$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN88_$LT$tokio..runtime..io..registration..Registration$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN8actix_rt6system12SystemRunner13run_with_code*
   .text*._ZN8actix_rt6system12SystemRunner3run*
-  .text*._ZN8arc_swap4debt4list9LocalNode4with*5eeefb10088b9dfd*
-  .text*._ZN8httparse4simd7runtime18match_uri_vectored*
   .text*._ZN92_$LT$tokio..runtime..io..scheduled_io..Readiness$u20$as$u20$core..future..future..Future$GT$4po*
-  .text*._ZN93_$LT$httpdate..date..HttpDate$u20$as$u20$core..convert..From$LT$std..time..SystemTime$GT$$GT$4f*
   .text*._ZN93_$LT$tokio..runtime..scheduler..current_thread..Handle$u20$as$u20$tokio..util..wake..Wake$GT$4w*
-  .text*._ZN94_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..clone..Clone$GT$5*
-  .text*._ZN97_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..ops..drop..Drop$G*
-  .text*._ZN9actix_web11app_service19AppInitServiceState3new*
-  .text*._ZN9actix_web4rmap11ResourceMap6finish*
-  .text*._ZN9actix_web7request15HttpRequestPool7disable*
-  .text*._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*f8e225425613dc29*
-  .text*.__cxa_thread_atexit_impl*
   .text*.__errno_location*
   .text*.__mi_stat_counter_increase*
   .text*.__mi_stat_counter_increase_mt*
-  .text*.__mi_stat_decrease*
   .text*.__mi_stat_decrease_mt*
   .text*.__mi_stat_increase*
-  .text*.__mi_stat_increase_mt*
   .text*.__popcountdi2*
   .text*._mi_arenas_collect*
   .text*._mi_arenas_free*
@@ -1235,7 +1098,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._mi_bitmap_forall_setc_ranges*
   .text*._mi_bitmap_forall_setc_rangesn*
   .text*._mi_clock_now*
-  .text*._mi_deferred_free*
   .text*._mi_is_heap_main*
   .text*._mi_malloc_generic*
   .text*._mi_option_get_fast*
@@ -1246,7 +1108,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._mi_os_purge_ex*
   .text*._mi_os_reuse*
   .text*._mi_page_abandon*
-  .text*._mi_page_free*
   .text*._mi_page_free_collect*
   .text*._mi_page_init*
   .text*._mi_page_malloc_zero*
@@ -1260,7 +1121,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._mi_prim_reuse*
   .text*._mi_subproc*
   .text*._mi_subproc_heap_main*
-  .text*._mi_theap_collect_retired*
   .text*._mi_theap_malloc_zero*
   .text*._mi_theap_realloc_zero*
   .text*.accept4*
@@ -1268,13 +1128,9 @@ OVERWRITE_SECTIONS { .text : {
   .text*.connect*
   .text*.epoll_ctl*
   .text*.epoll_wait*
-  .text*.free*
-  .text*.getpeername*
-  .text*.getsockname*
   .text*.getsockopt*
   .text*.madvise*
   .text*.main*
-  .text*.malloc*
   .text*.mi_arena_from_index*
   .text*.mi_arena_purge.isra.0*
   .text*.mi_arena_slice_start*
@@ -1282,21 +1138,15 @@ OVERWRITE_SECTIONS { .text : {
   .text*.mi_arena_try_purge_visitor*
   .text*.mi_arenas_get_count*
   .text*.mi_arenas_page_alloc_fresh*
-  .text*.mi_arenas_page_regular_alloc*
   .text*.mi_arenas_page_singleton_alloc*
   .text*.mi_arenas_try_alloc*
   .text*.mi_arenas_try_find_free*
   .text*.mi_bbitmap_chunkmap_try_clear.isra.0*
   .text*.mi_bbitmap_setN*
   .text*.mi_bbitmap_try_clearNC*
-  .text*.mi_bbitmap_try_find_and_clear*
-  .text*.mi_bbitmap_try_find_and_clear8*
   .text*.mi_bbitmap_try_find_and_clearNX*
-  .text*.mi_bchunk_popcountNC*
-  .text*.mi_bchunk_try_find_and_clear8*
   .text*.mi_bchunk_try_find_and_clearNX*
   .text*.mi_bin*
-  .text*.mi_bitmap_chunkmap_try_clear.isra.0*
   .text*.mi_bitmap_clear*
   .text*.mi_bitmap_clearN*
   .text*.mi_bitmap_popcountN*
@@ -1309,23 +1159,18 @@ OVERWRITE_SECTIONS { .text : {
   .text*.mi_heap_main*
   .text*.mi_malloc_aligned*
   .text*.mi_option_get*
-  .text*.mi_option_get_clamp*
   .text*.mi_option_get_size*
   .text*.mi_option_is_enabled*
-  .text*.mi_page_extend_free.constprop.0*
   .text*.mi_page_free_list_extend*
   .text*.mi_page_fresh_alloc*
   .text*.mi_page_map_set_range_prim*
-  .text*.mi_page_queue_find_free_ex*
   .text*.mi_page_queue_remove*
   .text*.mi_realloc_aligned*
   .text*.mi_theap_malloc_aligned*
   .text*.mi_theap_malloc_zero_aligned_at_generic*
   .text*.mi_theap_malloc_zero_aligned_at_overalloc*
   .text*.mi_theap_umalloc*
-  .text*.mi_zalloc_aligned*
   .text*.open*
-  .text*.read*
   .text*.recv*
   .text*.send*
   .text*.setsockopt*
@@ -1335,12 +1180,459 @@ OVERWRITE_SECTIONS { .text : {
   .text*.write*
 )
 *.actix_http.*(
-  .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.actix_rt.*(
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*
+  .text*._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
+  .text*._ZN5tokio4task5local8LocalSet9run_until28_$u*
+)
+*.actix_web.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.alloc.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text*._ZN3std2rt10lang_start28_$u7b$$u7b$closure$u*
+  .text*._ZN3std3sys9backtrace28__rust_begin_short_ba*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*4a46552a8bafb72f*
+  .text*._ZN7beegate4main*
+)
+*.beegate_actors.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._ZN108_$LT$alloc..collections..btree..map..I*
+  .text*._ZN114_$LT$alloc..collections..btree..set..D*
+  .text*._ZN11beegate_net10connection21FramedReader$L*
+  .text*._ZN11beegate_net10membership6driver6Driver3r*
+  .text*._ZN11beegate_net4dial49_$LT$impl$u20$beegate*
+  .text*._ZN11beegate_net6listen10serve_peer28_$u7b$$*
+  .text*._ZN11beegate_net6listen16serve_connection28_*
+  .text*._ZN11beegate_net6listen8Listener5serve28_$u7*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*6f98c8b1a8ec7602*
+  .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*e6bb8f72fe2cd875*
+  .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*f1d3d60451d84d80*
+  .text*._ZN14beegate_actors6leader7channel5State4pum*
+  .text*._ZN14beegate_actors8topology4join5serve28_$u*
+  .text*._ZN14beegate_actors8topology6groups52_$LT$im*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*4d0e041bf6846e3f*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*ca66700e19993c33*
+  .text*._ZN4core3ptr103drop_in_place$LT$tokio..sync.*
+  .text*._ZN4core3ptr105drop_in_place$LT$tokio..sync.*
+  .text*._ZN4core3ptr107drop_in_place$LT$tokio..sync.*
+  .text*._ZN4core3ptr112drop_in_place$LT$beegate_net.*
+  .text*._ZN4core3ptr119drop_in_place$LT$beegate_net.*
+  .text*._ZN4core3ptr120drop_in_place$LT$beegate_net.*
+  .text*._ZN4core3ptr122drop_in_place$LT$beegate_net.*
+  .text*._ZN4core3ptr122drop_in_place$LT$tokio..time.*
+  .text*._ZN4core3ptr139drop_in_place$LT$actix..addre*
+  .text*._ZN4core3ptr149drop_in_place$LT$tokio..time.*
+  .text*._ZN4core3ptr197drop_in_place$LT$tokio..runti*
+  .text*._ZN4core3ptr251drop_in_place$LT$$LP$tokio..s*
+  .text*._ZN4core3ptr259drop_in_place$LT$$LP$tokio_ut*
+  .text*._ZN4core3ptr370drop_in_place$LT$beegate_net.*
+  .text*._ZN4core3ptr54drop_in_place$LT$beegate_model*
+  .text*._ZN4core3ptr55drop_in_place$LT$beegate_model*
+  .text*._ZN4core3ptr56drop_in_place$LT$beegate_model*
+  .text*._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
+  .text*._ZN4core3ptr612drop_in_place$LT$$LP$tokio..s*
+  .text*._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text*._ZN4core3ptr71drop_in_place$LT$alloc..vec..V*
+  .text*._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
+  .text*._ZN4core3ptr78drop_in_place$LT$alloc..vec..V*
+  .text*._ZN4core3ptr81drop_in_place$LT$alloc..vec..i*
+  .text*._ZN4core3ptr81drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr81drop_in_place$LT$core..option.*
+  .text*._ZN4core3ptr87drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr94drop_in_place$LT$beegate_net..*e7b6db8aece7599a*
+  .text*._ZN4core3ptr94drop_in_place$LT$beegate_net..*f61d5534cfbe6f73*
+  .text*._ZN4core3ptr99drop_in_place$LT$alloc..vec..V*
+  .text*._ZN5actix12context_impl23ContextFut$LT$A$C$C*
+  .text*._ZN5actix7address5queue14Queue$LT$T$GT$8pop_*
+  .text*._ZN5actix7address7channel24AddressReceiver$L*
+  .text*._ZN5alloc11collections5btree3set21BTreeSet$L*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text*._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
+  .text*._ZN5tokio4task8join_set16JoinSet$LT$T$GT$9jo*
+  .text*._ZN5tokio4util4wake12drop_arc_raw*
+  .text*._ZN5tokio4util4wake13clone_arc_raw*
+  .text*._ZN5tokio4util4wake19wake_by_ref_arc_raw*
+  .text*._ZN5tokio7runtime2io12registration12Registra*
+  .text*._ZN5tokio7runtime4task3raw15try_read_output*
+  .text*._ZN5tokio7runtime4task3raw17drop_abort_handl*
+  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*e27d8fd3b50216aa*
+  .text*._ZN5tokio7runtime4task3raw4poll*38ec2868d4ac9c9b*
+  .text*._ZN5tokio7runtime4task3raw4poll*ee57f2dd0f84280e*
+  .text*._ZN5tokio7runtime4task3raw8schedule*
+  .text*._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
+  .text*._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*4d619599000ef6c8*
+  .text*._ZN87_$LT$tokio..time..timeout..Timeout$LT$T*
+  .text*._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*057acf23f96f74db*
+  .text*._ZN8arc_swap4debt4list9LocalNode4with*
+  .text*._ZN93_$LT$actix..context_impl..ContextFut$LT*
+  .text*._ZN94_$LT$tokio..io..util..write_all..WriteA*
+  .text*._ZN94_$LT$tokio..util..idle_notified_set..Li*
+  .text*._ZN95_$LT$beegate_actors..supervise..Supervi*
+  .text*._ZN96_$LT$tokio..io..util..read_buf..ReadBuf*
+)
+*.beegate_api.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_auth.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_broker.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text*._ZN73_$LT$beegate_wire..swim..member..Member*
+)
+*.beegate_dmn.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_engine.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_feel.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_gossip.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text*._ZN14beegate_gossip4swim4Swim10send_probe*
+  .text*._ZN14beegate_gossip4swim4Swim14publish_event*
+  .text*._ZN14beegate_gossip4swim4Swim4hear*
+  .text*._ZN14beegate_gossip4swim4Swim4send*
+  .text*._ZN14beegate_gossip4swim4Swim8hear_all*
+  .text*._ZN14beegate_gossip4swim4Swim9probe_due*
+  .text*._ZN14beegate_gossip7targets12ContactPoint11q*
+  .text*._ZN14beegate_gossip7targets7Targets13next_in*
+  .text*._ZN14beegate_gossip8detector11Outstanding5cl*
+  .text*._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
+  .text*._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
+  .text*._ZN4core3ptr88drop_in_place$LT$alloc..vec..i*
+  .text*._ZN4core3ptr91drop_in_place$LT$alloc..vec..i*
+  .text*._ZN4core3ptr97drop_in_place$LT$alloc..collec*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*22bbf482149c3846*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text*._ZN73_$LT$beegate_wire..swim..member..Member*
+  .text*._ZN96_$LT$alloc..collections..btree..map..BT*
+)
+*.beegate_journal.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_metrics.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_net.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text*._ZN11beegate_net10connection21FramedReader$L*
+  .text*._ZN11beegate_net10connection21FramedWriter$L*
+  .text*._ZN11beegate_net10membership6driver5Reach3as*
+  .text*._ZN11beegate_net4dial49_$LT$impl$u20$beegate*
+  .text*._ZN11beegate_net4peer4Peer3run28_$u7b$$u7b$c*
+  .text*._ZN11beegate_net7resolve8Resolver7resolve28_*
+  .text*._ZN4core3ptr127drop_in_place$LT$tokio..time.*
+  .text*._ZN4core3ptr135drop_in_place$LT$tokio..net..*
+  .text*._ZN4core3ptr146drop_in_place$LT$core..result*
+  .text*._ZN4core3ptr162drop_in_place$LT$beegate_net.*
+  .text*._ZN4core3ptr170drop_in_place$LT$tokio..time.*
+  .text*._ZN4core3ptr250drop_in_place$LT$tokio..sync.*
+  .text*._ZN4core3ptr259drop_in_place$LT$tokio..sync.*
+  .text*._ZN4core3ptr277drop_in_place$LT$tokio..runti*
+  .text*._ZN4core3ptr434drop_in_place$LT$$LP$beegate_*
+  .text*._ZN4core3ptr48drop_in_place$LT$beegate_wire.*
+  .text*._ZN4core3ptr51drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
+  .text*._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
+  .text*._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text*._ZN4core3ptr76drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr83drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr85drop_in_place$LT$alloc..vec..V*
+  .text*._ZN4core3ptr90drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr93drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr94drop_in_place$LT$beegate_net..*
+  .text*._ZN4core4hash11BuildHasher8hash_one*
+  .text*._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*5df315e6eef103a3*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text*._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
+  .text*._ZN5tokio4task5spawn5spawn*
+  .text*._ZN5tokio7runtime4task3raw4poll*
+  .text*._ZN5tokio7runtime4task3raw8schedule*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*
+  .text*._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
+  .text*._ZN73_$LT$beegate_wire..swim..member..Member*
+  .text*._ZN75_$LT$beegate_wire..swim..member..Member*
+  .text*._ZN77_$LT$beegate_wire..swim..version..Versi*
+  .text*._ZN96_$LT$alloc..collections..btree..map..BT*
+  .text*._ZN98_$LT$alloc..collections..btree..map..BT*
+)
+*.beegate_otlp.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_routing.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_runtime.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_tls.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.beegate_tools.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+)
+*.beegate_wire.*(
+  .text*._ZN106_$LT$core..iter..adapters..GenericShun*
+  .text*._ZN12beegate_wire4kryo6reader6Reader7flagged*
+  .text*._ZN12beegate_wire4swim6decode12read_address*
+  .text*._ZN12beegate_wire4swim6decode13string_object*
+  .text*._ZN12beegate_wire4swim6decode6member*
+  .text*._ZN12beegate_wire4swim6decode7Decoder13membe*
+  .text*._ZN12beegate_wire4swim6decode7Decoder6member*
+  .text*._ZN12beegate_wire4swim6decode7members*
+  .text*._ZN12beegate_wire4swim6encode12write_member*
+  .text*._ZN12beegate_wire4swim6encode6member*
+  .text*._ZN12beegate_wire4swim6encode7members*
+  .text*._ZN12beegate_wire6varint8read_u64*
+  .text*._ZN4core3ptr53drop_in_place$LT$beegate_wire.*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*7fcfa60c8e0c74a3*
+  .text*._ZN5alloc4sync22Arc$LT$$u5b$T$u5d$$GT$15copy*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text*._ZN5bytes5bytes11static_drop*
+  .text*._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
+  .text*._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
+)
+*.bytes.*(
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
+  .text*._ZN5bytes5bytes11shared_drop*
+  .text*._ZN5bytes5bytes12shared_clone*
+)
+*.core.*(
+  .text*._RNvMNtNtCsgEmfK2I1SDS_4core3net6parserNtB2_*
+  .text*._RNvNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB7_9For*
+)
+*.mio.*(
+  .text*._ZN3mio3sys4unix5waker5Waker4wake*
+)
+*.regex_syntax.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.rusqlite.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.rustls_native_certs.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+)
+*.sd_notify.*(
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.std.*(
+  .text*._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys3pal4unix*
+  .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_1*
+  .text*._RNvMsi_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix*
+  .text*._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix9try*
+  .text*._RNvNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6threa*
+  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+)
+*.tokio.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+  .text*._ZN4core3ptr129drop_in_place$LT$alloc..vec..*
+  .text*._ZN4core3ptr67drop_in_place$LT$tokio..runtim*
+  .text*._ZN4core3ptr70drop_in_place$LT$core..option.*
+  .text*._ZN4core3ptr97drop_in_place$LT$tokio..io..po*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
+  .text*._ZN5tokio2io12poll_evented20PollEvented$LT$E*
+  .text*._ZN5tokio3net3tcp6stream9TcpStream14poll_rea*
+  .text*._ZN5tokio3net3tcp6stream9TcpStream15poll_wri*
+  .text*._ZN5tokio4sync15batch_semaphore9Semaphore18a*
+  .text*._ZN5tokio4sync6notify15NotifiedProject13drop*
+  .text*._ZN5tokio4sync6notify15NotifiedProject13poll*
+  .text*._ZN5tokio4util4wake12drop_arc_raw*
+  .text*._ZN5tokio4util4wake12wake_arc_raw*
+  .text*._ZN5tokio4util4wake13clone_arc_raw*
+  .text*._ZN5tokio7runtime2io12scheduled_io11Schedule*
+  .text*._ZN5tokio7runtime2io6driver6Driver4turn*
+  .text*._ZN5tokio7runtime2io6driver6Handle17deregist*
+  .text*._ZN5tokio7runtime4task7harness14set_join_wak*
+  .text*._ZN5tokio7runtime4time54_$LT$impl$u20$tokio.*
+  .text*._ZN5tokio7runtime4time5wheel5Wheel6remove*
+  .text*._ZN5tokio7runtime4time6Driver13park_internal*
+  .text*._ZN5tokio7runtime6driver6Driver12park_timeou*
+  .text*._ZN5tokio7runtime6driver6Driver4park*
+  .text*._ZN5tokio7runtime6driver8IoHandle6unpark*
+  .text*._ZN5tokio7runtime6signal6Driver7process*
+  .text*._ZN5tokio7runtime9scheduler14current_thread7*
+)
+*.tonic.*(
+  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
+)
+/* start and calls */
+*(
+  .text*._RNvMNtCsjrHSEGnQ3l9_3std4timeNtB2_7Instant7elapsed*
+  .text*._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6String15from_utf8_lossy*
+  .text*._RNvMs0_NtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync4once5futexNtB5_4Once4call*
+  .text*._RNvMs16_NtCsjrHSEGnQ3l9_3std4pathNtB6_4Path12__starts_with*
+  .text*._RNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner10deallocateCsduwmD7cSIQq_5gimli*
+  .text*._RNvMs8_NtCsjrHSEGnQ3l9_3std4pathNtB5_10Components7as_path*
+  .text*._RNvMs9_NtNtCsgEmfK2I1SDS_4core3net6parserNtNtB7_11socket_addr10SocketAddr11parse_ascii*
+  .text*._RNvMsr_NtCsjrHSEGnQ3l9_3std4pathNtB5_7PathBuf3pop*
+  .text*._RNvMsu_NtNtCsgEmfK2I1SDS_4core3str7patternNtB5_11StrSearcher3new*
+  .text*._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr7memrchr*
+  .text*._RNvNtNtCsjrHSEGnQ3l9_3std3sys2fs8metadata*
+  .text*._RNvNtNtCsjrHSEGnQ3l9_3std6thread9functions21available_parallelism*
+  .text*._RNvNtNtNtCsgEmfK2I1SDS_4core3num7dec2flt5parse12parse_number*
+  .text*._RNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys12thread_local11destructors10linux_like8register*
+  .text*._RNvNvNtCsjrHSEGnQ3l9_3std2fs14read_to_string5inner*
+  .text*._RNvNvNtCslNYArtu3iFV_5alloc3fmt6format12format_inner*
+  .text*._RNvXNtNtNtCsgEmfK2I1SDS_4core3fmt3num3imphNtB6_7Display3fmt*
+  .text*._RNvXs1_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVechENtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop4dropCsd*
+  .text*._RNvXs2_NtNtCsgEmfK2I1SDS_4core3num7dec2fltdNtNtNtB9_3str6traits7FromStr8from_str*
+  .text*._RNvXs2_NtNtCsgEmfK2I1SDS_4core3str5lossyNtB5_10Utf8ChunksNtNtNtNtB9_4iter6traits8iterator8Iterator4*
+  .text*._RNvXs4_NtCslNYArtu3iFV_5alloc6stringNtB5_6StringNtNtCsgEmfK2I1SDS_4core5clone5Clone5clone*
+  .text*._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net11socket_addrNtB5_12SocketAddrV4NtNtB9_3fmt7Display3fmt*
+  .text*._RNvXs6_NtNtCsgEmfK2I1SDS_4core3net7ip_addrNtB5_8Ipv4AddrNtNtB9_3fmt7Display3fmt*
+  .text*._RNvXs7_NtCsjrHSEGnQ3l9_3std2fsRNtB5_4FileNtNtB7_2io4Read14read_to_string*
+  .text*._RNvXsd_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3impyNtB9_7Display3fmt*
+  .text*._RNvXse_NtNtNtCsgEmfK2I1SDS_4core3fmt3num3impxNtB9_7Display3fmt*
+  .text*._RNvXsi_NtCsjrHSEGnQ3l9_3std4pathNtB5_10ComponentsNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits8iterator8I*
+  .text*._RNvXsj_NtCsjrHSEGnQ3l9_3std4pathNtB5_10ComponentsNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits12double_en*
+  .text*._RNvXss_NtNtCsjrHSEGnQ3l9_3std2io5stdioNtB5_10StderrLockNtB7_5Write9write_all*
+  .text*._ZN108_$LT$jiff..fmt..strtime..BrokenDownTime$u20$as$u20$core..convert..From$LT$jiff..timestamp..Tim*
+  .text*._ZN10actix_http10extensions10Extensions6extend*
+  .text*._ZN10actix_http2h15timer10TimerState12set_and_init*
+  .text*._ZN10actix_http6header3map9HeaderMap6append*
+  .text*._ZN10actix_http6header3map9HeaderMap6insert*
+  .text*._ZN10actix_http9responses4head17BoxedResponseHead3new*
+  .text*._ZN10tokio_util4task12task_tracker16TaskTrackerInner10notify_now*
+  .text*._ZN114_$LT$actix_http..responses..response..Response$LT$$LP$$RP$$GT$$u20$as$u20$actix_http..h1..enco*
+  .text*._ZN117_$LT$tokio_util..sync..cancellation_token..WaitForCancellationFutureOwned$u20$as$u20$core..fut*
+  .text*._ZN119_$LT$actix_web..app_service..AppRouting$u20$as$u20$actix_service..Service$LT$actix_web..servic*
+  .text*._ZN11beegate_api5admin10monitoring10Monitoring7respond*
+  .text*._ZN11beegate_api5admin7answers4path*
+  .text*._ZN11beegate_api5pages4text*
+  .text*._ZN11beegate_api5pages5Pages7refusal*
+  .text*._ZN11beegate_net4peer7Pending6settle*
+  .text*._ZN11beegate_net9messaging9Messenger7enqueue*
+  .text*._ZN12actix_router6quoter6Quoter17requote_str_lossy*
+  .text*._ZN12actix_router6quoter6Quoter3new*
+  .text*._ZN12actix_router6quoter6Quoter7requote*
+  .text*._ZN12actix_router8resource11ResourceDef5parse*
+  .text*._ZN12thread_local9thread_id8get_slow*
+  .text*._ZN133_$LT$actix_web..app_service..AppRoutingFactory$u20$as$u20$actix_service..ServiceFactory$LT$act*
+  .text*._ZN13beegate_fleet4pace4Pace8announce*
+  .text*._ZN13beegate_fleet4view5Fleet7replace*
+  .text*._ZN13beegate_model7release7Release2of*
+  .text*._ZN14beegate_actors4cell8Registry8register*
+  .text*._ZN14beegate_actors6budget6Budget10with_stock*
+  .text*._ZN14beegate_actors6leader7channel7Channel4open*
+  .text*._ZN14beegate_actors6shared6Shared8register*
+  .text*._ZN14beegate_actors7spawner7Spawner12for_operator*
+  .text*._ZN14beegate_actors7spawner9of_thread*
+  .text*._ZN157_$LT$$LT$alloc..vec..into_iter..IntoIter$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$..dr*
+  .text*._ZN15beegate_journal6render8iso_time*
+  .text*._ZN15beegate_logging6levels6Levels9effective*
+  .text*._ZN15beegate_metrics8requests14RequestMetrics9partition*
+  .text*._ZN15beegate_routing11job_streams7brokers65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
+  .text*._ZN15beegate_routing8versions7subject*
+  .text*._ZN164_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
+  .text*._ZN166_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
+  .text*._ZN223_$LT$actix_http..h1..codec..Codec$u20$as$u20$tokio_util..codec..encoder..Encoder$LT$actix_http*
+  .text*._ZN291_$LT$actix_http..requests..request..Request$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$dyn$u20$*
+  .text*._ZN38_$LT$u64$u20$as$u20$itoa..Unsigned$GT$3fmt*
+  .text*._ZN49_$LT$log..Level$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text*._ZN4http3uri3Uri11from_shared*b6216d9b8f80ef6f*
+  .text*._ZN4http3uri4path12PathAndQuery11from_shared*
+  .text*._ZN4http6header4name10HeaderName10from_bytes*
+  .text*._ZN4http6header4name14StandardHeader10from_bytes*
+  .text*._ZN4http6method6Method10from_bytes*305fa32aa7ee78f7*
+  .text*._ZN4http6status10StatusCode16canonical_reason*
+  .text*._ZN4jiff3fmt7strtime7printer18Formatter$LT$L$GT$6format*
+  .text*._ZN4jiff3fmt7strtime9Extension11parse_width*
+  .text*._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$3log*
+  .text*._ZN52_$LT$beegate_logging..Logger$u20$as$u20$log..Log$GT$7enabled*
+  .text*._ZN59_$LT$actix_http..date..Date$u20$as$u20$core..fmt..Write$GT$9write_str*
+  .text*._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*0682feba2a61daa0*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*105e3735a64f60fb*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*32246fbbbdb52222*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3c10365d79d01835*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4c260aa4a6511888*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*af7c23c4889efc71*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3069417e9b3ccbd4*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3d33577061be006b*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb14719d93a8473f*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*deff57c88148231b*
+  .text*._ZN5bytes5bytes21promotable_even_clone*
+  .text*._ZN5tokio3net3tcp6stream9TcpStream8into_std*
+  .text*._ZN5tokio3net3tcp8listener11TcpListener11poll_accept*
+  .text*._ZN5tokio4time8interval8Interval9poll_tick*
+  .text*._ZN5tokio7runtime4task5waker11wake_by_ref*
+  .text*._ZN63_$LT$A$u20$as$u20$core..slice..cmp..SlicePartialEq$LT$B$GT$$GT$17equal_same_length*
+  .text*._ZN63_$LT$httpdate..date..HttpDate$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text*._ZN66_$LT$jiff..fmt..strtime..Display$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text*._ZN67_$LT$beegate_model..ids..BrokerId$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text*._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*3cbca18877b5a6d7*
+  .text*._ZN70_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*f70361dace280e54*
+  .text*._ZN70_$LT$beegate_model..ids..PartitionId$u20$as$u20$core..fmt..Display$GT$3fmt*
+  .text*._ZN72_$LT$alloc..sync..Weak$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN73_$LT$T$u20$as$u20$core..array..equality..SpecArrayEq$LT$Other$C$_$GT$$GT$7spec_eq*
+  .text*._ZN73_$LT$actix_web..request..HttpRequest$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*c54f019ba7d3955d*
+  .text*._ZN77_$LT$alloc..raw_vec..RawVec$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*d1eb9d2d73d4c7ff*
+  .text*._ZN77_$LT$beegate_wire..address..Address$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
+  .text*._ZN82_$LT$actix_http..requests..head..RequestHead$u20$as$u20$core..default..Default$GT$7default*
+  .text*._ZN84_$LT$actix_http..h1..codec..Codec$u20$as$u20$tokio_util..codec..decoder..Decoder$GT$6decode*
+  .text*._ZN86_$LT$alloc..vec..into_iter..IntoIter$LT$T$C$A$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN88_$LT$actix_http..responses..head..BoxedResponseHead$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN8arc_swap4debt4list9LocalNode4with*5eeefb10088b9dfd*
+  .text*._ZN8httparse4simd7runtime18match_uri_vectored*
+  .text*._ZN93_$LT$httpdate..date..HttpDate$u20$as$u20$core..convert..From$LT$std..time..SystemTime$GT$$GT$4f*
+  .text*._ZN94_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..clone..Clone$GT$5*
+  .text*._ZN97_$LT$tokio_util..sync..cancellation_token..CancellationToken$u20$as$u20$core..ops..drop..Drop$G*
+  .text*._ZN9actix_web11app_service19AppInitServiceState3new*
+  .text*._ZN9actix_web4rmap11ResourceMap6finish*
+  .text*._ZN9actix_web7request15HttpRequestPool7disable*
+  .text*._ZN9hashbrown3raw21RawTable$LT$T$C$A$GT$14reserve_rehash*f8e225425613dc29*
+  .text*.__cxa_thread_atexit_impl*
+  .text*.__mi_stat_decrease*
+  .text*.__mi_stat_increase_mt*
+  .text*._mi_deferred_free*
+  .text*._mi_page_free*
+  .text*._mi_theap_collect_retired*
+  .text*.free*
+  .text*.getpeername*
+  .text*.getsockname*
+  .text*.malloc*
+  .text*.mi_arenas_page_regular_alloc*
+  .text*.mi_bbitmap_try_find_and_clear*
+  .text*.mi_bbitmap_try_find_and_clear8*
+  .text*.mi_bchunk_popcountNC*
+  .text*.mi_bchunk_try_find_and_clear8*
+  .text*.mi_bitmap_chunkmap_try_clear.isra.0*
+  .text*.mi_option_get_clamp*
+  .text*.mi_page_extend_free.constprop.0*
+  .text*.mi_page_queue_find_free_ex*
+  .text*.mi_zalloc_aligned*
+  .text*.read*
+)
+*.actix_http.*(
+  .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text*._ZN10actix_http4date11DateService3new*
   .text*._ZN10actix_http4date11DateService3new28_$u7b*
   .text*._ZN3std3sys12thread_local6native4lazy20Stora*
-  .text*._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
   .text*._ZN4core3ptr125drop_in_place$LT$tokio..runti*
   .text*._ZN4core3ptr131drop_in_place$LT$hashbrown..r*
   .text*._ZN4core3ptr177drop_in_place$LT$tokio..runti*
@@ -1367,16 +1659,12 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.actix_rt.*(
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*
   .text*._ZN4core3ptr254drop_in_place$LT$tokio..runti*
-  .text*._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
   .text*._ZN5tokio4task5local7Context5spawn*
-  .text*._ZN5tokio4task5local8LocalSet9run_until28_$u*
   .text*._ZN5tokio7runtime4task3raw4poll*9bdc6e899018771f*
   .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*910f3595c9f3a5ad*
 )
 *.actix_web.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
   .text*._ZN115_$LT$actix_web..route..Route$u20$as$u2*
   .text*._ZN133_$LT$actix_web..app_service..AppRoutin*
@@ -1396,47 +1684,28 @@ OVERWRITE_SECTIONS { .text : {
 *.alloc.*(
   .text*._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecINt*
   .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_1*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text*._ZN3std2rt10lang_start28_$u7b$$u7b$closure$u*
-  .text*._ZN3std3sys9backtrace28__rust_begin_short_ba*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*8887de7e31fa04f6*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
-  .text*._ZN7beegate4main*
 )
 *.beegate_actors.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN102_$LT$core..iter..adapters..map..Map$LT*0df0b9ae99b96114*
   .text*._ZN102_$LT$core..iter..adapters..map..Map$LT*acc46dd56f37d23e*
   .text*._ZN104_$LT$actix..fut..future..map..Map$LT$F*
-  .text*._ZN108_$LT$alloc..collections..btree..map..I*
   .text*._ZN10serde_core3ser10Serializer11collect_seq*
-  .text*._ZN114_$LT$alloc..collections..btree..set..D*
-  .text*._ZN11beegate_net10connection21FramedReader$L*
-  .text*._ZN11beegate_net10membership6driver6Driver3r*
-  .text*._ZN11beegate_net4dial49_$LT$impl$u20$beegate*
-  .text*._ZN11beegate_net6listen10serve_peer28_$u7b$$*
-  .text*._ZN11beegate_net6listen16serve_connection28_*
-  .text*._ZN11beegate_net6listen8Listener5serve28_$u7*
   .text*._ZN11beegate_net7resolve8Resolver7resolve28_*
   .text*._ZN11beegate_net9messaging9Messenger7request*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*009eb4f7f2dd58ab*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*0349d98f1dbacc49*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*6f98c8b1a8ec7602*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*12b87cb1db628f5b*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*27a9bb2cb73c46e3*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*4784b33435ee3911*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*5382225b01764cf9*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*77d611c40b5ab02b*
-  .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*e6bb8f72fe2cd875*
-  .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*f1d3d60451d84d80*
   .text*._ZN14beegate_actors10activation13JobActivati*
   .text*._ZN14beegate_actors10job_stream14JobStreamAc*
   .text*._ZN14beegate_actors10job_stream5shown60_$LT$*
@@ -1450,156 +1719,90 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_actors6leader4pool4dial28_$u7b$*
   .text*._ZN14beegate_actors6leader6health11HealthChe*
   .text*._ZN14beegate_actors6leader6timers58_$LT$impl*
-  .text*._ZN14beegate_actors6leader7channel5State4pum*
   .text*._ZN14beegate_actors6leader7dialing58_$LT$imp*
   .text*._ZN14beegate_actors7mailbox16Mailbox$LT$A$GT*
-  .text*._ZN14beegate_actors8topology4join5serve28_$u*
-  .text*._ZN14beegate_actors8topology6groups52_$LT$im*
   .text*._ZN14beegate_actors9supervise7prepare28_$u7b*
   .text*._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*4d0e041bf6846e3f*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*4e2eb02b181a0c50*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*ca66700e19993c33*
   .text*._ZN4core3ptr102drop_in_place$LT$alloc..colle*
   .text*._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
-  .text*._ZN4core3ptr103drop_in_place$LT$tokio..sync.*
-  .text*._ZN4core3ptr105drop_in_place$LT$tokio..sync.*
-  .text*._ZN4core3ptr107drop_in_place$LT$tokio..sync.*
   .text*._ZN4core3ptr109drop_in_place$LT$alloc..colle*
-  .text*._ZN4core3ptr112drop_in_place$LT$beegate_net.*
-  .text*._ZN4core3ptr119drop_in_place$LT$beegate_net.*
-  .text*._ZN4core3ptr120drop_in_place$LT$beegate_net.*
-  .text*._ZN4core3ptr122drop_in_place$LT$beegate_net.*
-  .text*._ZN4core3ptr122drop_in_place$LT$tokio..time.*
   .text*._ZN4core3ptr125drop_in_place$LT$alloc..colle*
   .text*._ZN4core3ptr135drop_in_place$LT$tokio..net..*
-  .text*._ZN4core3ptr139drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr141drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr141drop_in_place$LT$tokio..sync.*
   .text*._ZN4core3ptr142drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr144drop_in_place$LT$actix..addre*
-  .text*._ZN4core3ptr149drop_in_place$LT$tokio..time.*
   .text*._ZN4core3ptr162drop_in_place$LT$beegate_net.*
   .text*._ZN4core3ptr170drop_in_place$LT$tokio..time.*
   .text*._ZN4core3ptr178drop_in_place$LT$tokio..time.*
   .text*._ZN4core3ptr196drop_in_place$LT$$LT$alloc..c*
-  .text*._ZN4core3ptr197drop_in_place$LT$tokio..runti*
   .text*._ZN4core3ptr230drop_in_place$LT$alloc..colle*
   .text*._ZN4core3ptr231drop_in_place$LT$tokio..runti*
-  .text*._ZN4core3ptr251drop_in_place$LT$$LP$tokio..s*
-  .text*._ZN4core3ptr259drop_in_place$LT$$LP$tokio_ut*
   .text*._ZN4core3ptr261drop_in_place$LT$smallvec..Dr*
   .text*._ZN4core3ptr264drop_in_place$LT$actix_rt..ar*
-  .text*._ZN4core3ptr370drop_in_place$LT$beegate_net.*
   .text*._ZN4core3ptr45drop_in_place$LT$serde_json..v*
   .text*._ZN4core3ptr516drop_in_place$LT$actix..fut..*
   .text*._ZN4core3ptr51drop_in_place$LT$beegate_actor*
-  .text*._ZN4core3ptr54drop_in_place$LT$beegate_model*
-  .text*._ZN4core3ptr55drop_in_place$LT$beegate_model*
-  .text*._ZN4core3ptr56drop_in_place$LT$beegate_model*
-  .text*._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
-  .text*._ZN4core3ptr612drop_in_place$LT$$LP$tokio..s*
   .text*._ZN4core3ptr61drop_in_place$LT$$u5b$beegate_*
   .text*._ZN4core3ptr65drop_in_place$LT$beegate_actor*
-  .text*._ZN4core3ptr70drop_in_place$LT$core..option.*
-  .text*._ZN4core3ptr71drop_in_place$LT$alloc..vec..V*
-  .text*._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core3ptr76drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr78drop_in_place$LT$alloc..vec..V*
-  .text*._ZN4core3ptr81drop_in_place$LT$alloc..vec..i*
-  .text*._ZN4core3ptr81drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr81drop_in_place$LT$core..option.*
   .text*._ZN4core3ptr83drop_in_place$LT$beegate_net..*
   .text*._ZN4core3ptr84drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr85drop_in_place$LT$actix..utils.*
   .text*._ZN4core3ptr86drop_in_place$LT$core..option.*
-  .text*._ZN4core3ptr87drop_in_place$LT$beegate_net..*
   .text*._ZN4core3ptr91drop_in_place$LT$beegate_actor*
-  .text*._ZN4core3ptr94drop_in_place$LT$beegate_net..*e7b6db8aece7599a*
-  .text*._ZN4core3ptr94drop_in_place$LT$beegate_net..*f61d5534cfbe6f73*
   .text*._ZN4core3ptr98drop_in_place$LT$alloc..collec*
-  .text*._ZN4core3ptr99drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core4hash11BuildHasher8hash_one*
   .text*._ZN4core5slice4sort6shared9smallsort25insert*
   .text*._ZN5actix12context_impl21ContextParts$LT$A$G*
-  .text*._ZN5actix12context_impl23ContextFut$LT$A$C$C*
-  .text*._ZN5actix7address5queue14Queue$LT$T$GT$8pop_*
-  .text*._ZN5actix7address7channel24AddressReceiver$L*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*9cc129e5ed6ec749*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*0cf5b77b9cd28321*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*1036693f6e1d1e17*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*7f90725eab9acb19*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*932b90d9c8234c28*
   .text*._ZN5alloc11collections5btree3map5entry22Entr*
-  .text*._ZN5alloc11collections5btree3set21BTreeSet$L*
   .text*._ZN5alloc3str17join_generic_copy*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text*._ZN5bytes5bytes11static_drop*
-  .text*._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
   .text*._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
   .text*._ZN5tokio4sync4mpsc9unbounded24UnboundedSend*
   .text*._ZN5tokio4task5local11spawn_local*d8e539a38e69ae3a*
   .text*._ZN5tokio4task5local7Context5spawn*
-  .text*._ZN5tokio4task8join_set16JoinSet$LT$T$GT$9jo*
-  .text*._ZN5tokio4util4wake12drop_arc_raw*
-  .text*._ZN5tokio4util4wake13clone_arc_raw*
-  .text*._ZN5tokio4util4wake19wake_by_ref_arc_raw*
-  .text*._ZN5tokio7runtime2io12registration12Registra*
-  .text*._ZN5tokio7runtime4task3raw15try_read_output*
-  .text*._ZN5tokio7runtime4task3raw17drop_abort_handl*
-  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*e27d8fd3b50216aa*
-  .text*._ZN5tokio7runtime4task3raw4poll*38ec2868d4ac9c9b*
-  .text*._ZN5tokio7runtime4task3raw4poll*ee57f2dd0f84280e*
-  .text*._ZN5tokio7runtime4task3raw8schedule*
-  .text*._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
-  .text*._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*4d619599000ef6c8*
   .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*9e140d6dadba651f*
   .text*._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
   .text*._ZN80_$LT$beegate_fleet..announcement..Annou*
-  .text*._ZN87_$LT$tokio..time..timeout..Timeout$LT$T*
   .text*._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
   .text*._ZN8arc_swap4debt4Debt7pay_all*3eaf09c07728a8da*
-  .text*._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*057acf23f96f74db*
   .text*._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*5c3eb631cbeaa92c*
   .text*._ZN8arc_swap4debt4Debt7pay_all28_$u7b$$u7b$c*d952e5e13d7a0274*
-  .text*._ZN8arc_swap4debt4list9LocalNode4with*
   .text*._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text*._ZN8chacha208backends4avx29rng_inner*
   .text*._ZN8smallvec17SmallVec$LT$A$GT$21reserve_one*
-  .text*._ZN93_$LT$actix..context_impl..ContextFut$LT*
   .text*._ZN93_$LT$actix..utils..TimerFunc$LT$A$GT$$u*
-  .text*._ZN94_$LT$tokio..io..util..write_all..WriteA*
-  .text*._ZN94_$LT$tokio..util..idle_notified_set..Li*
-  .text*._ZN95_$LT$beegate_actors..supervise..Supervi*
-  .text*._ZN96_$LT$tokio..io..util..read_buf..ReadBuf*
 )
 *.beegate_api.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text*._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
   .text*._ZN103_$LT$tokio_util..task..task_tracker..T*
   .text*._ZN107_$LT$actix_service..boxed..FactoryWrap*
   .text*._ZN107_$LT$actix_service..map_err..MapErr$LT*
   .text*._ZN108_$LT$actix_service..map_err..MapErrFut*
   .text*._ZN10actix_http10extensions10Extensions6inse*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*72ecc3589e412637*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*768ffed9914045b2*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*b2b69d5510133b71*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*bb6a495e28f8b33a*
-  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*f834af3b0be3c79f*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*01663456faf5ce26*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*62b21ecd1086159a*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*ab828d3901c1a137*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*d154e6711b007c90*
+  .text*._ZN10actix_http2h110dispatcher40InnerDispatc*f526f68d43ac13ab*
   .text*._ZN10actix_http6config22GracefulShutdownSign*
-  .text*._ZN10actix_http6header3map9HeaderMap3get*
-  .text*._ZN10serde_core3ser12SerializeMap15serialize*0533c2e6c3392b83*
+  .text*._ZN10serde_core3ser12SerializeMap15serialize*a2ce91b02455e906*
   .text*._ZN10serde_json3ser18format_escaped_str*
   .text*._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text*._ZN10serde_json5value8to_value*
   .text*._ZN10tokio_util4util8poll_buf13poll_read_buf*
   .text*._ZN112_$LT$actix_http..h1..dispatcher..Dispa*
   .text*._ZN115_$LT$actix_service..and_then..AndThenS*
-  .text*._ZN115_$LT$core..iter..adapters..filter_map.*88d5d252da404311*
+  .text*._ZN115_$LT$core..iter..adapters..filter_map.*bbfa369add68aec0*
   .text*._ZN11beegate_api4grpc6server13serve_guarded2*
   .text*._ZN11beegate_api5admin10monitoring10Monitori*
   .text*._ZN11beegate_api5admin10monitoring14serve_in*
@@ -1658,7 +1861,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr277drop_in_place$LT$futures_util*
   .text*._ZN4core3ptr313drop_in_place$LT$actix_web..h*
   .text*._ZN4core3ptr321drop_in_place$LT$actix_servic*
-  .text*._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text*._ZN4core3ptr44drop_in_place$LT$actix_web..ro*
   .text*._ZN4core3ptr45drop_in_place$LT$serde_json..v*
   .text*._ZN4core3ptr4608drop_in_place$LT$tokio_util.*
@@ -1678,15 +1880,14 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr89drop_in_place$LT$tokio_util..s*
   .text*._ZN4core3ptr92drop_in_place$LT$actix_web..da*
   .text*._ZN4core3ptr95drop_in_place$LT$actix_service*
-  .text*._ZN4core3ptr96drop_in_place$LT$actix_http..m*
   .text*._ZN4core3ptr98drop_in_place$LT$tokio..sync..*
   .text*._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
   .text*._ZN4core4iter6traits8iterator8Iterator8try_f*
-  .text*._ZN4core5slice4sort6shared9smallsort25insert*0cc63dcf8cedc032*
+  .text*._ZN4core5slice4sort6shared9smallsort25insert*0a2e027ca4cfc16a*
   .text*._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*7e284ed3e1dcacae*
-  .text*._ZN5alloc11collections5btree3map5entry28Vaca*b4a7e6b635840497*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*73e9c4c85661cd46*
+  .text*._ZN5alloc11collections5btree3map5entry28Vaca*8ce557292e2774ac*
   .text*._ZN5alloc3vec16Vec$LT$T$C$A$GT$6resize*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
@@ -1698,26 +1899,24 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5tokio4sync4mpsc9unbounded26UnboundedRece*
   .text*._ZN5tokio4sync9semaphore9Semaphore13acquire_*
   .text*._ZN5tokio4task5local11spawn_local*
-  .text*._ZN5tokio4task5local7Context5spawn*4af46286c30d09d1*
-  .text*._ZN5tokio7runtime4task3raw4poll*bda7ca132b7cf7ce*
+  .text*._ZN5tokio4task5local7Context5spawn*487a2eabc6798955*
+  .text*._ZN5tokio7runtime4task3raw4poll*1a4b5ba90446b980*
   .text*._ZN5tokio7runtime4task3raw8schedule*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*2423940473dbc1d6*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*712d52197a050b7c*
   .text*._ZN72_$LT$core..pin..Pin$LT$P$GT$$u20$as$u20*
   .text*._ZN8actix_rt7arbiter13ArbiterHandle8spawn_fn*
-  .text*._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*50a27ea8170bcb2b*
-  .text*._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*7df5c22d316c6dcc*
+  .text*._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*4b2a5c4f65f04622*
+  .text*._ZN91_$LT$serde_json..ser..Compound$LT$W$C$F*7474358ec2eb7e1a*
   .text*._ZN92_$LT$tokio_util..either..Either$LT$L$C$*
   .text*._ZN94_$LT$tokio_util..either..Either$LT$L$C$*
   .text*._ZN99_$LT$actix_service..boxed..ServiceWrapp*
   .text*._ZN99_$LT$alloc..collections..btree..map..BT*
   .text*._ZN9actix_web6config13ServiceConfig15default*
-  .text*._ZN9actix_web7handler15handler_service28_$u7*92f50cc60b9c07e0*
-  .text*._ZN9actix_web8response7builder19HttpResponse*9675b8527b16a38d*
+  .text*._ZN9actix_web7handler15handler_service28_$u7*3169ccc288f3d138*
+  .text*._ZN9actix_web8response7builder19HttpResponse*6d37294ae6f7a950*
   .text*._ZN9hashbrown3map28HashMap$LT$K$C$V$C$S$C$A$*
 )
 *.beegate_auth.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
@@ -1727,33 +1926,22 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_broker.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text*._ZN5bytes5bytes11static_drop*
-  .text*._ZN73_$LT$beegate_wire..swim..member..Member*
 )
 *.beegate_config.*(
-  .text*._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
   .text*._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
   .text*._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*
-  .text*._ZN14beegate_config4text4read*
   .text*._ZN4core3ops8function6FnOnce9call_once*
-  .text*._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
-  .text*._ZN63_$LT$A$u20$as$u20$core..slice..cmp..Sli*
-  .text*._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
 )
 *.beegate_dmn.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_engine.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN5bytes5bytes11static_drop*
 )
@@ -1761,11 +1949,9 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_feel.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
 )
 *.beegate_fleet.*(
-  .text*._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
   .text*._RNvNtCslNYArtu3iFV_5alloc5boxed14box_new_un*
   .text*._RNvXs1h_NtCslNYArtu3iFV_5alloc6stringNtB6_6*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
@@ -1783,33 +1969,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN80_$LT$beegate_fleet..announcement..Annou*
   .text*._ZN82_$LT$beegate_fleet..announcement..Annou*
 )
-*.beegate_gossip.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text*._ZN14beegate_gossip4swim4Swim10send_probe*
-  .text*._ZN14beegate_gossip4swim4Swim14publish_event*
-  .text*._ZN14beegate_gossip4swim4Swim4hear*
-  .text*._ZN14beegate_gossip4swim4Swim4send*
-  .text*._ZN14beegate_gossip4swim4Swim8hear_all*
-  .text*._ZN14beegate_gossip4swim4Swim9probe_due*
-  .text*._ZN14beegate_gossip7targets12ContactPoint11q*
-  .text*._ZN14beegate_gossip7targets7Targets13next_in*
-  .text*._ZN14beegate_gossip8detector11Outstanding5cl*
-  .text*._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
-  .text*._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
-  .text*._ZN4core3ptr88drop_in_place$LT$alloc..vec..i*
-  .text*._ZN4core3ptr91drop_in_place$LT$alloc..vec..i*
-  .text*._ZN4core3ptr97drop_in_place$LT$alloc..collec*
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*22bbf482149c3846*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
-  .text*._ZN73_$LT$beegate_wire..swim..member..Member*
-  .text*._ZN96_$LT$alloc..collections..btree..map..BT*
-)
 *.beegate_journal.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN3std4sync4once4Once15call_once_force28_$u*
   .text*._ZN3std4sync9once_lock17OnceLock$LT$T$GT$10i*
@@ -1828,7 +1988,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN8arc_swap4debt4list9LocalNode4with*
 )
 *.beegate_metrics.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
@@ -1839,74 +1998,25 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3str4iter22SplitInternal$LT$P$GT$4ne*
 )
 *.beegate_net.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text*._ZN11beegate_net10connection21FramedReader$L*
-  .text*._ZN11beegate_net10connection21FramedWriter$L*
-  .text*._ZN11beegate_net10membership6driver5Reach3as*
-  .text*._ZN11beegate_net4dial49_$LT$impl$u20$beegate*
-  .text*._ZN11beegate_net4peer4Peer3run28_$u7b$$u7b$c*
-  .text*._ZN11beegate_net7resolve8Resolver7resolve28_*
-  .text*._ZN4core3ptr127drop_in_place$LT$tokio..time.*
-  .text*._ZN4core3ptr135drop_in_place$LT$tokio..net..*
-  .text*._ZN4core3ptr146drop_in_place$LT$core..result*
-  .text*._ZN4core3ptr162drop_in_place$LT$beegate_net.*
-  .text*._ZN4core3ptr170drop_in_place$LT$tokio..time.*
-  .text*._ZN4core3ptr250drop_in_place$LT$tokio..sync.*
-  .text*._ZN4core3ptr259drop_in_place$LT$tokio..sync.*
-  .text*._ZN4core3ptr277drop_in_place$LT$tokio..runti*
-  .text*._ZN4core3ptr434drop_in_place$LT$$LP$beegate_*
-  .text*._ZN4core3ptr48drop_in_place$LT$beegate_wire.*
-  .text*._ZN4core3ptr51drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
-  .text*._ZN4core3ptr57drop_in_place$LT$$u5b$beegate_*
-  .text*._ZN4core3ptr70drop_in_place$LT$core..option.*
-  .text*._ZN4core3ptr76drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr83drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr85drop_in_place$LT$alloc..vec..V*
-  .text*._ZN4core3ptr90drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr93drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr94drop_in_place$LT$beegate_net..*
-  .text*._ZN4core4hash11BuildHasher8hash_one*
-  .text*._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*5df315e6eef103a3*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*3ab35bd8f45790bc*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
-  .text*._ZN5tokio4sync4mpsc4list11Tx$LT$T$GT$10find_*
   .text*._ZN5tokio4sync7oneshot15Sender$LT$T$GT$4send*
-  .text*._ZN5tokio4task5spawn5spawn*
-  .text*._ZN5tokio7runtime4task3raw4poll*
-  .text*._ZN5tokio7runtime4task3raw8schedule*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*
-  .text*._ZN71_$LT$core..hash..sip..Hasher$LT$S$GT$$u*
-  .text*._ZN73_$LT$beegate_wire..swim..member..Member*
-  .text*._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_otlp.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
   .text*._ZN5bytes5bytes11static_drop*
 )
 *.beegate_routing.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
 )
-*.beegate_runtime.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-)
 *.beegate_tls.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.beegate_tools.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str6traitseNt*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
@@ -1916,36 +2026,12 @@ OVERWRITE_SECTIONS { .text : {
 *.beegate_wire.*(
   .text*._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
-  .text*._ZN106_$LT$core..iter..adapters..GenericShun*
-  .text*._ZN12beegate_wire4kryo6reader6Reader7flagged*
-  .text*._ZN12beegate_wire4kryo6writer6Writer7flagged*
-  .text*._ZN12beegate_wire4swim6decode12read_address*
-  .text*._ZN12beegate_wire4swim6decode13string_object*
-  .text*._ZN12beegate_wire4swim6decode6member*
-  .text*._ZN12beegate_wire4swim6decode7Decoder13membe*
-  .text*._ZN12beegate_wire4swim6decode7Decoder6member*
-  .text*._ZN12beegate_wire4swim6decode7members*
-  .text*._ZN12beegate_wire4swim6encode12write_member*
-  .text*._ZN12beegate_wire4swim6encode6member*
-  .text*._ZN12beegate_wire4swim6encode7members*
-  .text*._ZN12beegate_wire6varint8read_u64*
   .text*._ZN12beegate_wire7msgpack6writer14put_str_he*
-  .text*._ZN4core3ptr53drop_in_place$LT$beegate_wire.*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*7fcfa60c8e0c74a3*
-  .text*._ZN5alloc4sync22Arc$LT$$u5b$T$u5d$$GT$15copy*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
-  .text*._ZN5bytes5bytes11static_drop*
-  .text*._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
-  .text*._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
 )
 *.beegate_xml.*(
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
 )
 *.bytes.*(
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
-  .text*._ZN5bytes5bytes11shared_drop*
   .text*._ZN5bytes5bytes17shallow_clone_vec*
 )
 *.clap_builder.*(
@@ -1955,8 +2041,6 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.core.*(
   .text*._RNCINvMNtNtCsgEmfK2I1SDS_4core3net6parserNt*
-  .text*._RNvMNtNtCsgEmfK2I1SDS_4core3net6parserNtB2_*
-  .text*._RNvNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB7_9For*
   .text*._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtRNtNtNtB8_*
 )
 *.h2.*(
@@ -1989,28 +2073,17 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN68_$LT$jiff..fmt..StdFmtWrite$LT$W$GT$$u2*
   .text*._ZN92_$LT$core..result..Result$LT$T$C$E$GT$$*3c1358179996af04*
 )
-*.mio.*(
-  .text*._ZN3mio3sys4unix5waker5Waker4wake*
-)
 *.oid_registry.*(
   .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
 )
 *.regex_syntax.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
 )
 *.rusqlite.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.rustls.*(
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-)
-*.rustls_native_certs.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
-)
-*.sd_notify.*(
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
 )
 *.std.*(
   .text*._RINvMNtCsgEmfK2I1SDS_4core3stre12trim_match*
@@ -2018,56 +2091,22 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecINt*
   .text*._RINvNvNtCsjrHSEGnQ3l9_3std2io19default_read*
   .text*._RNCNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys6thread4*
-  .text*._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys3pal4unix*
   .text*._RNvMs3_NtNtNtNtCsjrHSEGnQ3l9_3std3sys3net10*
-  .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_1*
   .text*._RNvMs8_NtCsjrHSEGnQ3l9_3std4pathNtB5_10Comp*
-  .text*._RNvMsi_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix*
   .text*._RNvNtCsjrHSEGnQ3l9_3std2fs24buffer_capacity*
-  .text*._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unix9try*
-  .text*._RNvNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6threa*
   .text*._RNvXs0_NtNtCsgEmfK2I1SDS_4core3str7patternN*
   .text*._RNvXs1Y_NtCsjrHSEGnQ3l9_3std4pathNtB6_9Comp*
-  .text*._RNvXsZ_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvXs_NtNtCsgEmfK2I1SDS_4core3str7patternNt*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._RNvYNCNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys6thre*
 )
 *.tokio.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text*._ZN4core3ptr129drop_in_place$LT$alloc..vec..*
-  .text*._ZN4core3ptr67drop_in_place$LT$tokio..runtim*
-  .text*._ZN4core3ptr70drop_in_place$LT$core..option.*
-  .text*._ZN4core3ptr97drop_in_place$LT$tokio..io..po*
-  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
-  .text*._ZN5tokio2io12poll_evented20PollEvented$LT$E*
-  .text*._ZN5tokio3net3tcp6stream9TcpStream14poll_rea*
-  .text*._ZN5tokio3net3tcp6stream9TcpStream15poll_wri*
-  .text*._ZN5tokio4sync15batch_semaphore9Semaphore18a*
-  .text*._ZN5tokio4sync6notify15NotifiedProject13drop*
-  .text*._ZN5tokio4sync6notify15NotifiedProject13poll*
   .text*._ZN5tokio4sync6notify6Notify20notify_with_st*
   .text*._ZN5tokio4time8interval20internal_interval_a*
-  .text*._ZN5tokio4util4wake12drop_arc_raw*
-  .text*._ZN5tokio4util4wake12wake_arc_raw*
-  .text*._ZN5tokio4util4wake13clone_arc_raw*
-  .text*._ZN5tokio7runtime2io12scheduled_io11Schedule*
-  .text*._ZN5tokio7runtime2io6driver6Driver4turn*
-  .text*._ZN5tokio7runtime2io6driver6Handle17deregist*
-  .text*._ZN5tokio7runtime4task7harness14set_join_wak*
-  .text*._ZN5tokio7runtime4time54_$LT$impl$u20$tokio.*
-  .text*._ZN5tokio7runtime4time5wheel5Wheel6remove*
-  .text*._ZN5tokio7runtime4time6Driver13park_internal*
-  .text*._ZN5tokio7runtime6driver6Driver12park_timeou*
-  .text*._ZN5tokio7runtime6driver6Driver4park*
-  .text*._ZN5tokio7runtime6driver8IoHandle6unpark*
-  .text*._ZN5tokio7runtime6signal6Driver7process*
-  .text*._ZN5tokio7runtime9scheduler14current_thread7*
 )
 *.tonic.*(
-  .text*._RNvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB5_*
   .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text*._ZN53_$LT$http..uri..Uri$u20$as$u20$core..cl*
 )
@@ -2080,17 +2119,19 @@ OVERWRITE_SECTIONS { .text : {
 *.x509_parser.*(
   .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
 )
-/* start and rest */
+/* start */
 *(
   .text*._RINvMs5_NtNtCsjrHSEGnQ3l9_3std2io5errorNtB6_5Error3newReEBa_*
   .text*._RINvNvMs2_NtCslNYArtu3iFV_5alloc7raw_vecINtB8_11RawVecInnerpE7reserve21do_reserve_and_handleNtNtBa_*
   .text*._RNvMNtCsgEmfK2I1SDS_4core5sliceSh11starts_withCs4X4t9plMPHF_9addr2line*
   .text*._RNvMNtCsgEmfK2I1SDS_4core5sliceSh9ends_withCs4X4t9plMPHF_9addr2line*
   .text*._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc7contextNtB2_7Context3new*
+  .text*._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync5mutex5futexNtB2_5Mutex14lock_contended*
   .text*._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6thread4unixNtB5_6Thread3new*
   .text*._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVecTNtNtNtCsjrHSEGnQ3l9_3std3ffi6os_str8OsStringBN_E*
   .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner11finish_growCsduwmD7cSIQq_5gimli*
   .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner14grow_amortizedCsduwmD7cSIQq_5gimli*
+  .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner15try_allocate_inCsduwmD7cSIQq_5gimli*
   .text*._RNvMs_NtCslNYArtu3iFV_5alloc3vecINtB4_3VechE7reserveCs4X4t9plMPHF_9addr2line*
   .text*._RNvMs_NtNtCsjrHSEGnQ3l9_3std6thread9spawnhookNtB4_15ChildSpawnHooks3run*
   .text*._RNvMs_NtNtCslNYArtu3iFV_5alloc3ffi5c_strNtB4_7CString19__from_vec_unchecked*
@@ -2105,6 +2146,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvNtNtCsgEmfK2I1SDS_4core5slice6memchr14memchr_aligned*
   .text*._RNvNtNtCsjrHSEGnQ3l9_3std6thread9spawnhook15run_spawn_hooks*
   .text*._RNvNtNtNtCsjrHSEGnQ3l9_3std3sys6random5linux19hashmap_random_keys*
+  .text*._RNvNvNtCsjrHSEGnQ3l9_3std2fs4read5inner*
   .text*._RNvNvNtNtNtNtCsjrHSEGnQ3l9_3std3sys4args4unix3imp15ARGV_INIT_ARRAY12init_wrapper*
   .text*._RNvXNtNtCsgEmfK2I1SDS_4core3fmt3numoNtB4_7Display3fmt*
   .text*._RNvXNtNtCsjrHSEGnQ3l9_3std6thread9spawnhookNtB2_10SpawnHooksNtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop*
@@ -2194,6 +2236,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_tls6server9ServerTls4load*
   .text*._ZN11beegate_tls7cluster10ClusterTls4load*
   .text*._ZN11parking_lot7condvar7Condvar19wait_until_internal*
+  .text*._ZN11parking_lot9raw_mutex8RawMutex9lock_slow*
   .text*._ZN11toml_parser5lexer5Lexer8into_vec*
   .text*._ZN11toml_parser6parser8document14parse_document*
   .text*._ZN11toml_parser6source3Raw10decode_key*
@@ -2205,6 +2248,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_auth13authenticator13Authenticator5start*
   .text*._ZN12beegate_wire11broker_info10BrokerInfo13from_property*
   .text*._ZN12beegate_wire11broker_info10BrokerInfo6decode*
+  .text*._ZN12beegate_wire4kryo6writer6Writer10byte_array*
   .text*._ZN12beegate_wire4swim8datagram8Datagram6decode*
   .text*._ZN12beegate_wire4swim8datagram8Datagram6encode*
   .text*._ZN12beegate_wire6events13encode_topics*
@@ -2271,7 +2315,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_actors5start5share*
   .text*._ZN14beegate_actors6shared6Shared12on_late_jobs*
   .text*._ZN14beegate_actors6shared6Shared3new*
-  .text*._ZN14beegate_actors7gateway7Gateway10unanswered*
   .text*._ZN14beegate_actors7spawner7Spawner5start*
   .text*._ZN14beegate_actors8topology4join13MemberOptions10configured*
   .text*._ZN14beegate_actors8topology4join5serve*
@@ -2316,6 +2359,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_config4logs1_87_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..lo*
   .text*._ZN14beegate_config4logs1_88_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..lo*
   .text*._ZN14beegate_config4logs1_89_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..lo*
+  .text*._ZN14beegate_config4text6decode*
   .text*._ZN14beegate_config5admin39_$LT$impl$u20$beegate_config..Admin$GT$8is_local*
   .text*._ZN14beegate_config5check40_$LT$impl$u20$beegate_config..Config$GT$8validate*
   .text*._ZN14beegate_config5fleet1_86_$LT$impl$u20$serde_core..de..Deserialize$u20$for$u20$beegate_config..f*
@@ -2411,7 +2455,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN3mio3net3tcp8listener11TcpListener4bind*
   .text*._ZN3mio3net3udp9UdpSocket4bind*
   .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*3e9af41877020609*
-  .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*518f27bb1013e629*
+  .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*6ac0d379bba86610*
   .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*8f52ad349b1b37b4*
   .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*ca9070aea981de85*
   .text*._ZN3std3sys9backtrace28__rust_begin_short_backtrace*cba5c2adc13bce7b*
@@ -2434,6 +2478,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core4iter8adapters11try_process*94f9af3d468560fd*
   .text*._ZN4core4iter8adapters11try_process*bd0417f7a882a706*
   .text*._ZN4core5error5Error5cause*
+  .text*._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$12strip_prefix*
   .text*._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT$15partition_point*
   .text*._ZN4core5slice4sort6shared9smallsort11insert_tail*694d7e5af5542f40*
   .text*._ZN4core5slice4sort6shared9smallsort11insert_tail*965c1e480b82bee3*
@@ -2447,11 +2492,11 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*7a9570c5a7c9d3e4*
   .text*._ZN4core5slice4sort6shared9smallsort31small_sort_general_with_scratch*b6015b9ad8a6ed46*
   .text*._ZN4core5slice4sort6stable14driftsort_main*0c6f3b3502cf1507*
-  .text*._ZN4core5slice4sort6stable14driftsort_main*b3fdd02ae43a83ad*
+  .text*._ZN4core5slice4sort6stable14driftsort_main*41a97a93fabdc30a*
   .text*._ZN4core5slice4sort6stable5drift10create_run*9ea459f523854e61*
   .text*._ZN4core5slice4sort6stable5drift4sort*cad0c8fc56c770d3*
+  .text*._ZN4core5slice4sort6stable9quicksort9quicksort*09d42e94bc892c9b*
   .text*._ZN4core5slice4sort6stable9quicksort9quicksort*80f48e3ef865cd25*
-  .text*._ZN4core5slice4sort6stable9quicksort9quicksort*a25a10550e9cdbf1*
   .text*._ZN4core5slice4sort8unstable7ipnsort*ea30bc48e243d6b8*
   .text*._ZN4core5slice4sort8unstable9quicksort34partition_lomuto_branchless_cyclic*ef1c8b7dce7b1be6*
   .text*._ZN4core5slice4sort8unstable9quicksort9partition*242bf141797686c4*
@@ -2557,8 +2602,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2793fdca1a4189e4*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*3e6fa62fc87f93b6*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*542e85f56758b07a*
-  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5c15a658d786a84a*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*5d6ca610bbb2754f*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*831b79d31c01021c*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a2f93ddb7a5cb38*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*9a3aadf3abaa56d3*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*bb14e436826552ac*
@@ -2583,7 +2628,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*649ca45734282836*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*6649e9eeb8cafad5*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*8d78b8cd45cc347f*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9e3c6114e1971afd*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9f19baffb76c7d8d*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*a0f45547e85b563a*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b4c144629b3501c2*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b73d57db22a277a7*
@@ -2841,6 +2886,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN78_$LT$toml_datetime..de..DatetimeOrTable$u20$as$u20$serde_core..de..Visitor$GT$9visit_str*
   .text*._ZN7beegate9bootstrap12tell_systemd*
   .text*._ZN7beegate9bootstrap4seed4Seed4read*
+  .text*._ZN7beegate9bootstrap6reload4Seen14is_outdated_by*
   .text*._ZN7beegate9bootstrap6reload5start*
   .text*._ZN7beegate9bootstrap7Signals3new*
   .text*._ZN7beegate9bootstrap9Frontends5start*
@@ -3017,6 +3063,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*.pthread_self*
   .text*.realloc*
   .text*.recvfrom*
+  .text*.sched_yield*
   .text*.sendto*
   .text*.sigaction*
   .text*.sigaltstack*
@@ -3076,7 +3123,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr480drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr49drop_in_place$LT$beegate_confi*
   .text*._ZN4core3ptr51drop_in_place$LT$beegate_actor*
-  .text*._ZN4core3ptr51drop_in_place$LT$beegate_confi*4aab23baaeb8a736*
+  .text*._ZN4core3ptr51drop_in_place$LT$beegate_confi*c5c417d95f5733cf*
   .text*._ZN4core3ptr52drop_in_place$LT$clap_builder.*
   .text*._ZN4core3ptr53drop_in_place$LT$beegate_confi*
   .text*._ZN4core3ptr54drop_in_place$LT$beegate_api..*
@@ -3097,13 +3144,12 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5tokio4task5local7Context5spawn*
   .text*._ZN5tokio4task5local8LocalSet9run_until28_$u*
   .text*._ZN5tokio7runtime4task3raw15try_read_output*
-  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*e68609fb52ff8245*
-  .text*._ZN5tokio7runtime4task3raw4poll*2ee0cbe8de5d0f41*
-  .text*._ZN5tokio7runtime4task3raw4poll*f874bc280c3e4254*
-  .text*._ZN5tokio7runtime4task3raw7dealloc*
+  .text*._ZN5tokio7runtime4task3raw21drop_join_handle*6ab393f0578dcab7*
+  .text*._ZN5tokio7runtime4task3raw4poll*459dc3042450a130*
+  .text*._ZN5tokio7runtime4task3raw4poll*af6c4cdd8802ad3d*
   .text*._ZN5tokio7runtime4task3raw8schedule*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*0654bc3b2fd2dc26*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*4d776e76ce3b71cb*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*ad0d71242cb89492*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*e969b09d5136d317*
   .text*._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text*._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text*._ZN69_$LT$beegate_config..tls..ServerTls$u20*
@@ -3189,7 +3235,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
   .text*._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text*._ZN106_$LT$core..iter..adapters..chain..Chai*
-  .text*._ZN10serde_core3ser12SerializeMap15serialize*cf89737cb543f925*
   .text*._ZN11beegate_api10handshakes7Secured4load*
   .text*._ZN11beegate_api4http5sweep28_$u7b$$u7b$clos*
   .text*._ZN11beegate_api4http8frontend8Frontend3new*
@@ -3222,14 +3267,14 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3str4iter22SplitInternal$LT$P$GT$9ne*
   .text*._ZN4core4iter6traits8iterator8Iterator7colle*
   .text*._ZN4core4iter8adapters11try_process*
-  .text*._ZN4core5slice4sort6shared5pivot11median3_re*aefefa93dcf89c55*
-  .text*._ZN4core5slice4sort6shared9smallsort12sort4_*4e621a926bfe7dd5*
-  .text*._ZN4core5slice4sort6shared9smallsort25insert*a31229a582f001d5*
-  .text*._ZN4core5slice4sort6stable5drift4sort*a549b94343370c7d*
+  .text*._ZN4core5slice4sort6shared5pivot11median3_re*610b05c1af3e7ce6*
+  .text*._ZN4core5slice4sort6shared9smallsort12sort4_*2c6a68298037937f*
+  .text*._ZN4core5slice4sort6shared9smallsort25insert*852ec19fd3bb7c58*
+  .text*._ZN4core5slice4sort6stable5drift4sort*bd2f52bb7855a3ab*
   .text*._ZN5tokio4task5spawn5spawn*
-  .text*._ZN5tokio7runtime4task3raw4poll*dabdb6fcd56da954*
+  .text*._ZN5tokio7runtime4task3raw4poll*e20da3553a6f0455*
   .text*._ZN5tokio7runtime4task4list19OwnedTasks$LT$S*
-  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*78552786c2eef837*
+  .text*._ZN5tokio7runtime4task7harness20Harness$LT$T*f26b469baeef917a*
   .text*._ZN61_$LT$beegate_config..Config$u20$as$u20$*
   .text*._ZN67_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$a*
   .text*._ZN69_$LT$beegate_config..tls..ServerTls$u20*
@@ -3252,6 +3297,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvMNtCsgEmfK2I1SDS_4core3stre20eq_ignore_a*
   .text*._RNvMNtCsgEmfK2I1SDS_4core3stre8split_at*
   .text*._RNvMNtCslNYArtu3iFV_5alloc5allocNtB2_6Globa*
+  .text*._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
   .text*._RNvMNtNtCsgEmfK2I1SDS_4core4char7methodsc8t*
   .text*._RNvMs3_NtCslNYArtu3iFV_5alloc3stre18to_asci*
   .text*._RNvMsl_NtNtCsjrHSEGnQ3l9_3std3ffi6os_strNtB*
@@ -3316,6 +3362,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12clap_builder7builder7command7Command5gr*
   .text*._ZN13toml_datetime2de11is_datetime*
   .text*._ZN14beegate_config3cli4read*
+  .text*._ZN14beegate_config4text4read*
   .text*._ZN14beegate_config5check40_$LT$impl$u20$bee*
   .text*._ZN14beegate_config5fleet10Advertised5parse*
   .text*._ZN14beegate_config6guards11is_loopback*
@@ -3417,6 +3464,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core4iter8adapters7flatten17and_then_or_*
   .text*._ZN4core5array4iter10iter_inner78Polymorphic*
   .text*._ZN4core5clone5Clone5clone*
+  .text*._ZN4core5slice29_$LT$impl$u20$$u5b$T$u5d$$GT*
   .text*._ZN4core5slice4sort8unstable9quicksort34part*
   .text*._ZN4core5tuple65_$LT$impl$u20$core..cmp..Par*
   .text*._ZN4core6option15Option$LT$T$GT$11map_or_els*
@@ -3429,14 +3477,18 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc3vec16Vec$LT$T$C$A$GT$15append_elem*
   .text*._ZN5alloc3vec16Vec$LT$T$C$A$GT$4push*
   .text*._ZN5alloc3vec16Vec$LT$T$C$A$GT$8push_mut*
+  .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
   .text*._ZN61_$LT$beegate_config..Config$u20$as$u20$*
+  .text*._ZN63_$LT$A$u20$as$u20$core..slice..cmp..Sli*
   .text*._ZN66_$LT$toml..map..Map$LT$K$C$V$GT$$u20$as*
   .text*._ZN69_$LT$beegate_config..tls..ServerTls$u20*
   .text*._ZN86_$LT$core..marker..PhantomData$LT$T$GT$*
+  .text*._ZN87_$LT$T$u20$as$u20$alloc..slice..$LT$imp*
   .text*._ZN90_$LT$core..str..iter..Split$LT$P$GT$$u2*
   .text*._ZN97_$LT$core..str..pattern..MultiCharEqSea*
 )
 *.beegate_fleet.*(
+  .text*._RNvMNtCslNYArtu3iFV_5alloc6stringNtB2_6Stri*
   .text*._RNvXs2_NtCslNYArtu3iFV_5alloc3streNtNtB7_6b*
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
 )
@@ -3447,6 +3499,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr58drop_in_place$LT$beegate_wire.*
   .text*._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core3ptr90drop_in_place$LT$alloc..vec..i*
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*151c01bdf1089ac9*
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*b83d00661d9dbcf4*
   .text*._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text*._ZN8chacha208backends4avx29rng_inner*
 )
@@ -3481,7 +3535,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u*
   .text*._ZN15beegate_routing11job_streams7brokers65_*
   .text*._ZN15beegate_routing5quota7account7Account3n*
-  .text*._ZN4core3ptr103drop_in_place$LT$alloc..vec..*
+  .text*._ZN4core3ptr74drop_in_place$LT$$u5b$beegate_*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*29d7559ac5b32910*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*bc0859ad75646ba4*
 )
@@ -3829,7 +3883,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api4call9user_task8UserTask2of*
   .text*._ZN11beegate_api4http2v217process_instances6*
   .text*._ZN11beegate_api4http2v217process_instances7*
-  .text*._ZN11beegate_api4http8dispatch4Call4json*
+  .text*._ZN11beegate_api4http6action4Call4json*
   .text*._ZN2h25codec12framed_write16Encoder$LT$B$GT$*
   .text*._ZN2h25codec12framed_write24FramedWrite$LT$T*
   .text*._ZN2h25proto10connection22DynConnection$LT$B*
@@ -3856,10 +3910,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN10serde_core2de7Visitor12visit_string*
 )
 *.beegate_gossip.*(
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*
 )
 *.beegate_net.*(
-  .text*._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*
 )
@@ -3871,7 +3925,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*
 )
 *.beegate_wire.*(
-  .text*._ZN12beegate_wire7msgpack4json7to_json8AnyVa*
+  .text*._ZN12beegate_wire7msgpack4json9any_value8Any*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*
   .text*._ZN85_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u2*
 )

@@ -40,6 +40,8 @@ struct Function {
 /// Names of the functions that ran.
 struct Ran {
     without_calls: BTreeSet<String>,
+    /// Those of them that run again and again.
+    at_rest: BTreeSet<String>,
     with_calls: BTreeSet<String>,
 }
 
@@ -54,7 +56,7 @@ pub fn write(profiles: &[&str]) -> Result<()> {
     let (used, mut unused): (Vec<_>, Vec<_>) =
         functions.iter().partition(|one| any.contains(&one.name));
     unused.sort_by_key(|function| &function.name);
-    let [mut idle, mut busy, mut similar] = [const { BTreeSet::new() }; 3];
+    let [mut rest, mut idle, mut busy, mut similar] = [const { BTreeSet::new() }; 4];
     for function in used {
         let mut pattern = (function.object.as_deref(), function.pattern());
         // Instances of generic code differ only in their hashes. Where another build has other hashes,
@@ -65,7 +67,11 @@ pub fn write(profiles: &[&str]) -> Result<()> {
             similar.insert(pattern.clone());
             write!(pattern.1, "{hash}*")?;
         }
-        for (names, group) in [(&ran.without_calls, &mut idle), (&ran.with_calls, &mut busy)] {
+        for (names, group) in [
+            (&ran.at_rest, &mut rest),
+            (&ran.without_calls, &mut idle),
+            (&ran.with_calls, &mut busy),
+        ] {
             if names.contains(&function.name) {
                 group.insert(pattern.clone());
             }
@@ -77,8 +83,10 @@ pub fn write(profiles: &[&str]) -> Result<()> {
     );
     for (title, group) in [
         ("calls", &busy - &idle),
-        ("both", &busy & &idle),
-        ("start and rest", &idle - &busy),
+        // After a pause each page that is used costs a walk through the page tables.
+        ("rest", rest.clone()),
+        ("start and calls", &(&busy & &idle) - &rest),
+        ("start", &(&idle - &busy) - &rest),
         ("similar", similar),
     ] {
         writeln!(script, "/* {title} */")?;
@@ -125,7 +133,9 @@ fn watch(rest: Duration) -> Result<Ran> {
         names_in(&folder.join(format!("out.{number}")))
     };
     std::thread::sleep(rest);
-    let without_calls = dump(1)?;
+    let at_start = dump(1)?;
+    std::thread::sleep(rest);
+    let at_rest = dump(2)?;
     for call in Call::ALL {
         for (clients, connections) in [(1, 1), (16, 4)] {
             rig.run(&mut rig.clients(call, clients, connections)?, 10)?;
@@ -137,7 +147,7 @@ fn watch(rest: Duration) -> Result<Ran> {
         gateway::ask("GET", rig.gateway.monitoring, path, Duration::from_secs(30))?;
     }
     std::thread::sleep(rest);
-    Ok(Ran { without_calls, with_calls: dump(2)? })
+    Ok(Ran { without_calls: &at_start | &at_rest, at_rest, with_calls: dump(3)? })
 }
 
 /// The functions in a profile of callgrind.
