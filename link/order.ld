@@ -8,6 +8,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvNtNtNtNtCsgEmfK2I1SDS_4core3num7flt2dec8strategy5grisu19format_shortest_opt*
   .text*._RNvXs7_NtNtCsgEmfK2I1SDS_4core3fmt5floatdNtB7_7Display3fmt*
   .text*._RNvXs_NvXsf_NtNtCslNYArtu3iFV_5alloc5boxed7convertINtBc_3BoxDNtNtCsgEmfK2I1SDS_4core5error5ErrorNtN*
+  .text*._RNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB5_8DurationNtNtB7_3fmt5Debug3fmt*
   .text*._RNvXsb_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_7ReadDirNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits8ite*
   .text*._RNvXsc_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_9DirStreamNtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop4d*
   .text*._ZN100_$LT$beegate_api..http..json..read..Variables$u20$as$u20$beegate_api..http..json..read..FromJs*
@@ -21,7 +22,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN105_$LT$beegate_wire..record..job..JobStreamMetadata$u20$as$u20$beegate_wire..record..property..P*c25f2314139b5759*
   .text*._ZN105_$LT$beegate_wire..record..message..MessageRecord$u20$as$u20$beegate_wire..record..property..P*
   .text*._ZN105_$LT$beegate_wire..sbe..command..ExecuteCommandResponse$u20$as$u20$beegate_wire..sbe..layout..*
-  .text*._ZN10actix_http6header3map9HeaderMap5clear*
   .text*._ZN10actix_http8requests4head11RequestHead7upgrade*
   .text*._ZN110_$LT$beegate_proto..gateway..CompleteJobRequest$u20$as$u20$beegate_api..grpc..convert..newer..*
   .text*._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter_nested..SpecFromIterNested*fbabdb69247cc9cf*
@@ -68,6 +68,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api4http8dispatch5named*
   .text*._ZN11beegate_api4http8endpoint8Endpoint9operation*
   .text*._ZN11beegate_api4http8frontend8Frontend3way*
+  .text*._ZN11beegate_api4http9documents5space5Space7expires*
+  .text*._ZN11beegate_api4http9documents6memory6Memory5sweep*
   .text*._ZN11beegate_api5fleet5Fleet8topology*
   .text*._ZN11beegate_api5pages5Pages5share*
   .text*._ZN11beegate_api6limits5flood10FloodWatch8received*
@@ -248,7 +250,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*bc598d3de450b9d5*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cf64a9733fd25e8b*
   .text*._ZN5bytes5bytes13static_to_mut*
-  .text*._ZN5bytes5bytes20promotable_even_drop*
   .text*._ZN5bytes5bytes5Bytes15copy_from_slice*
   .text*._ZN5bytes5bytes5Bytes9slice_ref*
   .text*._ZN5tokio3net3tcp6stream9TcpStream10local_addr*
@@ -266,6 +267,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$10ignore_str*
   .text*._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$13parse_str_raw*
   .text*._ZN71_$LT$beegate_metrics..polls..Waits$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN71_$LT$beegate_net..reply..RequestError$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text*._ZN72_$LT$beegate_actors..ticket..Ticket$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN72_$LT$http..uri..scheme..Scheme$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
   .text*._ZN73_$LT$beegate_api..addresses..Counted$u20$as$u20$core..ops..drop..Drop$GT$4drop*
@@ -277,6 +279,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN78_$LT$beegate_actors..gateway..OpenSession$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN78_$LT$beegate_api..limits..shedding..Place$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN79_$LT$beegate_actors..activation..Activated$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+  .text*._ZN79_$LT$beegate_net..connection..ConnectionError$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text*._ZN79_$LT$beegate_wire..record..job..JobRecord$u20$as$u20$core..default..Default$GT$7default*
   .text*._ZN7tracing4span4Span10record_all*
   .text*._ZN7tracing4span4Span7current*
@@ -338,7 +341,6 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.actix_http.*(
   .text*._ZN10actix_http6header3map9HeaderMap12contai*
-  .text*._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
   .text*._ZN4core3ptr78drop_in_place$LT$core..cell..R*
   .text*._ZN4core3ptr80drop_in_place$LT$core..option.*
   .text*._ZN4core3ptr87drop_in_place$LT$alloc..collec*
@@ -404,6 +406,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ops8function6FnOnce9call_once*
   .text*._ZN4core3ptr100drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr101drop_in_place$LT$actix..addre*
+  .text*._ZN4core3ptr101drop_in_place$LT$core..result*
   .text*._ZN4core3ptr113drop_in_place$LT$beegate_acto*
   .text*._ZN4core3ptr121drop_in_place$LT$core..option*
   .text*._ZN4core3ptr143drop_in_place$LT$actix..addre*
@@ -593,6 +596,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr189drop_in_place$LT$futures_chan*
   .text*._ZN4core3ptr193drop_in_place$LT$tokio..runti*
   .text*._ZN4core3ptr198drop_in_place$LT$futures_util*
+  .text*._ZN4core3ptr217drop_in_place$LT$beegate_api.*
   .text*._ZN4core3ptr232drop_in_place$LT$$LT$futures_*
   .text*._ZN4core3ptr239drop_in_place$LT$tokio..runti*
   .text*._ZN4core3ptr242drop_in_place$LT$tokio..runti*
@@ -609,7 +613,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr317drop_in_place$LT$actix_http..*
   .text*._ZN4core3ptr348drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr359drop_in_place$LT$actix_web..h*
-  .text*._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text*._ZN4core3ptr41drop_in_place$LT$http..request*
   .text*._ZN4core3ptr42drop_in_place$LT$h2..share..Re*
   .text*._ZN4core3ptr42drop_in_place$LT$std..io..erro*
@@ -658,7 +661,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr92drop_in_place$LT$beegate_api..*
   .text*._ZN4core3ptr93drop_in_place$LT$core..pin..Pi*
   .text*._ZN4core3ptr96drop_in_place$LT$$u5b$http..he*
-  .text*._ZN4core3ptr96drop_in_place$LT$actix_http..m*
   .text*._ZN4core3ptr972drop_in_place$LT$tokio_util..*
   .text*._ZN4core3ptr978drop_in_place$LT$tokio_util..*
   .text*._ZN4core3ptr99drop_in_place$LT$beegate_api..*
@@ -682,6 +684,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5prost8encoding6varint13decode_varint*
   .text*._ZN5prost8encoding6varint13encode_varint*
   .text*._ZN5prost8encoding6varint19decode_varint_sli*
+  .text*._ZN5tokio4sync5mutex14Mutex$LT$T$GT$4lock28_*
   .text*._ZN5tokio4task5local7Context5spawn*099dcd7d63432199*
   .text*._ZN5tokio4task5local7Context5spawn*b540268c149e4a51*
   .text*._ZN5tokio4task5local7Context5spawn*d24e11af9ee542b4*
@@ -736,8 +739,12 @@ OVERWRITE_SECTIONS { .text : {
 *.beegate_gossip.*(
   .text*._ZN14beegate_gossip4swim4Swim12probe_failed*
   .text*._ZN14beegate_gossip4swim4Swim14purpose_faile*
+  .text*._ZN14beegate_gossip4swim4Swim7condemn*
+  .text*._ZN14beegate_gossip7members7Members7advance*
+  .text*._ZN14beegate_gossip7members7Members7enqueue*
   .text*._ZN4rand3rng6RngExt12random_range*
   .text*._ZN4rand3seq18increasing_uniform26Increasing*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*cad1a84dbda520fc*
 )
 *.beegate_journal.*(
   .text*._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
@@ -768,6 +775,14 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$7rese*
   .text*._ZN61_$LT$$u5b$V$u5d$$u20$as$u20$alloc..slic*
   .text*._ZN96_$LT$alloc..collections..btree..map..BT*
+)
+*.beegate_net.*(
+  .text*._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*2f2bf4c16aa1a6d6*
+  .text*._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
+  .text*._ZN4core3ptr53drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr79drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr84drop_in_place$LT$beegate_net..*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*2ce78c332c0e7670*
 )
 *.beegate_otlp.*(
   .text*._ZN5bytes5bytes12static_clone*
@@ -849,7 +864,10 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.core.*(
   .text*._RINvNtNtCsgEmfK2I1SDS_4core3fmt5float32floa*
+  .text*._RNCNvNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB9_8*
   .text*._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Forma*
+  .text*._RNvNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB7_8Du*
+  .text*._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtReNtB6_7Di*
 )
 *.crossbeam_utils.*(
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
@@ -1513,6 +1531,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN108_$LT$jiff..fmt..strtime..BrokenDownTime$u20$as$u20$core..convert..From$LT$jiff..timestamp..Tim*
   .text*._ZN10actix_http10extensions10Extensions6extend*
   .text*._ZN10actix_http2h15timer10TimerState12set_and_init*
+  .text*._ZN10actix_http6header3map9HeaderMap5clear*
   .text*._ZN10actix_http6header3map9HeaderMap6append*
   .text*._ZN10actix_http6header3map9HeaderMap6insert*
   .text*._ZN10actix_http9responses4head17BoxedResponseHead3new*
@@ -1575,6 +1594,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3d33577061be006b*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*cb14719d93a8473f*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*deff57c88148231b*
+  .text*._ZN5bytes5bytes20promotable_even_drop*
   .text*._ZN5bytes5bytes21promotable_even_clone*
   .text*._ZN5tokio3net3tcp6stream9TcpStream8into_std*
   .text*._ZN5tokio3net3tcp8listener11TcpListener11poll_accept*
@@ -1633,6 +1653,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN10actix_http4date11DateService3new*
   .text*._ZN10actix_http4date11DateService3new28_$u7b*
   .text*._ZN3std3sys12thread_local6native4lazy20Stora*
+  .text*._ZN4core3ptr100drop_in_place$LT$smallvec..Sm*
   .text*._ZN4core3ptr125drop_in_place$LT$tokio..runti*
   .text*._ZN4core3ptr131drop_in_place$LT$hashbrown..r*
   .text*._ZN4core3ptr177drop_in_place$LT$tokio..runti*
@@ -1861,6 +1882,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr277drop_in_place$LT$futures_util*
   .text*._ZN4core3ptr313drop_in_place$LT$actix_web..h*
   .text*._ZN4core3ptr321drop_in_place$LT$actix_servic*
+  .text*._ZN4core3ptr35drop_in_place$LT$http..uri..Ur*
   .text*._ZN4core3ptr44drop_in_place$LT$actix_web..ro*
   .text*._ZN4core3ptr45drop_in_place$LT$serde_json..v*
   .text*._ZN4core3ptr4608drop_in_place$LT$tokio_util.*
@@ -1880,6 +1902,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr89drop_in_place$LT$tokio_util..s*
   .text*._ZN4core3ptr92drop_in_place$LT$actix_web..da*
   .text*._ZN4core3ptr95drop_in_place$LT$actix_service*
+  .text*._ZN4core3ptr96drop_in_place$LT$actix_http..m*
   .text*._ZN4core3ptr98drop_in_place$LT$tokio..sync..*
   .text*._ZN4core3str21_$LT$impl$u20$str$GT$12trim_ma*
   .text*._ZN4core4iter6traits8iterator8Iterator8try_f*
@@ -1968,6 +1991,9 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc4sync12Arc$LT$T$GT$3new*
   .text*._ZN80_$LT$beegate_fleet..announcement..Annou*
   .text*._ZN82_$LT$beegate_fleet..announcement..Annou*
+)
+*.beegate_gossip.*(
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
 )
 *.beegate_journal.*(
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
@@ -2126,7 +2152,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvMNtCsgEmfK2I1SDS_4core5sliceSh11starts_withCs4X4t9plMPHF_9addr2line*
   .text*._RNvMNtCsgEmfK2I1SDS_4core5sliceSh9ends_withCs4X4t9plMPHF_9addr2line*
   .text*._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc7contextNtB2_7Context3new*
-  .text*._RNvMNtNtNtNtCsjrHSEGnQ3l9_3std3sys4sync5mutex5futexNtB2_5Mutex14lock_contended*
   .text*._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std3sys6thread4unixNtB5_6Thread3new*
   .text*._RNvMs3_NtCslNYArtu3iFV_5alloc7raw_vecINtB5_6RawVecTNtNtNtCsjrHSEGnQ3l9_3std3ffi6os_str8OsStringBN_E*
   .text*._RNvMs4_NtCslNYArtu3iFV_5alloc7raw_vecNtB5_11RawVecInner11finish_growCsduwmD7cSIQq_5gimli*
@@ -2315,6 +2340,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_actors5start5share*
   .text*._ZN14beegate_actors6shared6Shared12on_late_jobs*
   .text*._ZN14beegate_actors6shared6Shared3new*
+  .text*._ZN14beegate_actors7gateway7Gateway10unanswered*
   .text*._ZN14beegate_actors7spawner7Spawner5start*
   .text*._ZN14beegate_actors8topology4join13MemberOptions10configured*
   .text*._ZN14beegate_actors8topology4join5serve*
@@ -3235,6 +3261,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvMNtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5wake*
   .text*._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text*._ZN106_$LT$core..iter..adapters..chain..Chai*
+  .text*._ZN10serde_core3ser12SerializeMap15serialize*014b7fd31fd0dc7c*
   .text*._ZN11beegate_api10handshakes7Secured4load*
   .text*._ZN11beegate_api4http5sweep28_$u7b$$u7b$clos*
   .text*._ZN11beegate_api4http8frontend8Frontend3new*
@@ -3499,8 +3526,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr58drop_in_place$LT$beegate_wire.*
   .text*._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core3ptr90drop_in_place$LT$alloc..vec..i*
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*151c01bdf1089ac9*
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*b83d00661d9dbcf4*
   .text*._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text*._ZN8chacha208backends4avx29rng_inner*
 )
@@ -3910,10 +3935,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN10serde_core2de7Visitor12visit_string*
 )
 *.beegate_gossip.*(
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*
 )
 *.beegate_net.*(
+  .text*._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*
 )
