@@ -21,6 +21,8 @@ mod system {
 
     /// Idle time before the kernel probes a silent peer.
     const TCP_KEEP_ALIVE: Duration = Duration::from_secs(60);
+    /// Connections that may wait to be accepted. Each data thread of a gateway dials each broker, all at once.
+    const BACKLOG: i32 = 2048;
     /// Whether an accepted socket has the options of its listener. Each probe of a broker is one.
     const INHERITS_OPTIONS: bool = cfg!(target_os = "linux");
 
@@ -39,8 +41,10 @@ mod system {
     /// None can.
     pub async fn listen(candidates: &[SocketAddr]) -> io::Result<TcpListener> {
         let listener = bind(candidates).await?;
+        let socket = SockRef::from(&listener);
+        socket.listen(BACKLOG)?;
         if INHERITS_OPTIONS {
-            set_options(&SockRef::from(&listener));
+            set_options(&socket);
         }
         Ok(listener)
     }
@@ -93,6 +97,18 @@ mod system {
     #[cfg(test)]
     mod tests {
         use super::*;
+
+        #[cfg(target_os = "linux")]
+        #[tokio::test]
+        async fn hundreds_of_connections_may_wait_to_be_accepted() {
+            let most = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
+            let listener = listen(&[([127, 0, 0, 1], 0).into()]).await.unwrap();
+            let address = listener.local_addr().unwrap();
+            for _ in 0..most.trim().parse::<usize>().unwrap().min(300) {
+                let connected = TcpStream::connect(address);
+                tokio::time::timeout(Duration::from_secs(10), connected).await.unwrap().unwrap();
+            }
+        }
 
         #[tokio::test]
         async fn an_accepted_connection_has_the_options() {
