@@ -7,6 +7,8 @@
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use crossbeam_utils::CachePadded;
+
 use beegate_model::ActivateJobs;
 
 /// Most guests of one queue in one actor; further polls go home, where one question asks for many.
@@ -25,8 +27,7 @@ impl QueueHash {
 
 /// Of one thread. It is only a hint, so one queue may take the place of another.
 #[derive(Debug, Default)]
-#[repr(align(128))]
-pub(super) struct Backlogs([AtomicU64; 32]);
+pub(super) struct Backlogs(CachePadded<[AtomicU64; 32]>);
 
 impl Backlogs {
     pub(super) fn contains(&self, queue: QueueHash) -> bool {

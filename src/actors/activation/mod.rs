@@ -234,7 +234,7 @@ impl JobActivation {
         let Activate { poll: request, thread, caller, way } = activate;
         let mut out = Vec::new();
         match way {
-            // Nobody would say so again.
+            // Its `CallerLeft` may have come here before it, and is not sent again.
             Way::Returning if caller.is_gone() => return out,
             Way::Returning => {}
             Way::Home | Way::Guest(_) => _ = self.parts.gauges.polls.fetch_add(1, Relaxed),
@@ -256,7 +256,7 @@ impl JobActivation {
             }
             Wait::Never
         } else {
-            // A poll that returns knows better.
+            // Not for one that returns: it may have found the end of the backlog, which is not known here yet.
             if let (Way::Home, Some(backlogs)) = (&way, self.parts.backlogs.get(thread))
                 && self.polls.has_backlog(&queue)
             {

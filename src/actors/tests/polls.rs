@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use super::broker::{FakeBroker, view};
+use super::broker::{Arrived, FakeBroker, view};
 use super::panics::{poll, with_endless_jobs};
 use super::*;
 use crate::activation::JobsAvailable;
@@ -36,6 +36,14 @@ async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
     assert_eq!((&sums["polls"], &sums["jobs_delivered"]), (&20.into(), &40.into()));
 }
 
+/// With all jobs that are asked for, or with none.
+fn answer(arrived: Arrived, has_jobs: bool) {
+    let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
+    let count = if has_jobs { batch.max_jobs_to_activate as usize } else { 0 };
+    (batch.job_keys, batch.jobs) = (vec![7; count], vec![JobRecord::default(); count]);
+    arrived.answer(batch.to_bytes());
+}
+
 async fn take_jobs(mut deliveries: JobDeliveries) -> usize {
     let mut count = 0;
     while let Some(next) = tokio::time::timeout(PATIENCE, deliveries.next()).await.expect("an end")
@@ -51,12 +59,7 @@ async fn take_jobs(mut deliveries: JobDeliveries) -> usize {
 async fn polls_stay_on_their_threads_during_a_backlog_and_wait_in_one_place_after_it() {
     let (broker, has_jobs) = (FakeBroker::start(&[1]).await, Arc::new(AtomicBool::new(true)));
     let backlog = Arc::clone(&has_jobs);
-    broker.on_command(move |arrived| {
-        let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
-        let count = if backlog.load(Relaxed) { batch.max_jobs_to_activate as usize } else { 0 };
-        (batch.job_keys, batch.jobs) = (vec![7; count], vec![JobRecord::default(); count]);
-        arrived.answer(batch.to_bytes());
-    });
+    broker.on_command(move |arrived| answer(arrived, backlog.load(Relaxed)));
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let shards = shutdown.jobs().activation();
     let home = shards.of("t");
@@ -96,4 +99,30 @@ async fn polls_stay_on_their_threads_during_a_backlog_and_wait_in_one_place_afte
     assert_eq!([take_jobs(first).await, take_jobs(second).await], [4, 4]);
     assert_eq!(questions(), [19, 34], "one question for both");
     assert_eq!(actor(0).observed["polls"], 52);
+}
+
+#[tokio::test]
+async fn a_poll_goes_home_when_its_thread_has_all_guests_it_may() {
+    let broker = FakeBroker::start(&[1]).await;
+    broker.on_command(|arrived| answer(arrived, true));
+    let mut config = config();
+    config.limits.polls_per_job_type = 1;
+    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let shards = shutdown.jobs().activation();
+    let other = shards.all().position(|one| !std::ptr::eq(one, shards.of("t"))).unwrap();
+    let client = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
+    let session = gateway.open_session_on(other, client).unwrap();
+    for _ in 0..20 {
+        assert_eq!(take_jobs(session.activate_jobs(poll())).await, 4);
+    }
+
+    let mut held = broker.hold();
+    let polls = [(); 2].map(|()| session.activate_jobs(poll()));
+    let mut question = async || tokio::time::timeout(PATIENCE, held.recv()).await.unwrap().unwrap();
+    for arrived in [question().await, question().await] {
+        answer(arrived, true);
+    }
+    for deliveries in polls {
+        assert_eq!(take_jobs(deliveries).await, 4);
+    }
 }

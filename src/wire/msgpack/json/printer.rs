@@ -78,9 +78,11 @@ impl Nesting {
 pub(super) enum Pause {
     /// Input or room are short.
     Short,
+    /// A key of another kind; its entry is not counted yet.
     Key,
     /// A value whose entry is counted already.
     Value,
+    /// The end of the document, or of a container that is empty or deep.
     End,
 }
 
