@@ -42,7 +42,7 @@ fn commands(criterion: &mut Criterion) {
 }
 
 /// Documents of each kind; all but the order have about 16 KB.
-fn documents() -> [(&'static str, String); 5] {
+fn documents() -> [(&'static str, String); 6] {
     let scattered = |n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 11;
     let list = |count, each: &dyn Fn(u64) -> serde_json::Value| {
         json!({"all": (1..=count).map(scattered).map(each).collect::<Vec<_>>()}).to_string()
@@ -52,6 +52,7 @@ fn documents() -> [(&'static str, String); 5] {
         ("order", variables()),
         ("text", list(160, &|n| sentence.repeat(3)[..(n % 200) as usize].into())),
         ("integers", list(2_300, &|n| (n % 1_000_000).into())),
+        ("signed", list(2_300, &|n| ((n % 2_000_000).cast_signed() - 1_000_000).into())),
         ("prices", list(2_300, &|n| ((n % 100_000) as f64 / 100.0).into())),
         ("doubles", list(850, &|n| (n as f64 / 1e13).into())),
     ]

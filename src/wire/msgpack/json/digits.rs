@@ -87,24 +87,32 @@ pub(super) fn is_decimal(magnitude: f64) -> bool {
 /// Writes a number that [`is_decimal`], and gives its length.
 #[inline(always)]
 pub(super) fn write_decimal(magnitude: f64, room: &mut [u8]) -> usize {
-    // Most are prices. A decimal of up to 15 digits that reads as this double is the shortest that does.
-    // From 2^52 on a double has no fraction, so the sum is rounded and its low bits are the number.
-    const WHOLE: f64 = (1_u64 << 52) as f64;
-    let rounded = magnitude * 100.0 + WHOLE;
-    let cents = rounded.to_bits() as u32;
-    if cents >= 100_000_000 || (rounded - WHOLE) / 100.0 != magnitude {
-        return write_shortest(magnitude, room).min(24);
-    }
+    let Some(cents) = cents(magnitude) else { return write_shortest(magnitude, room).min(24) };
     let point = write_small(cents / 100, room);
     let [_, tenths, hundredths, _] = THREE_DIGITS[cents as usize % 100];
     room[point..][..3].copy_from_slice(&[b'.', tenths, hundredths]);
     point + 2 + usize::from(hundredths != b'0')
 }
 
+/// Hundredths of a price, which most decimals are. One of up to 15 digits that reads as this double is the shortest
+/// that does.
+#[inline(always)]
+pub(super) fn cents(magnitude: f64) -> Option<u32> {
+    // From 2^52 on a double has no fraction, so the sum is rounded and its low bits are the number.
+    const WHOLE: f64 = (1_u64 << 52) as f64;
+    let rounded = magnitude * 100.0 + WHOLE;
+    let cents = rounded.to_bits() as u32;
+    (cents < 100_000_000 && (rounded - WHOLE) / 100.0 == magnitude).then_some(cents)
+}
+
 #[inline(never)]
 fn write_shortest(magnitude: f64, room: &mut [u8]) -> usize {
-    let mut buffer = zmij::Buffer::new();
-    let text = buffer.format_finite(magnitude).as_bytes();
+    copy_digits(zmij::Buffer::new().format_finite(magnitude).as_bytes(), room)
+}
+
+/// Writes the text of a double, and gives its length.
+#[inline(always)]
+pub(super) fn copy_digits(text: &[u8], room: &mut [u8]) -> usize {
     // Most have all digits, and two blocks that overlap need no call.
     match (text.first_chunk::<16>(), text.last_chunk::<16>()) {
         (Some(first), Some(last)) => {

@@ -301,6 +301,7 @@ impl Converter<'_> {
     #[inline(always)]
     fn series(&mut self) -> u32 {
         let Some(b'-' | b'0'..=b'9') = self.token() else { return 0 };
+        self.out.wish(series::WINDOW_ROOM);
         let rest = &self.text[self.pos..];
         let done = self.out.fill(|out, at| {
             let done = series::to_msgpack(rest, &mut out[at..]);

@@ -1,13 +1,11 @@
 //! Numbers of JSON text.
 
-use std::num::NonZero;
-
 use super::JsonError;
 use super::text::Fault;
 use crate::msgpack::writer::put_int;
 
 /// Powers of ten that are exact.
-const POWERS: [f64; 16] =
+pub(super) const POWERS: [f64; 16] =
     [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15];
 
 const TENS: [u64; 9] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
@@ -60,55 +58,6 @@ impl From<Fault> for Stop {
     }
 }
 
-/// Bytes that a [`short_number`] and its comma have at most.
-const SHORT: usize = 8;
-
-/// Masks for so many bytes at the start of a word.
-const FIRST: [u64; SHORT + 1] = {
-    let (mut all, mut bytes) = ([0; SHORT + 1], 1);
-    while bytes < all.len() {
-        all[bytes] = all[bytes - 1] << 8 | 0xff;
-        bytes += 1;
-    }
-    all
-};
-
-/// Converts a number without sign and exponent at the start of `text`, if a comma follows it. Gives the
-/// bytes read and written.
-#[inline(always)]
-pub(super) fn short_number(
-    text: &[u8; SHORT],
-    room: &mut [u8; NUMBER_MAX],
-) -> Option<(usize, usize)> {
-    let (digits, others) = split(text);
-    let point = NonZero::new(others)?.trailing_zeros() as usize / 8;
-    if point == 0 || (digits as u8 == 0 && point > 1) {
-        return None;
-    }
-    if text[point] == b',' {
-        let value = value_of(digits << (64 - 8 * point)) as u32;
-        let (bytes, len) = match value {
-            0x1_0000.. => (0xce << 56 | u64::from(value) << 24, 5),
-            0x100.. => (0xcd << 56 | u64::from(value) << 40, 3),
-            0x80.. => (0xcc << 56 | u64::from(value) << 48, 2),
-            _ => (u64::from(value) << 56, 1),
-        };
-        room[..8].copy_from_slice(&bytes.to_be_bytes());
-        return Some((point, len));
-    }
-    let later = NonZero::new(others & (others - 1))?;
-    let end = later.trailing_zeros() as usize / 8;
-    if text[point] != b'.' || end == point + 1 || text[end] != b',' {
-        return None;
-    }
-    // The digits before the point move over it, and zeros follow the last one.
-    let value = value_of((digits & FIRST[point]) << 8 | digits & FIRST[end] & !FIRST[point + 1]);
-    room[0] = 0xcb;
-    // As in `decimal`.
-    room[1..].copy_from_slice(&(f64::from(value as i32) / POWERS[7 - point]).to_be_bytes());
-    Some((end, NUMBER_MAX))
-}
-
 /// The number at the start of `text` and its length, if it has up to 19 digits, and up to 7 of them before a point.
 /// Of an exponent it takes no notice. Eight digits are read at once, so the processor need not guess where they end.
 #[inline(always)]
@@ -156,14 +105,27 @@ fn unsigned_number(text: &[u8; 24]) -> Option<(Number, usize)> {
 /// right up to the first byte that is not ASCII.
 #[inline(always)]
 fn split(text: &[u8; 8]) -> (u64, u64) {
-    const EACH: u64 = 0x0101_0101_0101_0101;
-    let digits = u64::from_le_bytes(*text) ^ (EACH * b'0' as u64);
-    (digits, (digits.wrapping_add(EACH * (0x80 - 10)) | digits) & (EACH * 0x80))
+    let digits = digit_values(text);
+    (digits, no_digits(digits))
+}
+
+const EACH: u64 = 0x0101_0101_0101_0101;
+
+/// The first half of [`split`].
+#[inline(always)]
+pub(super) fn digit_values(text: &[u8; 8]) -> u64 {
+    u64::from_le_bytes(*text) ^ (EACH * b'0' as u64)
+}
+
+/// The second half.
+#[inline(always)]
+pub(super) fn no_digits(values: u64) -> u64 {
+    (values.wrapping_add(EACH * (0x80 - 10)) | values) & (EACH * 0x80)
 }
 
 /// The number with these eight digits. Each multiplication joins all neighbours: to twos, to fours, to one.
 #[inline(always)]
-fn value_of(digits: u64) -> u64 {
+pub(super) fn value_of(digits: u64) -> u64 {
     let twos = (digits.wrapping_mul(10 << 8 | 1) >> 8) & 0x00ff_00ff_00ff_00ff;
     let fours = (twos.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_ffff_0000_ffff;
     fours.wrapping_mul(10_000 << 32 | 1) >> 32

@@ -13,6 +13,7 @@ mod patch;
 mod printer;
 mod scan;
 mod series;
+mod short_number;
 #[cfg(test)]
 mod tests;
 mod text;

@@ -79,6 +79,12 @@ impl<'a> Output<'a> {
         }
     }
 
+    /// The same as far as the vector need not be moved for it.
+    #[inline(always)]
+    pub fn wish(&mut self, wanted: usize) {
+        grow_in_place(self.bytes, self.len, wanted);
+    }
+
     /// Removes the last byte if it is this one.
     #[inline(always)]
     pub fn take_back(&mut self, byte: u8) {
@@ -104,6 +110,13 @@ impl<'a> Output<'a> {
 fn make_room(bytes: &mut Vec<u8>, at: usize, appended: usize) -> &mut Room {
     grow(bytes, at, ROOM, STEP_MIN + at - appended);
     bytes[at..].first_chunk_mut().expect("it was just made")
+}
+
+#[inline(never)]
+fn grow_in_place(bytes: &mut Vec<u8>, at: usize, wanted: usize) {
+    if bytes.len() - at < wanted {
+        bytes.resize(bytes.capacity().min(at + STEP_MAX), 0);
+    }
 }
 
 /// The vector is moved for what is `needed`, never for what is `wanted` besides.

@@ -4,7 +4,7 @@
 //!
 //! Every value is printed with a comma behind it. The end of a container takes the last one's place.
 
-use super::digits::{NUMBER_ROOM, is_decimal, write_decimal, write_whole};
+use super::digits::{NUMBER_ROOM, cents, copy_digits, is_decimal, write_decimal, write_whole};
 use super::literal::NUMBER_MAX;
 use super::scan::{BLOCK, ascii_in};
 use super::text;
@@ -16,6 +16,8 @@ pub(super) const ENTRY: usize = 2 * TOKEN;
 pub(super) const ENTRY_ROOM: usize = TOKEN + 2 + NUMBER_ROOM;
 /// Containers that the loop opens before it leaves that to its caller.
 const DEPTH: usize = 16;
+/// Long doubles that are printed together.
+const DOUBLES: usize = 4;
 
 /// A container that is being printed.
 #[derive(Clone, Copy, Default)]
@@ -156,6 +158,9 @@ pub(super) fn print(
 #[inline(never)]
 pub(super) fn print_numbers(msgpack: &[u8], most: u32, out: &mut [u8]) -> (usize, usize, u32) {
     let (size, mut left, mut at) = (out.len(), most, Cursor { rest: msgpack, out });
+    while left >= DOUBLES as u32 && at.long_doubles() {
+        left -= DOUBLES as u32;
+    }
     while left > 0 && at.out.len() > NUMBER_ROOM && at.number() {
         left -= 1;
     }
@@ -237,6 +242,31 @@ impl Cursor<'_> {
                 self.signed(1 + width, i64::from_be_bytes(*after) >> (64 - 8 * width));
             }
             _ => return false,
+        }
+        true
+    }
+
+    /// Prints the next [`DOUBLES`] values if they are decimals and the first is no price, and says whether it did.
+    #[inline(always)]
+    fn long_doubles(&mut self) -> bool {
+        let Some(next) = self.rest.as_chunks::<NUMBER_MAX>().0.first_chunk::<DOUBLES>() else {
+            return false;
+        };
+        let values = next.map(|[_, bits @ ..]| f64::from_be_bytes(bits));
+        if next.iter().any(|[first, ..]| *first != 0xcb)
+            || !values.iter().all(|value| is_decimal(value.abs()))
+            || cents(values[0].abs()).is_some()
+            || self.out.len() <= DOUBLES * NUMBER_ROOM
+        {
+            return false;
+        }
+        // All are formatted first: to copy digits that were just written, the processor has to wait.
+        let (mut buffers, mut texts) = ([(); DOUBLES].map(|()| zmij::Buffer::new()), [""; DOUBLES]);
+        for ((text, buffer), value) in texts.iter_mut().zip(&mut buffers).zip(values) {
+            *text = buffer.format_finite(value);
+        }
+        for text in texts {
+            self.digits(NUMBER_MAX, |room| copy_digits(text.as_bytes(), room));
         }
         true
     }

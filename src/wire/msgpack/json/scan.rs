@@ -84,6 +84,13 @@ fn copy_prefix(from: &[u8], to: &mut [u8], find: impl Fn(i8x16) -> i8x16) -> usi
     len
 }
 
+/// A bit for each comma, the first byte's being the lowest.
+#[inline(always)]
+pub(super) fn commas(bytes: &[u8; 4 * BLOCK]) -> u64 {
+    let in_block = |block| u64::from(load(block).cmp_eq(all(b',')).move_mask() as u16);
+    bytes.as_chunks().0.iter().rfold(0, |later, block| later << BLOCK | in_block(block))
+}
+
 /// Length of the prefix of `bytes` without `quote`, backslash and control characters.
 pub(super) fn plain_prefix(bytes: &[u8], quote: u8) -> usize {
     prefix(bytes, |block| plain_in(block, quote))
