@@ -13,6 +13,9 @@ use super::{Event, Input, Output, ReplyToken, RequestToken, SwimConfig, SwimIden
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Request, Response};
 
+/// Synchronisations that are left out in a row while they would bring no news.
+const SYNCS_SKIPPED: i64 = 5;
+
 /// One member's part in the protocol. Feed inputs with [`Swim::handle`], then drain
 /// [`Swim::poll_output`], then call again no later than [`Swim::poll_timeout`].
 #[derive(Debug)]
@@ -27,6 +30,8 @@ pub struct Swim {
     round: Option<Round>,
     sync_order: Vec<MemberId>,
     syncing: bool,
+    /// When a synchronisation last showed the members that we know, if nothing has changed since.
+    agreed: Option<Millis>,
     next_gossip: Millis,
     next_probe: Millis,
     next_sync: Millis,
@@ -69,6 +74,7 @@ impl Swim {
             round: None,
             sync_order: Vec::new(),
             syncing: false,
+            agreed: None,
             next_gossip: now + config.gossip_interval,
             next_probe: now,
             next_sync: now + config.probe_interval,
@@ -111,8 +117,7 @@ impl Swim {
     pub fn poll_timeout(&self) -> Millis {
         // Without news nobody is woken only to gossip.
         let gossip = self.has_news().then_some(self.next_gossip);
-        let sync = (!self.syncing).then_some(self.next_sync);
-        let next = [gossip, self.probe_due(), sync, self.outstanding.next_deadline()];
+        let next = [gossip, self.probe_due(), self.sync_due(), self.outstanding.next_deadline()];
         // A round and a synchronisation have a deadline.
         next.into_iter().flatten().min().unwrap_or(self.next_gossip)
     }
@@ -140,7 +145,6 @@ impl Swim {
         }
         self.publish_events(now);
         self.run_timers(now);
-        self.publish_events(now);
         self.members.check();
         debug_assert!(self.poll_timeout() > now, "a timer that is due was not served");
     }
@@ -155,7 +159,9 @@ impl Swim {
         if self.probe_due().is_some_and(|due| now >= due) {
             self.probe(now);
         }
-        if !self.syncing && now >= self.next_sync {
+        // A change can make a synchronisation due.
+        self.publish_events(now);
+        if self.sync_due().is_some_and(|due| now >= due) {
             self.synchronise(now);
         }
     }
@@ -317,6 +323,11 @@ impl Swim {
             (Purpose::Probe, Response::Member(member)) => self.probe_answered(now, *member),
             (Purpose::Indirect, Response::Reachable(true)) => self.end_round(now),
             (Purpose::Sync, Response::Members(members)) => {
+                let is_known =
+                    |one: &Member| one.id == self.own.id || self.member(&one.id).is_some();
+                let agrees =
+                    members.len() == self.members.len() + 1 && members.iter().all(is_known);
+                self.agreed = agrees.then_some(now);
                 self.hear_all(now, members);
                 self.end_sync(now);
             }
@@ -417,7 +428,17 @@ impl Swim {
         self.members().next().is_some() && self.members().all(|known| known.last_heard.is_some())
     }
 
+    /// When the next one is due; none while one is under way. Where all members speak for themselves and nothing
+    /// changes, it would bring no news: a new member speaks for itself, too.
+    fn sync_due(&self) -> Option<Millis> {
+        let all_spoke = |since| self.members().all(|known| known.last_heard > Some(since));
+        let skipped = if self.agreed.is_some_and(all_spoke) { SYNCS_SKIPPED } else { 0 };
+        let longer = Millis(self.config.sync_interval.0.saturating_mul(skipped));
+        (!self.syncing).then(|| self.next_sync + longer)
+    }
+
     fn synchronise(&mut self, now: Millis) {
+        self.agreed = None;
         if self.sync_order.is_empty() {
             self.sync_order = self.members.ids().cloned().collect();
             rand::seq::SliceRandom::shuffle(&mut self.sync_order[..], &mut self.rng);
@@ -482,6 +503,7 @@ impl Swim {
 
     fn publish_events(&mut self, now: Millis) {
         while let Some(event) = self.members.events.pop_front() {
+            self.agreed = None;
             if let Event::MemberAdded(member) = &event {
                 self.targets.added(&member.id, &mut self.rng);
                 if self.members.len() == 1 && !self.syncing {

@@ -456,20 +456,61 @@ fn updates_are_cut_into_datagrams() {
     assert_eq!(sizes, [1; 6], "three updates to two members each");
 }
 
-#[test]
-fn synchronisations_get_rarer_once_all_members_are_met() {
-    let mut bench = Bench::new(vec![]);
-    let (peer, mut seconds) = (other("0", 2, 10), Vec::new());
-    for second in 0..30 {
+/// The seconds of 150 in which we synchronise with a peer that probes us in each. `peer` gives it for a second,
+/// and whom else it tells of.
+fn synchronisations(peer: impl Fn(i64) -> (Member, Vec<Member>)) -> Vec<i64> {
+    let (mut bench, mut seconds) = (Bench::new(vec![]), Vec::new());
+    for second in 0..150 {
         bench.now = START + Millis(second * 1_000);
-        let (_, mut outputs) = bench.ask(probe_of(peer.clone(), bench.swim.own().clone()));
+        let ((peer, others), own) = (peer(second), bench.swim.own().clone());
+        let (_, mut outputs) = bench.ask(probe_of(peer.clone(), own.clone()));
         outputs.extend(bench.input(Input::Tick));
+        let all = [vec![peer, own], others].concat();
         for output in outputs {
             if let Output::Send { token, request: Request::Sync(_), .. } = output {
                 seconds.push(second);
-                bench.input(Input::Response { token, response: Response::Members(Vec::new()) });
+                bench.input(Input::Response { token, response: Response::Members(all.clone()) });
             }
         }
     }
-    assert_eq!(seconds, [0, 1, 2, 4, 8, 16, 26]);
+    seconds
+}
+
+#[test]
+fn synchronisations_get_rarer_once_all_members_are_met() {
+    let stranger = in_state(&other("1", 3, 10), MemberState::Suspect);
+    let seconds = synchronisations(|_| (other("0", 2, 10), vec![stranger.clone()]));
+    assert_eq!(seconds[..8], [0, 1, 2, 4, 8, 16, 26, 36], "the peer knows more than we do");
+}
+
+#[test]
+fn synchronisations_are_rarest_while_nothing_changes() {
+    assert_eq!(synchronisations(|_| (other("0", 2, 10), vec![])), [0, 51, 111]);
+    let changed = Member { properties: [("p".into(), "v".into())].into(), ..other("0", 2, 11) };
+    let peer = |second| if second < 80 { other("0", 2, 10) } else { changed.clone() };
+    assert_eq!(synchronisations(|second| (peer(second), vec![])), [0, 51, 80, 140]);
+}
+
+#[test]
+fn a_change_of_our_own_makes_up_for_the_synchronisation_that_was_left_out() {
+    let (mut bench, peer) = (Bench::new(vec![]), other("0", 2, 10));
+    let sync = |outputs: Vec<Output>| {
+        outputs.into_iter().find_map(|output| match output {
+            Output::Send { token, request: Request::Sync(_), .. } => Some(token),
+            _ => None,
+        })
+    };
+    let own = bench.swim.own().clone();
+    let token = sync(bench.ask(probe_of(peer.clone(), own.clone())).1).expect("the first one");
+    bench.input(Input::Response {
+        token,
+        response: Response::Members(vec![peer.clone(), own.clone()]),
+    });
+    bench.now = START + Millis(20_000);
+    assert_eq!(sync(bench.ask(probe_of(peer, own)).1), None);
+    bench.now = START + Millis(21_000);
+    assert!(
+        sync(bench.input(Input::SetProperty { name: "p".into(), value: Some("v".into()) }))
+            .is_some()
+    );
 }
