@@ -118,7 +118,7 @@ mod tests {
         assert_eq!(alive.due(start + 15 * second), Due::Close);
         alive.read(start + 6 * second);
         alive.rest();
-        assert_eq!(alive.due(start + 15 * second), Due::At(Some(start + 21 * second)));
+        assert_eq!(alive.due(start + 15 * second), Due::At(Some(start + 36 * second)));
     }
 
     #[test]

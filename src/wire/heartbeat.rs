@@ -24,7 +24,7 @@ pub const HEARTBEAT_SUBJECT: &str = "internal-heartbeat";
 /// Send a heartbeat after this long without writing anything.
 pub const INTERVAL: Millis = Millis(5_000);
 /// The same on a connection at rest, see [`Heartbeat::rest`].
-const INTERVAL_AT_REST: Millis = Millis(15_000);
+const INTERVAL_AT_REST: Millis = Millis(30_000);
 /// Close after this long without reading anything.
 pub const TIMEOUT: Millis = Millis(15_000);
 
@@ -258,17 +258,17 @@ mod tests {
         assert_eq!(timers.due(Millis(6_000)), Due::At(Some(Millis(10_000))));
         timers.peer_refuses();
         timers.rest();
-        assert_eq!(timers.due(Millis(10_000)), Due::At(Some(Millis(20_000))));
+        assert_eq!(timers.due(Millis(10_000)), Due::At(Some(Millis(35_000))));
 
         let mut asked = timers.clone();
         asked.wrote(Millis(19_000));
         asked.rest();
         assert_eq!(asked.due(Millis(21_000)), Due::At(Some(Millis(24_000))), "it has its time");
 
-        assert_eq!(timers.due(Millis(20_010)), Due::Send);
-        timers.sent(Millis(20_010));
+        assert_eq!(timers.due(Millis(35_010)), Due::Send);
+        timers.sent(Millis(35_010));
         timers.rest();
-        assert_eq!(timers.due(Millis(35_010)), Due::GiveUp, "no rest without an answer");
+        assert_eq!(timers.due(Millis(50_010)), Due::GiveUp, "no rest without an answer");
     }
 
     const fn at(seconds: i64) -> Millis {

@@ -133,6 +133,8 @@ enum Progress {
 
 /// What outlives restarts of the actor.
 struct ActivationParts {
+    /// The data thread that it runs on.
+    thread: usize,
     mailbox: Mailbox<JobActivation>,
     shared: Shared,
     submitter: Submitter,
@@ -245,10 +247,7 @@ impl JobActivation {
             return out;
         }
         let config = self.parts.shared.config();
-        let queue = QueueKey {
-            job_type: request.job_type[..].into(),
-            tenant_ids: request.tenant_ids[..].into(),
-        };
+        let queue = QueueKey::new(&request.job_type, &request.tenant_ids);
         let wait = if let Way::Guest(home) = &way {
             if self.polls.len_of(&queue) >= GUESTS_MAX.min(config.limits.polls_per_job_type) {
                 home.send(Activate { poll: request, thread, caller, way: Way::Returning });
@@ -279,10 +278,20 @@ impl JobActivation {
     }
 
     /// Does what the scheduler decided, and sets the timer it needs.
-    fn carry_out(&mut self, mut out: Vec<Output>, context: &mut Context<Self>) {
+    fn carry_out(&mut self, out: Vec<Output>, context: &mut Context<Self>) {
+        self.carry_out_on(None, out, context);
+    }
+
+    /// The same with questions going out on this `thread`, if one is given.
+    fn carry_out_on(
+        &mut self,
+        thread: Option<usize>,
+        mut out: Vec<Output>,
+        context: &mut Context<Self>,
+    ) {
         while !out.is_empty() {
             for output in std::mem::take(&mut out) {
-                self.carry_out_one(output, &mut out);
+                self.carry_out_one(output, thread, &mut out);
             }
         }
         let gauges = &self.parts.gauges;
@@ -291,12 +300,15 @@ impl JobActivation {
         self.set_timer(context);
     }
 
-    fn carry_out_one(&mut self, output: Output, out: &mut Vec<Output>) {
+    fn carry_out_one(&mut self, output: Output, thread: Option<usize>, out: &mut Vec<Output>) {
         match output {
             Output::Ask { ask, poll, partition, max_jobs } => {
                 let open = self.open.get(&poll).filter(|open| !open.caller.is_gone());
                 match open {
-                    Some(open) => self.ask(ask, poll, open, partition, max_jobs),
+                    Some(open) => {
+                        let thread = thread.unwrap_or(open.thread);
+                        self.ask(ask, poll, &open.request, partition, max_jobs, thread);
+                    }
                     None => self.withdraw(ask, poll, out),
                 }
             }
@@ -347,8 +359,16 @@ impl JobActivation {
         self.polls.answered(ask, PartitionAnswer::NotAsked, now, out);
     }
 
-    fn ask(&self, ask: AskId, poll: PollId, open: &Open, partition: PartitionId, max_jobs: i32) {
-        let (value, authorization) = command(&open.request, max_jobs);
+    fn ask(
+        &self,
+        ask: AskId,
+        poll: PollId,
+        request: &ActivateJobs,
+        partition: PartitionId,
+        max_jobs: i32,
+        thread: usize,
+    ) {
+        let (value, authorization) = command(request, max_jobs);
         self.parts.gauges.asked.fetch_add(1, Relaxed);
         self.parts.mailbox.cell().sent();
         let command = Command {
@@ -368,7 +388,7 @@ impl JobActivation {
             let outcome = answer.and_then(|reply| read(&reply)).map(activated);
             mailbox.send(Answered { ask, poll, partition, max_jobs, outcome });
         };
-        self.parts.submitter.submit_on(open.thread, command, ReplyTo::Callback(Box::new(answered)));
+        self.parts.submitter.submit_on(thread, command, ReplyTo::Callback(Box::new(answered)));
     }
 
     fn answered(&mut self, answered: Answered) -> Vec<Output> {
@@ -457,7 +477,8 @@ impl JobActivation {
         let mut out = Vec::new();
         self.sweep(now, &mut out);
         self.polls.on_time(now, &mut out);
-        self.carry_out(out, context);
+        // Such questions seldom bring jobs, so no other thread is woken for them.
+        self.carry_out_on(Some(self.parts.thread), out, context);
     }
 }
 

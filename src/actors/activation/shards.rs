@@ -47,6 +47,7 @@ impl Shards {
                 (give_back.apart(), waiting.clone(), backlogs.clone());
             supervise::start(place, cell, supervision, move |mailbox| {
                 let parts = ActivationParts {
+                    thread,
                     mailbox,
                     shared,
                     submitter,

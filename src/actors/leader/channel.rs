@@ -185,7 +185,11 @@ impl State {
                     all_told = now;
                     self.users.borrow().iter().flatten().for_each(|user| user.mux.hear(now));
                 }
-                if !is_heartbeat {
+                if is_heartbeat {
+                    // The writer's timer need not ring only to find the connection at rest.
+                    self.rest_if_idle();
+                    self.wake.notify_one();
+                } else {
                     self.receive(frame, now);
                 }
             }
@@ -253,14 +257,21 @@ impl State {
         if self.ping.take() {
             return Due::Send;
         }
-        let (mut keep_alive, now) = (self.keep_alive.borrow_mut(), instant());
-        let is_idle = |user: &User| user.mux.table.borrow().is_empty();
-        match keep_alive.due(now) {
-            Due::Send if self.users.borrow().iter().flatten().all(is_idle) => {
-                keep_alive.rest();
-                keep_alive.due(now)
+        let now = instant();
+        let due = || self.keep_alive.borrow().due(now);
+        match due() {
+            Due::Send => {
+                self.rest_if_idle();
+                due()
             }
-            due => due,
+            other => other,
+        }
+    }
+
+    fn rest_if_idle(&self) {
+        let is_idle = |user: &User| user.mux.table.borrow().is_empty();
+        if self.users.borrow().iter().flatten().all(is_idle) {
+            self.keep_alive.borrow_mut().rest();
         }
     }
 

@@ -36,6 +36,25 @@ async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
     assert_eq!((&sums["polls"], &sums["jobs_delivered"]), (&20.into(), &40.into()));
 }
 
+#[tokio::test]
+async fn a_waiting_poll_is_probed_for_on_the_thread_of_its_actor() {
+    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    broker.on_command(|arrived| answer(arrived, false));
+    config.long_polling.probe_timeout = Duration::from_millis(20);
+    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let shards = shutdown.jobs().activation();
+    let other = shards.all().position(|one| !std::ptr::eq(one, shards.of("t"))).unwrap();
+    let client = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
+    let session = gateway.open_session_on(other, client).unwrap();
+    let _waiting = session.activate_jobs(poll());
+    let dispatched = |thread: usize| {
+        let name = ["dispatcher", "dispatcher[thread=1]"][thread];
+        gateway.actors().into_iter().find(|actor| actor.name == name).expect(name).messages_out
+    };
+    eventually("probed", || dispatched(1 - other) >= 3).await;
+    assert!(dispatched(other) >= 1, "its own question goes out on the client's thread");
+}
+
 /// With all jobs that are asked for, or with none.
 fn answer(arrived: Arrived, has_jobs: bool) {
     let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rand::RngExt as _;
 use tokio::runtime::Handle;
@@ -34,6 +35,9 @@ use beegate_wire::swim::{Properties, Version};
 const VERSION: Version = Version::new(8, 6, 0);
 /// Membership events that wait for the topology; the driver waits when it is full.
 const EVENTS_MAX: usize = 1024;
+/// A gateway seldom has something to say to a member. It dials again rather than send heartbeats, which begin
+/// after five seconds.
+const POOLED_FOR: Duration = Duration::from_secs(4);
 /// An address outside every network (RFC 5737), to ask the system which of ours leads outwards.
 const SOMEWHERE: &str = "192.0.2.1:9";
 
@@ -147,7 +151,8 @@ pub async fn join(config: &Config, options: MemberOptions) -> Result<Joined, Sta
     };
     let tls = ClusterTls::load(&config.cluster.tls)?;
     let endpoint = Endpoint::new(&config.cluster.name, advertised, limits).secured(tls.clone());
-    let messenger = Messenger::new(endpoint.clone(), MessengerOptions::default());
+    let pooling = MessengerOptions { idle_timeout: POOLED_FOR, ..MessengerOptions::default() };
+    let messenger = Messenger::new(endpoint.clone(), pooling);
     let candidate = Candidate::new();
     let membership = candidate.membership();
     Ok(Joined { endpoint, messenger, membership, tls, candidate, listener, udp, options })
@@ -168,7 +173,8 @@ pub fn serve(
     candidate.register(&mut handlers);
     register_configuration(&mut handlers, &topology);
     let (listener, limits) = (listener.helped_by(runtimes), ServeOptions::default());
-    task::spawn_here(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
+    // These are tasks of the runtime, as connections are: to wake a local one from there takes a system call.
+    task::spawn(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
     let swim = swim_config(&config.cluster.membership, config.limits.members);
     let id = member_id(&config.cluster.member_id);
     let points: Vec<_> = options.contact_points.iter().map(Address::to_string).collect();
@@ -184,7 +190,7 @@ pub fn serve(
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
     let mut snapshots = candidate.membership().snapshots();
     let driving = candidate.run(options, messenger, udp, sender);
-    task::spawn_here(async move {
+    task::spawn(async move {
         select! {
             () = driving => log::error!("event=membership_ended"),
             () = stop.cancelled() => log::info!("event=cluster_member_leaves"),

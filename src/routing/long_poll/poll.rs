@@ -96,7 +96,7 @@ mod tests {
 
     fn poll(remaining: i32, asked_for: i32, asks: u32, todo: u16) -> Poll {
         Poll {
-            queue: QueueKey { job_type: "".into(), tenant_ids: [].into() },
+            queue: QueueKey::new("", &[]),
             terms: 0,
             wait: Wait::Never,
             remaining,

@@ -1,6 +1,7 @@
 //! What is known about the jobs of one type.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use super::parked::Parked;
@@ -15,10 +16,20 @@ const MAX_WIDTH: u32 = 64;
 /// Jobs that can be asked for together. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QueueKey {
-    /// Job type. First, so that all queues of a type are neighbours.
-    pub job_type: Arc<str>,
-    /// Tenants the jobs may belong to.
-    pub tenant_ids: Arc<[String]>,
+    /// Of the job type. First, so that a search need not read the names that it passes.
+    hash: u64,
+    /// Before the tenants, so that all queues of a type are neighbours.
+    pub(super) job_type: Arc<str>,
+    pub(super) tenant_ids: Arc<[String]>,
+}
+
+impl QueueKey {
+    /// For jobs of this type that belong to one of these tenants.
+    #[must_use]
+    pub fn new(job_type: &str, tenant_ids: &[String]) -> Self {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(job_type);
+        Self { hash, job_type: job_type.into(), tenant_ids: tenant_ids.into() }
+    }
 }
 
 /// The time, and how long emptiness is believed.

@@ -377,7 +377,7 @@ impl LongPolls {
         now: Millis,
         out: &mut Vec<Output>,
     ) {
-        let first = QueueKey { job_type: job_type.into(), tenant_ids: [].into() };
+        let first = QueueKey::new(job_type, &[]);
         let keys: Vec<QueueKey> = self
             .queues
             .range(first..)

@@ -5,7 +5,7 @@ use super::*;
 pub(super) const NEVER: Millis = Millis(i64::MAX / 4);
 
 fn queue(job_type: &str) -> QueueKey {
-    QueueKey { job_type: job_type.into(), tenant_ids: ["<default>".to_owned()].into() }
+    QueueKey::new(job_type, &["<default>".to_owned()])
 }
 
 fn poll(max_jobs: i32, wait: Wait) -> NewPoll {

@@ -149,10 +149,8 @@ impl World {
             _ => rng.random_range(1..4),
         };
         let tenants = TENANTS[rng.random_range(0..TENANTS.len())];
-        let queue = QueueKey {
-            job_type: TYPES[any_type(rng)].into(),
-            tenant_ids: tenants.iter().map(|&tenant| tenant.to_owned()).collect(),
-        };
+        let tenants: Vec<_> = tenants.iter().map(|&tenant| tenant.to_owned()).collect();
+        let queue = QueueKey::new(TYPES[any_type(rng)], &tenants);
         // Two frontends, or two kinds of worker: only equal ones may get each other's jobs.
         let terms = u64::from(rng.random_ratio(1, 4));
         let new = NewPoll { queue: queue.clone(), terms, max_jobs, wait };
