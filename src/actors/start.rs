@@ -192,7 +192,7 @@ struct Around {
 impl Around {
     fn data_path(&self, shared: Shared, submitter: Submitter, jobs: Jobs) -> DataPath {
         let (messenger, fleet) = (self.messenger.clone(), self.fleet.clone());
-        let creations = idempotency::start(&shared, submitter.clone(), messenger, fleet);
+        let creations = idempotency::start(&shared, &submitter, messenger, fleet);
         DataPath { shared, submitter, creations, jobs }
     }
 }

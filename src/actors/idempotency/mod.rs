@@ -7,22 +7,25 @@
 //! Invariant: what waits here is bounded by the permits of those who wait. The rules are in
 //! [`routing::idempotency`](beegate_routing::idempotency). Keys live as long as this actor: a restart
 //! forgets them.
+//!
+//! Where there is room for many keys, they are spread over several actors, each on a data thread of its own.
 
+mod gauges;
 mod peers;
 mod proof;
 mod relay;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use actix::{Actor, Context, Handler, Supervised};
 use bytes::Bytes;
+use gauges::{Gauges, Totals};
 use peers::{Changes, Peers};
 use proof::{Proof, Question};
 use relay::{Asked, encode_answer};
-use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
 use crate::admission::Permits;
@@ -31,12 +34,12 @@ use crate::cell::Observe;
 use crate::fleet::FleetDoor;
 use crate::mailbox::{Mail, Mailbox};
 use crate::shared::Shared;
+use crate::spawner::of_thread;
 use crate::submitter::Submitter;
 use crate::ticket::{CommandResult, ReplyTo};
 use crate::{IDEMPOTENCY, supervise};
 use beegate_config as config;
 use beegate_error::GatewayError;
-use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{Command, Millis};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_routing::idempotency::{Attempts, Begun, Bounds, Fingerprint, IdempotencyKey};
@@ -47,47 +50,70 @@ use beegate_wire::Address;
 pub const KIND: &str = "idempotency";
 /// So long after the time of an outcome it is forgotten if no other key comes; others go with it.
 const SWEEP_AFTER: Millis = Millis(1_000);
+/// Keys, and bytes of answers, that each of several actors has room for at least.
+const SHARD_KEYS: usize = 100_000;
+const SHARD_BYTES: usize = 16 << 20;
 
 /// Where creations with a key go in. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Idempotency {
-    mailbox: Mailbox<Creations>,
+    shards: Arc<[Shard]>,
     shared: Shared,
     peers: Peers,
+}
+
+/// One of the actors.
+#[derive(Debug)]
+struct Shard {
+    mailbox: Mailbox<Creations>,
     gauges: Arc<Gauges>,
 }
 
-/// Starts the actor.
+/// Starts the actors.
 #[must_use]
 pub fn start(
     shared: &Shared,
-    submitter: Submitter,
+    submitter: &Submitter,
     messenger: Messenger,
     fleet: FleetDoor,
 ) -> Idempotency {
     let peers = Peers::new(shared.clone(), messenger, fleet);
-    let gauges = Arc::new(Gauges::default());
-    shared.measure(Arc::<Gauges>::clone(&gauges));
-    let cell = shared.register(KIND, &[], Arc::<Gauges>::clone(&gauges));
-    let supervision = shared.supervision(IDEMPOTENCY);
-    let (own, theirs, counts) = (shared.clone(), peers.clone(), Arc::clone(&gauges));
-    let mailbox = supervise::start(shared.spawner().first(), cell, supervision, move |mailbox| {
-        Creations::new(IdempotencyParts {
-            mailbox,
-            shared: own,
-            submitter,
-            gauges: counts,
-            peers: theirs,
-        })
-    });
-    let follower = mailbox.clone();
-    shared.on_config(move |config| follower.send(Reconfigured(bounds(&config.idempotency))));
-    Idempotency { mailbox, shared: shared.clone(), peers, gauges }
+    let Bounds { keys, bytes, .. } = share(&shared.config().idempotency, 1);
+    let count =
+        (keys / SHARD_KEYS).min(bytes / SHARD_BYTES).clamp(1, shared.spawner().data_threads());
+    let totals = Arc::new(Totals((0..count).map(|_| Arc::default()).collect()));
+    shared.measure(totals.clone());
+    let start = |(thread, gauges): (usize, Arc<Gauges>)| {
+        let shown: Arc<dyn Observe> = if thread == 0 { totals.clone() } else { Arc::new(()) };
+        let cell = shared.register(KIND, &of_thread(thread), shown);
+        let (place, supervision) = (shared.spawner().nth(thread), shared.supervision(IDEMPOTENCY));
+        let (own, submitter, peers, counts) =
+            (shared.clone(), submitter.clone(), peers.clone(), gauges.clone());
+        let mailbox = supervise::start(place, cell, supervision, move |mailbox| {
+            Creations::new(IdempotencyParts {
+                thread,
+                shards: count,
+                mailbox,
+                shared: own,
+                submitter,
+                gauges: counts,
+                peers,
+            })
+        });
+        let follower = mailbox.clone();
+        shared.on_config(move |config| {
+            follower.send(Reconfigured(share(&config.idempotency, count)))
+        });
+        Shard { mailbox, gauges }
+    };
+    let shards = totals.0.iter().cloned().enumerate().map(start).collect();
+    Idempotency { shards, shared: shared.clone(), peers }
 }
 
-fn bounds(config: &config::Idempotency) -> Bounds {
+/// The bounds of one among so many actors.
+fn share(config: &config::Idempotency, shards: usize) -> Bounds {
     let ttl = i64::try_from(config.ttl.as_millis()).unwrap_or(i64::MAX);
-    Bounds { ttl: Millis(ttl), keys: config.keys, bytes: config.bytes }
+    Bounds { ttl: Millis(ttl), keys: config.keys / shards, bytes: config.bytes / shards }
 }
 
 impl Idempotency {
@@ -103,9 +129,10 @@ impl Idempotency {
                 }
                 let back = this.way_back(&message, responder);
                 match Asked::decode(&message.payload) {
-                    Ok(asked) => {
-                        this.mailbox.send(Create { asked, waiter: Waiter::There(Box::new(back)) })
-                    }
+                    Ok(asked) => this
+                        .shard(&asked.key)
+                        .mailbox
+                        .send(Create { asked, waiter: Waiter::There(Box::new(back)) }),
                     Err(error) => back.responder.error(format!("the creation {error}")),
                 }
             },
@@ -119,7 +146,7 @@ impl Idempotency {
                 }
                 let back = this.way_back(&message, responder);
                 match Asked::decode(&message.payload) {
-                    Ok(Asked { key, .. }) => this.mailbox.send(Recall { key, back }),
+                    Ok(Asked { key, .. }) => this.shard(&key).mailbox.send(Recall { key, back }),
                     Err(error) => back.responder.error(format!("the question {error}")),
                 }
             },
@@ -145,6 +172,12 @@ impl Idempotency {
             log::warn!("event=stranger_refused subject={subject} sender={sender} cause=\"{why}\"");
         }
         proven.is_ok()
+    }
+
+    /// The actor that keeps a key. Keys are digests, so they spread evenly.
+    fn shard(&self, key: &IdempotencyKey) -> &Shard {
+        let [high, low, ..] = *key.bytes();
+        &self.shards[usize::from(u16::from_be_bytes([high, low])) % self.shards.len()]
     }
 
     fn way_back(&self, message: &Message, responder: Responder) -> WayBack {
@@ -182,16 +215,16 @@ impl Idempotency {
         timeout: Duration,
     ) -> CommandResult {
         let fingerprint = Fingerprint::of(&command);
-        let before_us = self.peers.before_us(&key);
+        let (before_us, shard) = (self.peers.before_us(&key), self.shard(&key));
         let asked = Asked { key, fingerprint, command: Some(command) };
         for keeper in before_us {
             if let Some(answer) = self.peers.create(&keeper, &asked, timeout).await {
-                self.gauges.relayed.fetch_add(1, Relaxed);
+                shard.gauges.relayed.fetch_add(1, Relaxed);
                 return answer;
             }
         }
         let (waiter, answer) = oneshot::channel();
-        self.mailbox.send(Create { asked, waiter: Waiter::Here(waiter) });
+        shard.mailbox.send(Create { asked, waiter: Waiter::Here(waiter) });
         match tokio::time::timeout(timeout, answer).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(_)) => Err(GatewayError::ActorRestarted { actor: KIND, partition: None }),
@@ -270,6 +303,9 @@ impl Waiter {
 
 #[derive(Clone)]
 struct IdempotencyParts {
+    /// The data thread that it runs on, and how many actors there are.
+    thread: usize,
+    shards: usize,
     mailbox: Mailbox<Creations>,
     shared: Shared,
     submitter: Submitter,
@@ -287,66 +323,9 @@ struct Creations {
     alarm: Alarm,
 }
 
-#[derive(Debug, Default)]
-struct Gauges {
-    keys: AtomicUsize,
-    bytes: AtomicUsize,
-    evicted: AtomicU64,
-    ran: AtomicU64,
-    waited: AtomicU64,
-    repeated: AtomicU64,
-    refused: AtomicU64,
-    relayed: AtomicU64,
-    recalled: AtomicU64,
-}
-
-impl Observe for Gauges {
-    fn observe(&self) -> Value {
-        let read = |counter: &AtomicU64| counter.load(Relaxed);
-        json!({
-            "keys": self.keys.load(Relaxed),
-            "answer_bytes": self.bytes.load(Relaxed),
-            "evicted": read(&self.evicted),
-            "ran": read(&self.ran),
-            "waited": read(&self.waited),
-            "answered_again": read(&self.repeated),
-            "refused": read(&self.refused),
-            "sent_to_their_keeper": read(&self.relayed),
-            "known_elsewhere": read(&self.recalled),
-        })
-    }
-}
-
-impl Source for Gauges {
-    fn expose(&self, out: &mut Exposition) {
-        const CREATIONS: &str = "beegate_idempotent_creations_total";
-        const KEYS: &str = "beegate_idempotency_keys";
-        const BYTES: &str = "beegate_idempotency_bytes";
-        const EVICTED: &str = "beegate_idempotency_evicted_total";
-        let help = "Creations with an idempotency key, by what became of them.";
-        out.family(CREATIONS, Kind::Counter, help);
-        for (outcome, count) in [
-            ("ran", &self.ran),
-            ("waited", &self.waited),
-            ("answered-again", &self.repeated),
-            ("refused", &self.refused),
-            ("relayed", &self.relayed),
-        ] {
-            out.sample(CREATIONS, &[("outcome", outcome)], count.load(Relaxed));
-        }
-        out.family(KEYS, Kind::Gauge, "Idempotency keys that are remembered.");
-        out.sample(KEYS, &[], self.keys.load(Relaxed) as u64);
-        out.family(BYTES, Kind::Gauge, "Bytes of answers that are remembered for their keys.");
-        out.sample(BYTES, &[], self.bytes.load(Relaxed) as u64);
-        let help = "Idempotency keys that were forgotten before their time, for want of room.";
-        out.family(EVICTED, Kind::Counter, help);
-        out.sample(EVICTED, &[], self.evicted.load(Relaxed));
-    }
-}
-
 impl Creations {
     fn new(parts: IdempotencyParts) -> Self {
-        let attempts = Attempts::new(bounds(&parts.shared.config().idempotency));
+        let attempts = Attempts::new(parts.bounds());
         let changes = Changes::new(parts.shared.clock().now());
         Self { parts, attempts, changes, asking: BTreeSet::new(), alarm: Alarm::default() }
     }
@@ -358,7 +337,7 @@ impl Creations {
     /// Begins the first attempt with a key, unless another gateway knows the key.
     fn first(&mut self, asked: Asked) {
         let Asked { key, command: Some(command), .. } = &asked else { return };
-        let ttl = bounds(&self.parts.shared.config().idempotency).ttl;
+        let ttl = self.parts.bounds().ttl;
         let others = self.changes.ask(&self.parts.peers, ttl, self.now());
         if others.is_empty() {
             return self.run(*key, command.clone());
@@ -370,14 +349,14 @@ impl Creations {
 
     /// Runs an attempt for longer than its client waits: a late answer is worth knowing.
     fn run(&self, key: IdempotencyKey, mut command: Command) {
-        let IdempotencyParts { shared, mailbox, submitter, .. } = &self.parts;
+        let IdempotencyParts { thread, shared, mailbox, submitter, .. } = &self.parts;
         let config = shared.config();
         let timeout = command.timeout.unwrap_or(config.cluster.request_timeout);
         command.timeout = Some(timeout.saturating_add(config.idempotency.patience));
         mailbox.cell().sent();
         let mailbox = mailbox.clone();
         let ended = move |answer| mailbox.send(Ended { key, answer });
-        submitter.submit(command, ReplyTo::Callback(Box::new(ended)));
+        submitter.submit_on(*thread, command, ReplyTo::Callback(Box::new(ended)));
     }
 
     /// Keys whose time is over must not stay because no other comes.
@@ -396,13 +375,17 @@ impl Creations {
 
     fn publish(&self) {
         let gauges = &self.parts.gauges;
-        gauges.keys.store(self.attempts.len(), Relaxed);
-        gauges.bytes.store(self.attempts.bytes(), Relaxed);
+        gauges.keys.store(self.attempts.len() as u64, Relaxed);
+        gauges.bytes.store(self.attempts.bytes() as u64, Relaxed);
         gauges.evicted.store(self.attempts.evicted(), Relaxed);
     }
 }
 
 impl IdempotencyParts {
+    fn bounds(&self) -> Bounds {
+        share(&self.shared.config().idempotency, self.shards)
+    }
+
     /// Asks the others whether they know the key, and if so, for the answer.
     async fn ask(self, others: Vec<Address>, asked: Asked) {
         let Asked { key, command: Some(command), .. } = &asked else { return };

@@ -66,6 +66,33 @@ async fn attempts_with_the_same_key_are_one() {
 }
 
 #[tokio::test]
+async fn keys_are_spread_over_the_threads_as_far_as_there_is_room_for_each() {
+    for (room, actors) in [(1, 1), (3, 3), (9, 4)] {
+        let (broker, mut config) = (FakeBroker::start(&[1]).await, enabled());
+        config.threads.data = 4;
+        config.idempotency.keys *= room;
+        config.idempotency.bytes *= room;
+        let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+        let session = session(&gateway);
+        for number in (0..40).chain(0..40) {
+            let key = format!("order-{number}");
+            session.execute_once(key.as_bytes(), None, creation(), None).await.0.expect("created");
+        }
+        let sent = |kind: &str| {
+            let all = gateway.actors_of(|other| other == kind);
+            all.iter().map(|actor| actor.messages_out).filter(|&sent| sent > 0).collect::<Vec<_>>()
+        };
+        assert_eq!((sent("idempotency").len(), sent("dispatcher").len()), (actors, actors));
+        assert_eq!(sent("dispatcher").iter().sum::<u64>(), 40, "each runs once");
+        let first = gateway.actors().into_iter().find(|actor| actor.name == "idempotency").unwrap();
+        assert_eq!(
+            (&first.observed["keys"], &first.observed["answered_again"]),
+            (&40.into(), &40.into())
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_key_is_forgotten_though_no_other_comes() {
     let (broker, mut config) = (FakeBroker::start(&[1]).await, enabled());
     config.idempotency.ttl = Duration::from_millis(10);
