@@ -21,7 +21,7 @@ type Next = Box<Result<JobDelivery, GatewayError>>;
 pub type DeliveryReceiver = mpsc::UnboundedReceiver<Next>;
 
 /// The other end. Only jobs count against its room, so an error always gets through.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct DeliverySender {
     // Not tokio's, of which an empty one takes most of a kilobyte.
     queue: mpsc::UnboundedSender<Next>,
@@ -34,6 +34,21 @@ impl DeliverySender {
     pub fn channel(room: usize) -> (Self, DeliveryReceiver) {
         let (queue, receiver) = mpsc::unbounded();
         (Self { queue, room }, receiver)
+    }
+
+    /// Sends jobs. Jobs that the client cannot get are given back by dropping them.
+    pub fn send(&self, delivery: JobDelivery) {
+        // Actors send no more than the channel holds before jobs are taken, so only a client that
+        // went away refuses.
+        if self.queue.len() < self.room {
+            drop(self.queue.unbounded_send(Box::new(Ok(delivery))));
+        }
+    }
+
+    /// Whether the call goes on, and the client has fetched all that was sent.
+    #[must_use]
+    pub fn is_drained(&self) -> bool {
+        !self.queue.is_closed() && self.queue.is_empty()
     }
 
     /// Tells why the call ends.
@@ -60,14 +75,15 @@ impl JobCaller {
         Self { deliveries, holder, owes_end: true }
     }
 
-    /// Sends jobs. Jobs that the client cannot get are given back by dropping them.
+    /// See [`DeliverySender::send`].
     pub fn send(&self, delivery: JobDelivery) {
-        // Actors send no more than the channel holds before jobs are taken, so only a client that
-        // went away refuses.
-        let DeliverySender { queue, room } = &self.deliveries;
-        if queue.len() < *room {
-            drop(queue.unbounded_send(Box::new(Ok(delivery))));
-        }
+        self.deliveries.send(delivery);
+    }
+
+    /// A second way to the client. It is closed when the call ends.
+    #[must_use]
+    pub fn sender(&self) -> DeliverySender {
+        self.deliveries.clone()
     }
 
     /// How many deliveries it takes before the client takes the first.
@@ -112,6 +128,7 @@ impl Drop for JobCaller {
             let restarted = GatewayError::ActorRestarted { actor: self.holder, partition: None };
             self.deliveries.fail(restarted);
         }
+        self.deliveries.queue.close_channel();
     }
 }
 

@@ -7,6 +7,8 @@
 //! the job is in a delivery that gives it back if the client goes away.
 
 mod brokers;
+mod bypass;
+mod delivery;
 mod messages;
 mod names;
 mod shards;
@@ -22,20 +24,21 @@ use bytes::Bytes;
 use rand::RngExt as _;
 use uuid::Uuid;
 
-use messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure};
+use bypass::{Bypass, CROWD, Slot};
+use delivery::{Pushed, delivery};
+use messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure, gone};
 use names::fresh_id;
 pub use names::is_of_group;
 pub use shards::Shards;
 
 use super::activation::{GiveBack, NOT_SENT, Owed, Why};
 use super::alarm::Alarm;
-use super::delivery::{ActivatedJob, Delivered, JobDelivery};
 use super::job_caller::{CallerLeft, JobCaller};
 use super::mailbox::{Mail, Mailbox};
 use super::shared::{BrokerEvent, Retire, Shared};
 use super::usage;
 use beegate_error::GatewayError;
-use beegate_model::{BrokerId, Key, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
+use beegate_model::{BrokerId, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
 use beegate_net::{Messenger, Responder};
 use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed, Window};
 use beegate_runtime::chance;
@@ -66,16 +69,6 @@ pub struct Open {
     pub stream: StreamJobs,
     /// Who gets them. The stream is over when the client went away.
     pub caller: JobCaller,
-}
-
-/// A broker pushes a job.
-#[derive(Debug)]
-struct Pushed {
-    stream: Uuid,
-    job: JobPush,
-    /// Its size as it came.
-    bytes: usize,
-    responder: Responder,
 }
 
 /// A broker forgot our streams and asks for them.
@@ -123,6 +116,7 @@ struct JobStreamParts {
     messenger: Messenger,
     give_back: GiveBack,
     observed: Published,
+    bypass: Arc<Bypass>,
     lives: Arc<AtomicU64>,
     /// Clients of all actors.
     open: Arc<AtomicU64>,
@@ -142,6 +136,9 @@ pub struct JobStreamActor {
     parts: JobStreamParts,
     streams: JobStreams,
     clients: BTreeMap<ClientId, JobCaller>,
+    /// Of some clients, see [`bypass`].
+    slots: BTreeMap<ClientId, Arc<Slot>>,
+    slots_stale: bool,
     /// One for each client, among those of all actors.
     counted: Vec<usage::Open>,
     /// Jobs that wait for a client. Their brokers are told when they waited in vain.
@@ -177,6 +174,8 @@ impl JobStreamActor {
             parts,
             streams: JobStreams::with_ids_from(life << IDS_PER_LIFE).sharing(waiting_bytes),
             clients: BTreeMap::new(),
+            slots: BTreeMap::new(),
+            slots_stale: true,
             counted: Vec::new(),
             waiting: BTreeMap::new(),
             responders: BTreeMap::new(),
@@ -232,6 +231,7 @@ impl JobStreamActor {
             &mut out,
         );
         self.clients.insert(client, open.caller);
+        self.slots_stale = true;
         out
     }
 
@@ -315,20 +315,9 @@ impl JobStreamActor {
     }
 
     fn deliver(&self, client: ClientId, push: PushId, job: JobPush) {
-        let job = ActivatedJob { key: Key(job.key), record: job.record };
-        let owed = Owed::from(&job);
-        let on_unconfirmed = self.parts.give_back.on_unconfirmed([owed.clone()].into());
         let mailbox = self.parts.mailbox.clone();
-        let settle = move |delivered| {
-            let taken = match delivered {
-                Delivered::All => true,
-                Delivered::Except { returned, .. } => returned.is_empty(),
-                Delivered::Nothing => false,
-            };
-            mailbox.send(Settled { push, client, taken, owed });
-        };
-        let delivery =
-            JobDelivery::new(vec![job], Box::new(settle)).with_on_unconfirmed(on_unconfirmed);
+        let settle = move |taken, owed| mailbox.send(Settled { push, client, taken, owed });
+        let delivery = delivery(job, &self.parts.give_back, settle);
         match self.clients.get(&client) {
             Some(caller) => caller.send(delivery),
             None => drop(delivery),
@@ -341,10 +330,7 @@ impl JobStreamActor {
         let broker_waits = self.streams.settled(push, taken, self.now(), &mut out);
         if !taken {
             match self.responders.remove(&push).filter(|_| broker_waits) {
-                Some(responder) => {
-                    let text = "the client went away".to_owned();
-                    responder.reply(failure(StreamErrorCode::Exhausted, text, 1));
-                }
+                Some(responder) => responder.reply(gone()),
                 None => self.parts.give_back.jobs(Why::NotSent, [owed], NOT_SENT),
             }
             if self.clients.get(&client).is_some_and(JobCaller::is_gone) {
@@ -356,8 +342,31 @@ impl JobStreamActor {
 
     fn close(&mut self, client: ClientId, out: &mut Vec<Effect>) {
         self.clients.remove(&client);
+        self.slots_stale = true;
         self.counted.truncate(self.clients.len());
         self.streams.close(client, out);
+    }
+
+    /// Publishes the slots anew, if clients came or went or still lack theirs.
+    fn renew_slots(&mut self) {
+        // With one cluster thread the actor runs where pushes are read.
+        if !std::mem::take(&mut self.slots_stale)
+            || self.parts.shared.spawner().cluster().len() == 1
+        {
+            return;
+        }
+        self.slots.retain(|client, _| self.clients.contains_key(client));
+        let mut slots = Vec::new();
+        for (stream, client) in self.streams.clients_among(CROWD).collect::<Vec<_>>() {
+            match self.streams.set_aside(client).zip(self.clients.get(&client)) {
+                Some((bytes, caller)) => {
+                    let new = || Arc::new(Slot::new(caller.sender(), bytes, &self.parts.give_back));
+                    slots.push((stream, Arc::clone(self.slots.entry(client).or_insert_with(new))));
+                }
+                None => self.slots_stale = true,
+            }
+        }
+        self.parts.bypass.publish(slots);
     }
 
     /// Performs what follows an input that may have changed registrations.
@@ -408,7 +417,7 @@ impl JobStreamActor {
             if let Some(caller) = self.clients.remove(&client) {
                 caller.complete();
             }
-            self.streams.close(client, out);
+            self.close(client, out);
         }
     }
 }

@@ -1,17 +1,20 @@
 //! The job stream actors, one on each cluster thread.
 //!
-//! All streams of a job type meet in one actor, because their clients take turns. The first actor also follows
-//! the brokers, and tells the others when one is ready for their streams.
+//! All streams of a job type meet in one actor, because their clients take turns. For the exception see
+//! [`bypass`](super::bypass). The first actor also follows the brokers, and tells the others when one is ready for
+//! their streams.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 
+use super::bypass::Bypass;
+use super::delivery::Pushed;
 use super::messages::failure;
 use super::names::shard_of;
 use super::shown::Totals;
-use super::{JobStreamActor, JobStreamParts, KIND, Published, Pushed};
+use super::{JobStreamActor, JobStreamParts, KIND, Published};
 use crate::activation::GiveBack;
 use crate::cell::Observe;
 use crate::mailbox::Mailbox;
@@ -28,6 +31,8 @@ use beegate_wire::sbe::stream::PushStreamRequest;
 #[derive(Clone, Debug)]
 pub struct Shards {
     actors: Arc<[Mailbox<JobStreamActor>]>,
+    /// One for each actor.
+    bypasses: Arc<[Arc<Bypass>]>,
     open: Arc<AtomicU64>,
 }
 
@@ -37,6 +42,7 @@ impl Shards {
     pub fn start(shared: &Shared, messenger: &Messenger, give_back: &GiveBack) -> Self {
         let places = shared.spawner().cluster();
         let published: Vec<Published> = places.iter().map(|_| Arc::default()).collect();
+        let bypasses: Vec<Arc<Bypass>> = places.iter().map(|_| Arc::default()).collect();
         let (open, waiting_bytes) = (Arc::default(), Arc::default());
         let start = |shard: usize, followers, shown: Arc<dyn Observe>| {
             let cell = shared.register(KIND, &of_thread(shard), shown);
@@ -44,7 +50,8 @@ impl Shards {
             let (shared, messenger, give_back) =
                 (shared.clone(), messenger.clone(), give_back.apart());
             let (observed, open) = (Arc::clone(&published[shard]), Arc::clone(&open));
-            let waiting_bytes = Arc::clone(&waiting_bytes);
+            let (waiting_bytes, bypass) =
+                (Arc::clone(&waiting_bytes), Arc::clone(&bypasses[shard]));
             supervise::start(&places[shard], cell, supervision, move |mailbox| {
                 let lives = Arc::default();
                 JobStreamActor::new(JobStreamParts {
@@ -55,6 +62,7 @@ impl Shards {
                     messenger,
                     give_back,
                     observed,
+                    bypass,
                     lives,
                     open,
                     waiting_bytes,
@@ -63,10 +71,10 @@ impl Shards {
         };
         let mut actors: Vec<_> =
             (1..places.len()).map(|shard| start(shard, Vec::new(), Arc::new(()))).collect();
-        let first = start(0, actors.clone(), Arc::new(Totals(published.clone())));
+        let first = start(0, actors.clone(), Arc::new(Totals(published.clone(), bypasses.clone())));
         actors.insert(0, first.clone());
         shared.on_broker(move |event| first.send(event.clone()));
-        Self { actors: actors.into(), open }
+        Self { actors: actors.into(), bypasses: bypasses.into(), open }
     }
 
     /// The actor that has the streams of this job type.
@@ -75,7 +83,7 @@ impl Shards {
         by_name(&self.actors, job_type)
     }
 
-    /// Reads a push, on the thread of its connection, and brings it to the actor that has its stream.
+    /// Reads a push, on the thread of its connection, and brings it to a client or to the actor that has its stream.
     pub fn push(&self, payload: &Bytes, responder: Responder) {
         let PushStreamRequest { id: stream, payload } = match PushStreamRequest::decode(payload) {
             Ok(request) => request,
@@ -83,8 +91,11 @@ impl Shards {
         };
         match JobPush::from_bytes(&payload) {
             Ok(job) => {
-                let actor = &self.actors[shard_of(stream) % self.actors.len()];
-                actor.send(Pushed { stream, job, bytes: payload.len(), responder });
+                let shard = shard_of(stream) % self.actors.len();
+                let pushed = Pushed { stream, job, bytes: payload.len(), responder };
+                if let Some(pushed) = self.bypasses[shard].offer(pushed) {
+                    self.actors[shard].send(pushed);
+                }
             }
             Err(error) => {
                 let text = format!("unreadable job: {error}");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
+use super::bypass::Bypass;
 use super::{JobStreamActor, Published};
 use crate::cell::Observe;
 use beegate_model::{MemberId, Millis};
@@ -18,7 +19,7 @@ const REMINDER: Millis = Millis(60_000);
 const SHOW_INTERVAL: Millis = Millis(100);
 
 /// The sums over all actors. The first one shows them.
-pub(super) struct Totals(pub Vec<Published>);
+pub(super) struct Totals(pub Vec<Published>, pub Vec<Arc<Bypass>>);
 
 impl Observe for Totals {
     fn observe(&self) -> Value {
@@ -29,15 +30,19 @@ impl Observe for Totals {
             "brokers": counts("brokers").max().unwrap_or(0),
             "shown": streams.take(SHOWN).collect::<Vec<_>>(),
         });
-        for name in ["streams", "clients", "pushed", "accepted", "refused", "refused_unknown"] {
+        for name in ["streams", "clients", "refused", "refused_unknown"] {
             totals[name] = counts(name).sum::<u64>().into();
         }
+        let (pushed, accepted): (Vec<_>, Vec<_>) = self.1.iter().map(|one| one.counts()).unzip();
+        totals["bypassed"] = pushed.iter().sum::<u64>().into();
+        totals["pushed"] = counts("pushed").chain(pushed).sum::<u64>().into();
+        totals["accepted"] = counts("accepted").chain(accepted).sum::<u64>().into();
         totals
     }
 }
 
 impl JobStreamActor {
-    /// Publishes what the admin endpoint shows, unless that was done a moment ago.
+    /// Publishes what the admin endpoint shows and the slots, unless that was done a moment ago.
     pub(super) fn show(&mut self) {
         let now = self.now();
         if !self.stale || now < self.shown + SHOW_INTERVAL {
@@ -45,6 +50,7 @@ impl JobStreamActor {
         }
         (self.shown, self.stale) = (now, false);
         self.warn_of_lonely(now);
+        self.renew_slots();
         let streams = self.streams.registrations().take(SHOWN).map(|(id, shape, clients, told)| {
             json!({
                 "id": id.to_string(), "type": shape.job_type, "worker": shape.worker,

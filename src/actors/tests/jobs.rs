@@ -7,18 +7,18 @@ use tokio_util::sync::CancellationToken;
 
 use super::broker::{endpoint, view};
 use super::*;
-use crate::gateway::JobDeliveries;
+use crate::gateway::{JobDeliveries, JobDelivery};
 use crate::test_panic::Panic;
 use beegate_model::{ActorState, StreamErrorCode, StreamJobs};
 use beegate_net::{
     Handlers, Listener, Message as Inbound, Messenger, MessengerOptions, Responder, ServeOptions,
 };
 use beegate_wire::record::{JobPush, JobRecord, JobStreamMetadata, Record as _};
-use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::{
     AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
     RemoveStreamRequest, StreamError,
 };
+use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 
 fn encoded(message: &impl beegate_wire::sbe::Message) -> Bytes {
     let mut out = BytesMut::new();
@@ -40,6 +40,8 @@ async fn serve(handlers: Handlers) -> (Address, CancellationToken) {
 struct Stage {
     added: Arc<Mutex<Vec<AddStreamRequest>>>,
     removed: Arc<Mutex<Vec<RemoveStreamRequest>>>,
+    /// Keys of the jobs.
+    given_back: tokio::sync::mpsc::UnboundedReceiver<i64>,
     session: SessionHandle,
     gateway_address: Address,
     messenger: Messenger,
@@ -49,10 +51,12 @@ struct Stage {
 }
 
 async fn stage() -> Stage {
-    stage_with(config()).await
+    let mut config = config();
+    config.limits.pushed_jobs = 1;
+    stage_with(config).await
 }
 
-async fn stage_with(mut config: Config) -> Stage {
+async fn stage_with(config: Config) -> Stage {
     let (added, removed) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Vec::new())));
     let mut handlers = Handlers::new();
     let notes = Arc::clone(&added);
@@ -70,8 +74,11 @@ async fn stage_with(mut config: Config) -> Stage {
         notes.lock().unwrap().clear();
         responder.reply(Bytes::new());
     });
+    let (commands, given_back) = tokio::sync::mpsc::unbounded_channel();
+    handlers.on("command-api-1", move |message: Inbound, _: Responder| {
+        commands.send(ExecuteCommandRequest::decode(&message.payload).unwrap().key).unwrap();
+    });
     let (broker, stop_broker) = serve(handlers).await;
-    config.limits.pushed_jobs = 1;
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker)]));
     let mut handlers = Handlers::new();
     shutdown.jobs().register(&mut handlers);
@@ -79,6 +86,7 @@ async fn stage_with(mut config: Config) -> Stage {
     Stage {
         added,
         removed,
+        given_back,
         session: session(&gateway),
         gateway_address,
         messenger: Messenger::new(endpoint(broker), MessengerOptions::default()),
@@ -301,4 +309,99 @@ async fn brokers_know_the_streams_of_all_actors_after_any_one_panicked() {
         tokio::time::timeout(Duration::from_secs(20), known).await.unwrap();
         stage.push_to_each(&mut streams).await;
     }
+}
+
+/// A stream of sixteen clients with room for two jobs each, on a gateway with two cluster threads.
+struct Crowd {
+    stage: Stage,
+    stream: uuid::Uuid,
+    clients: Vec<JobDeliveries>,
+}
+
+impl Crowd {
+    async fn gather() -> Self {
+        let mut config = config();
+        (config.threads.data, config.limits.pushed_jobs) = (8, 2);
+        let stage = stage_with(config).await;
+        let clients = (0..16).map(|_| stage.open("w")).collect();
+        eventually("added", || stage.added.lock().unwrap().len() == 1).await;
+        let stream = stage.added.lock().unwrap()[0].id;
+        let crowd = Self { stage, stream, clients };
+        eventually("shown", || crowd.shown("clients") == 16).await;
+        crowd
+    }
+
+    fn shown(&self, name: &str) -> serde_json::Value {
+        self.stage.gateway.actors_of(|kind| kind == "job-streams")[0].observed[name].clone()
+    }
+
+    /// Pushes a job and lets `take` have it. Gives its client's number, and whether the push was accepted.
+    async fn push(&mut self, key: i64, take: impl FnOnce(JobDelivery)) -> (usize, bool) {
+        let arrives = async {
+            let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
+            let (delivery, client, _) = futures::future::select_all(next).await;
+            take(delivery.unwrap().unwrap());
+            client
+        };
+        let (reply, client) = tokio::join!(self.stage.push(self.stream, key), arrives);
+        (client, PushStreamResponse::decode(&reply).is_ok())
+    }
+}
+
+#[tokio::test]
+async fn the_jobs_of_many_clients_go_past_the_actor_in_turn() {
+    let mut crowd = Crowd::gather().await;
+    for turn in 0..32 {
+        assert_eq!(crowd.push(7, JobDelivery::delivered).await, (turn % 16, true));
+    }
+    assert_eq!(crowd.push(8, drop).await, (0, false), "the broker keeps what is not taken");
+    assert_eq!(["bypassed", "pushed", "accepted"].map(|name| crowd.shown(name)), [33, 33, 32]);
+
+    crowd.stage.shutdown.jobs().end();
+    for client in &mut crowd.clients {
+        assert!(tokio::time::timeout(PATIENCE, client.next()).await.expect("an end").is_none());
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_keeps_its_job_is_passed_over_and_the_job_is_ours_to_give_back() {
+    let (mut crowd, mut kept) = (Crowd::gather().await, None);
+    let Key(key) = Key::new(PartitionId(1), 7);
+    assert_eq!(
+        crowd.push(key, |job| kept = Some(job)).await,
+        (0, true),
+        "before the broker gives up"
+    );
+    for turn in 0..30 {
+        assert_eq!(crowd.push(8, JobDelivery::delivered).await, (1 + turn % 15, true));
+    }
+    drop(kept);
+    let given_back = tokio::time::timeout(PATIENCE, crowd.stage.given_back.recv()).await;
+    assert_eq!(given_back, Ok(Some(key)));
+    assert_eq!(crowd.push(9, JobDelivery::delivered).await, (0, true));
+}
+
+#[tokio::test]
+async fn many_clients_that_do_not_read_hold_their_windows_and_no_more() {
+    let Crowd { stage, stream, mut clients } = Crowd::gather().await;
+    let replies = futures::future::join_all((0..40).map(|key| stage.push(stream, key))).await;
+    assert_eq!(
+        replies.iter().filter(|reply| PushStreamResponse::decode(reply).is_ok()).count(),
+        32
+    );
+    for client in &mut clients {
+        assert_eq!(std::iter::from_fn(|| client.try_next()).collect::<Vec<_>>().len(), 2);
+    }
+}
+
+#[tokio::test]
+async fn many_clients_learn_that_their_actor_panicked() {
+    let Crowd { stage, stream, mut clients } = Crowd::gather().await;
+    stage.shutdown.jobs().streams().of("t").send(Panic);
+    for client in &mut clients {
+        assert!(matches!(client.next().await, Some(Err(GatewayError::ActorRestarted { .. }))));
+        assert!(tokio::time::timeout(PATIENCE, client.next()).await.expect("an end").is_none());
+    }
+    let reply = stage.push(stream, 7).await;
+    assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::NotFound);
 }

@@ -24,6 +24,7 @@ use std::sync::atomic::AtomicUsize;
 use uuid::Uuid;
 
 pub use state::{ClientId, Effect, JobStreams, PushId, Routed, Window};
+pub use windows::ANSWER_AFTER;
 
 use beegate_model::{Millis, StreamJobs};
 use state::{Client, Registration, Stream};
