@@ -8,7 +8,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvNtNtNtNtCsgEmfK2I1SDS_4core3num7flt2dec8strategy5grisu19format_shortest_opt*
   .text*._RNvXs7_NtNtCsgEmfK2I1SDS_4core3fmt5floatdNtB7_7Display3fmt*
   .text*._RNvXs_NvXsf_NtNtCslNYArtu3iFV_5alloc5boxed7convertINtBc_3BoxDNtNtCsgEmfK2I1SDS_4core5error5ErrorNtN*
-  .text*._RNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB5_8DurationNtNtB7_3fmt5Debug3fmt*
   .text*._RNvXsb_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_7ReadDirNtNtNtNtCsgEmfK2I1SDS_4core4iter6traits8ite*
   .text*._RNvXsc_NtNtNtCsjrHSEGnQ3l9_3std3sys2fs4unixNtB5_9DirStreamNtNtNtCsgEmfK2I1SDS_4core3ops4drop4Drop4d*
   .text*._ZN100_$LT$beegate_api..http..json..read..Variables$u20$as$u20$beegate_api..http..json..read..FromJs*
@@ -77,6 +76,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api6limits8shedding4Pool5enter*
   .text*._ZN11beegate_api9addresses9Addresses5enter*
   .text*._ZN11beegate_net8handlers9Responder4hold*
+  .text*._ZN11parking_lot9raw_mutex8RawMutex9lock_slow*
   .text*._ZN120_$LT$beegate_proto..gateway..CreateProcessInstanceRequest$u20$as$u20$beegate_api..grpc..conver*
   .text*._ZN122_$LT$beegate_wire..record..process_instance..ProcessInstanceRecord$u20$as$u20$beegate_wire..re*2834fa1607bee76a*
   .text*._ZN122_$LT$beegate_wire..record..process_instance..ProcessInstanceRecord$u20$as$u20$beegate_wire..re*7f3a8df8c9672224*
@@ -103,8 +103,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN13beegate_model8protocol9ValueType9from_wire*
   .text*._ZN13beegate_proto7gateway13activated_job17ListenerEventType13from_str_name*
   .text*._ZN14beegate_actors10activation6shards6Shards8activate*
+  .text*._ZN14beegate_actors10job_caller14DeliverySender4send*
   .text*._ZN14beegate_actors10job_caller14DeliverySender7channel*
-  .text*._ZN14beegate_actors10job_caller9JobCaller4send*
   .text*._ZN14beegate_actors10job_stream6shards6Shards4push*
   .text*._ZN14beegate_actors14job_deliveries13JobDeliveries9poll_next*
   .text*._ZN14beegate_actors4cell8Registry6remove*
@@ -149,6 +149,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN15beegate_routing11job_streams65_$LT$impl$u20$beegate_routing..job_streams..state..JobStreams$GT$*bbb50907dfd2854c*
   .text*._ZN15beegate_routing11job_streams7windows65_$LT$impl$u20$beegate_routing..job_streams..state..JobStr*
   .text*._ZN15beegate_routing8versions3fit*
+  .text*._ZN15beegate_routing9long_poll5queue8QueueKey3new*
   .text*._ZN15beegate_routing9long_poll9scheduler9LongPolls11has_backlog*
   .text*._ZN15beegate_routing9long_poll9scheduler9LongPolls5taken*
   .text*._ZN15beegate_routing9long_poll9scheduler9LongPolls6arrive*
@@ -158,10 +159,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN161_$LT$beegate_actors..leader..LeaderConnection$u20$as$u20$actix..handler..Handler$LT$beegate_ac*
   .text*._ZN163_$LT$beegate_actors..dispatcher..Dispatcher$u20$as$u20$actix..handler..Handler$LT$beegate_acto*
   .text*._ZN163_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
-  .text*._ZN165_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
   .text*._ZN166_$LT$beegate_actors..activation..JobActivation$u20$as$u20$actix..handler..Handler$LT$beegate_a*
   .text*._ZN167_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
   .text*._ZN168_$LT$beegate_actors..topology..Topology$u20$as$u20$actix..handler..Handler$LT$beegate_actors..*
+  .text*._ZN175_$LT$beegate_actors..job_stream..JobStreamActor$u20$as$u20$actix..handler..Handler$LT$beegate_*
   .text*._ZN2h25codec11framed_read12FrameDecoder3new*
   .text*._ZN2h25codec11framed_read12FrameDecoder6decode*
   .text*._ZN2h25frame7headers7Headers6encode*
@@ -222,6 +223,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*2c3babce2a9ed662*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*370a12cfde4c4552*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*4ede56b1c7c545e6*
+  .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*6aaafa5ea04a885f*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*7ae97e1b01977275*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*8dbdba3a656005e0*
   .text*._ZN5alloc4sync16Arc$LT$T$C$A$GT$9drop_slow*95fd4577335d1b78*
@@ -267,7 +269,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$10ignore_str*
   .text*._ZN70_$LT$serde_json..read..SliceRead$u20$as$u20$serde_json..read..Read$GT$13parse_str_raw*
   .text*._ZN71_$LT$beegate_metrics..polls..Waits$u20$as$u20$core..ops..drop..Drop$GT$4drop*
-  .text*._ZN71_$LT$beegate_net..reply..RequestError$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text*._ZN72_$LT$beegate_actors..ticket..Ticket$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN72_$LT$http..uri..scheme..Scheme$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
   .text*._ZN73_$LT$beegate_api..addresses..Counted$u20$as$u20$core..ops..drop..Drop$GT$4drop*
@@ -279,7 +280,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN78_$LT$beegate_actors..gateway..OpenSession$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN78_$LT$beegate_api..limits..shedding..Place$u20$as$u20$core..ops..drop..Drop$GT$4drop*
   .text*._ZN79_$LT$beegate_actors..activation..Activated$u20$as$u20$core..ops..drop..Drop$GT$4drop*
-  .text*._ZN79_$LT$beegate_net..connection..ConnectionError$u20$as$u20$core..fmt..Display$GT$3fmt*
   .text*._ZN79_$LT$beegate_wire..record..job..JobRecord$u20$as$u20$core..default..Default$GT$7default*
   .text*._ZN7tracing4span4Span10record_all*
   .text*._ZN7tracing4span4Span7current*
@@ -296,8 +296,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN84_$LT$beegate_metrics..grpc..GrpcMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text*._ZN84_$LT$beegate_metrics..http..HttpMetrics$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text*._ZN85_$LT$beegate_actors..fleet..board..Board$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
-  .text*._ZN85_$LT$beegate_actors..idempotency..Gauges$u20$as$u20$beegate_actors..cell..Observe$GT$7observe*
-  .text*._ZN85_$LT$beegate_actors..idempotency..Gauges$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text*._ZN85_$LT$beegate_metrics..messaging..Traffic$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text*._ZN86_$LT$beegate_metrics..polls..WaitingPolls$u20$as$u20$beegate_metrics..text..Source$GT$6expose*
   .text*._ZN86_$LT$h2..proto..streams..streams..OpaqueStreamRef$u20$as$u20$core..ops..drop..Drop$GT$4drop*
@@ -317,6 +315,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN92_$LT$beegate_actors..activation..gauges..Totals$u20$as$u20$beegate_actors..cell..Observe$GT$7ob*
   .text*._ZN92_$LT$bytes..bytes..Bytes$u20$as$u20$core..convert..From$LT$alloc..vec..Vec$LT$u8$GT$$GT$$GT$4fr*
   .text*._ZN92_$LT$h2..proto..error..Error$u20$as$u20$core..convert..From$LT$std..io..error..Error$GT$$GT$4fr*
+  .text*._ZN93_$LT$beegate_actors..idempotency..gauges..Totals$u20$as$u20$beegate_actors..cell..Observe$GT$7o*
+  .text*._ZN93_$LT$beegate_actors..idempotency..gauges..Totals$u20$as$u20$beegate_metrics..text..Source$GT$6e*
   .text*._ZN93_$LT$beegate_api..grpc..transport..ClientIo$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$13*
   .text*._ZN93_$LT$beegate_api..grpc..transport..ClientIo$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$19*
   .text*._ZN93_$LT$beegate_api..grpc..transport..SocketIo$u20$as$u20$tokio..io..async_write..AsyncWrite$GT$19*
@@ -338,6 +338,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*.mi_arena_try_claim_abandoned*
   .text*.mi_bitmap_try_find_and_claim*
   .text*.opendir*
+  .text*.sched_yield*
 )
 *.actix_http.*(
   .text*._ZN10actix_http6header3map9HeaderMap12contai*
@@ -358,18 +359,20 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.beegate_actors.*(
   .text*._ZN102_$LT$core..iter..adapters..map..Map$LT*e18dc09d48d0cab5*
+  .text*._ZN106_$LT$core..iter..adapters..chain..Chai*
   .text*._ZN10serde_json5value3ser81_$LT$impl$u20$ser*
   .text*._ZN10serde_json5value8to_value*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*0fcada2c81f37157*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*1716c6ffa245a37d*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*1d497d47e9ba30b7*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*3551b7402226573e*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*5b63ce190bb242c9*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*7ef0a9c45f2bec47*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*8399c0b258f28b7e*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*a67b130af77d0272*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*c1c734ddecc18bf2*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*cb2849ff2e0c172a*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*d8617e45c6cc8ec8*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*daee77cdc49ec8ec*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*dc98d28f61c7dc83*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*e47dda85d99a3933*
+  .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*112aa012bfb14f68*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*1999db83f568e9fa*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*4dfc997e5ed8229d*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*5d025fb16ad15bd8*
@@ -378,7 +381,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
   .text*._ZN14beegate_actors10activation8backlogs9Que*
   .text*._ZN14beegate_actors10dispatcher10Dispatcher8*
-  .text*._ZN14beegate_actors10job_stream7brokers60_$L*e019bdf406ba5638*
+  .text*._ZN14beegate_actors10job_stream7brokers60_$L*ded0f8678880e8ab*
   .text*._ZN14beegate_actors10job_stream8messages7enc*
   .text*._ZN14beegate_actors13request_table25RequestT*768d621812c06d1f*
   .text*._ZN14beegate_actors6budget6Budget5claim*
@@ -396,21 +399,21 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN15beegate_routing11round_robin10RoundRobi*
   .text*._ZN15futures_channel4mpsc24UnboundedSender$L*
   .text*._ZN15futures_channel4mpsc26UnboundedReceiver*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*09eaa00827235900*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*13c89f28b015794e*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*0ea69ad70cef3d53*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*2a002530f4779558*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*47fc6e56dfa1473a*
-  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*631fa721f15df4e9*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*6c7887847a8d8353*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*7292447cec9b5a2e*
+  .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*b291dc120709508a*
   .text*._ZN4core3ops8function6FnOnce40call_once$u7b$*c1eb4664470d74d8*
   .text*._ZN4core3ops8function6FnOnce9call_once*
   .text*._ZN4core3ptr100drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr101drop_in_place$LT$actix..addre*
-  .text*._ZN4core3ptr101drop_in_place$LT$core..result*
+  .text*._ZN4core3ptr102drop_in_place$LT$beegate_acto*
   .text*._ZN4core3ptr113drop_in_place$LT$beegate_acto*
   .text*._ZN4core3ptr121drop_in_place$LT$core..option*
-  .text*._ZN4core3ptr143drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr145drop_in_place$LT$actix..addre*
+  .text*._ZN4core3ptr153drop_in_place$LT$actix..addre*
   .text*._ZN4core3ptr155drop_in_place$LT$core..option*
   .text*._ZN4core3ptr158drop_in_place$LT$actix..conte*
   .text*._ZN4core3ptr293drop_in_place$LT$beegate_acto*
@@ -431,10 +434,9 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr89drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr90drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr92drop_in_place$LT$alloc..vec..V*
-  .text*._ZN4core3ptr92drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr98drop_in_place$LT$beegate_actor*
-  .text*._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*29c596da87deaa94*
   .text*._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*d4c0477611cef232*
+  .text*._ZN52_$LT$F$u20$as$u20$beegate_net..handlers*e730a8b6b6e3c160*
   .text*._ZN58_$LT$$LP$$RP$$u20$as$u20$beegate_actors*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*0dd262de05818811*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*13884c7fb0b4a93b*
@@ -443,6 +445,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*fc6159e77ade2e03*
   .text*._ZN5alloc11collections5btree3map5entry30Occu*
   .text*._ZN5alloc11collections5btree4node29Balancing*748f7db4d5b75ee1*
+  .text*._ZN5alloc11collections5btree4node29Balancing*bea53ea2fbbb56bc*
   .text*._ZN5alloc11collections5btree4node29Balancing*d5d7ee5f2e250baf*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*15309f1aeee2be79*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*25c50ce48d88b0c1*
@@ -737,14 +740,9 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_wire7msgpack6reader6Reader3str*
 )
 *.beegate_gossip.*(
-  .text*._ZN14beegate_gossip4swim4Swim12probe_failed*
   .text*._ZN14beegate_gossip4swim4Swim14purpose_faile*
-  .text*._ZN14beegate_gossip4swim4Swim7condemn*
-  .text*._ZN14beegate_gossip7members7Members7advance*
-  .text*._ZN14beegate_gossip7members7Members7enqueue*
   .text*._ZN4rand3rng6RngExt12random_range*
   .text*._ZN4rand3seq18increasing_uniform26Increasing*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*cad1a84dbda520fc*
 )
 *.beegate_journal.*(
   .text*._ZN12thread_local20ThreadLocal$LT$T$GT$6inse*
@@ -777,12 +775,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN96_$LT$alloc..collections..btree..map..BT*
 )
 *.beegate_net.*(
-  .text*._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*2f2bf4c16aa1a6d6*
-  .text*._ZN44_$LT$$RF$T$u20$as$u20$core..fmt..Displa*
-  .text*._ZN4core3ptr53drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr79drop_in_place$LT$beegate_net..*
-  .text*._ZN4core3ptr84drop_in_place$LT$beegate_net..*
-  .text*._ZN5alloc11collections5btree3map25IntoIter$L*2ce78c332c0e7670*
+  .text*._ZN4core3ptr131drop_in_place$LT$$LP$beegate_*
 )
 *.beegate_otlp.*(
   .text*._ZN5bytes5bytes12static_clone*
@@ -800,26 +793,25 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr61drop_in_place$LT$beegate_routi*
   .text*._ZN4core3ptr81drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core4hash11BuildHasher8hash_one*
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*034c0c08fdc99a58*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*09a81b7aaf430382*
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*2bf1bbf95078c4b4*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*4c03694e56650f6f*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*72306c27334d5fe3*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*8456a503ade8d39c*
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*8b088c3028166e0b*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*b8318ca09d4c203a*
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*cd272e3dd65b1332*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*d25c27c7d674aca2*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*fd5e44b86bf28277*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*14d9366bd05ef26a*
-  .text*._ZN5alloc11collections5btree3map5entry28Vaca*1fe77cdf891b92e0*
-  .text*._ZN5alloc11collections5btree4node29Balancing*0816c3e63072a09c*
+  .text*._ZN5alloc11collections5btree3map5entry28Vaca*6348f3877c23b6e6*
   .text*._ZN5alloc11collections5btree4node29Balancing*162a234340932d5b*
   .text*._ZN5alloc11collections5btree4node29Balancing*618b0055e82dc86d*
   .text*._ZN5alloc11collections5btree4node29Balancing*c5f1ba2f9bf23516*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*01a91d51963543c5*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*42361502bf052a02*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*57d6340db1517c9d*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*651d82a3200842bc*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*780615e86c3ea58a*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*7f9e948bdbf59bea*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*8c0f7fb1679f1379*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*9aa9c9db78480961*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*e04da9eaf48fe273*
   .text*._ZN5alloc11collections5btree6search142_$LT$i*
@@ -864,10 +856,7 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.core.*(
   .text*._RINvNtNtCsgEmfK2I1SDS_4core3fmt5float32floa*
-  .text*._RNCNvNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB9_8*
   .text*._RNvMsa_NtCsgEmfK2I1SDS_4core3fmtNtB5_9Forma*
-  .text*._RNvNvXsa_NtCsgEmfK2I1SDS_4core4timeNtB7_8Du*
-  .text*._RNvXs1i_NtCsgEmfK2I1SDS_4core3fmtReNtB6_7Di*
 )
 *.crossbeam_utils.*(
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$11fin*
@@ -959,8 +948,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc11collections5btree3map5entry28Vaca*
 )
 *.tokio.*(
-  .text*._ZN5tokio4sync15batch_semaphore9Semaphore5cl*
-  .text*._ZN5tokio4sync6notify13notify_locked*
   .text*._ZN5tokio7runtime9scheduler5defer5Defer5defe*
 )
 *.tokio_util.*(
@@ -997,16 +984,13 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_net10membership6driver6Driver4note*
   .text*._ZN11beegate_net10membership6driver6Driver4wait*
   .text*._ZN11beegate_net10membership6driver6Driver8snapshot*
-  .text*._ZN11beegate_net4peer4Peer6let_go*
   .text*._ZN11beegate_net5reply7outcome*
   .text*._ZN11beegate_net7sockets6system11set_options*
   .text*._ZN11beegate_net8handlers8Handlers3get*
   .text*._ZN11beegate_net8handlers9Responder4send*
-  .text*._ZN12beegate_wire4kryo6reader6Reader10collection*
   .text*._ZN12beegate_wire4kryo6reader6Reader11field_names*
   .text*._ZN12beegate_wire4kryo6reader6Reader6string*
   .text*._ZN12beegate_wire4kryo6reader6Reader7chunked*
-  .text*._ZN12beegate_wire4kryo6writer6Writer10collection*
   .text*._ZN12beegate_wire4kryo6writer6Writer12begin_object*
   .text*._ZN12beegate_wire4kryo6writer6Writer4fill*
   .text*._ZN12beegate_wire4kryo6writer6Writer5flush*
@@ -1015,13 +999,13 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_wire4swim11RequestKind14decode_request*
   .text*._ZN12beegate_wire4swim11RequestKind15decode_response*
   .text*._ZN12beegate_wire4swim7Request6encode*
-  .text*._ZN12beegate_wire4swim8Response6encode*
   .text*._ZN12beegate_wire5frame6decode12FrameDecoder6decode*
   .text*._ZN12beegate_wire5frame6encode12FrameEncoder3new*
   .text*._ZN12beegate_wire5frame6encode12FrameEncoder4head*
   .text*._ZN12beegate_wire5frame6encode12FrameEncoder5reply*
   .text*._ZN12beegate_wire5frame6encode12FrameEncoder7request*
   .text*._ZN14beegate_actors4cell8Registry5cells*
+  .text*._ZN14beegate_actors6leader7channel5State12rest_if_idle*
   .text*._ZN14beegate_actors6leader7channel5State3due*
   .text*._ZN14beegate_gossip16broker_directory10partitions10Partitions5views*
   .text*._ZN14beegate_gossip16broker_directory11member_view*
@@ -1050,7 +1034,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*0562665efd0b26d4*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*2c10ad48a1b9ffdc*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*3733045a62f1ad7f*
-  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5fa2ca4e41b00e8a*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*9ddd1bd634513aa9*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*b2a12c1a99da9bd5*
   .text*._ZN5bytes9bytes_mut13shared_v_drop*
@@ -1282,6 +1265,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5tokio7runtime4task3raw17drop_abort_handl*
   .text*._ZN5tokio7runtime4task3raw21drop_join_handle*e27d8fd3b50216aa*
   .text*._ZN5tokio7runtime4task3raw4poll*38ec2868d4ac9c9b*
+  .text*._ZN5tokio7runtime4task3raw4poll*3e3a199b959e6b8e*
   .text*._ZN5tokio7runtime4task3raw4poll*ee57f2dd0f84280e*
   .text*._ZN5tokio7runtime4task3raw8schedule*
   .text*._ZN5tokio7runtime4task4core17Core$LT$T$C$S$G*
@@ -1324,13 +1308,12 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_gossip4swim4Swim14publish_event*
   .text*._ZN14beegate_gossip4swim4Swim4hear*
   .text*._ZN14beegate_gossip4swim4Swim4send*
-  .text*._ZN14beegate_gossip4swim4Swim8hear_all*
+  .text*._ZN14beegate_gossip4swim4Swim8sync_due*
   .text*._ZN14beegate_gossip4swim4Swim9probe_due*
   .text*._ZN14beegate_gossip7targets12ContactPoint11q*
   .text*._ZN14beegate_gossip7targets7Targets13next_in*
   .text*._ZN14beegate_gossip8detector11Outstanding5cl*
   .text*._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
-  .text*._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core3ptr88drop_in_place$LT$alloc..vec..i*
   .text*._ZN4core3ptr91drop_in_place$LT$alloc..vec..i*
   .text*._ZN4core3ptr97drop_in_place$LT$alloc..collec*
@@ -1355,7 +1338,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_net10connection21FramedWriter$L*
   .text*._ZN11beegate_net10membership6driver5Reach3as*
   .text*._ZN11beegate_net4dial49_$LT$impl$u20$beegate*
-  .text*._ZN11beegate_net4peer4Peer3run28_$u7b$$u7b$c*
   .text*._ZN11beegate_net7resolve8Resolver7resolve28_*
   .text*._ZN4core3ptr127drop_in_place$LT$tokio..time.*
   .text*._ZN4core3ptr135drop_in_place$LT$tokio..net..*
@@ -1365,7 +1347,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr250drop_in_place$LT$tokio..sync.*
   .text*._ZN4core3ptr259drop_in_place$LT$tokio..sync.*
   .text*._ZN4core3ptr277drop_in_place$LT$tokio..runti*
-  .text*._ZN4core3ptr434drop_in_place$LT$$LP$beegate_*
   .text*._ZN4core3ptr48drop_in_place$LT$beegate_wire.*
   .text*._ZN4core3ptr51drop_in_place$LT$beegate_net..*
   .text*._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
@@ -1418,10 +1399,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_wire4swim6decode6member*
   .text*._ZN12beegate_wire4swim6decode7Decoder13membe*
   .text*._ZN12beegate_wire4swim6decode7Decoder6member*
-  .text*._ZN12beegate_wire4swim6decode7members*
   .text*._ZN12beegate_wire4swim6encode12write_member*
-  .text*._ZN12beegate_wire4swim6encode6member*
-  .text*._ZN12beegate_wire4swim6encode7members*
   .text*._ZN12beegate_wire6varint8read_u64*
   .text*._ZN4core3ptr53drop_in_place$LT$beegate_wire.*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*7fcfa60c8e0c74a3*
@@ -1476,8 +1454,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5tokio3net3tcp6stream9TcpStream14poll_rea*
   .text*._ZN5tokio3net3tcp6stream9TcpStream15poll_wri*
   .text*._ZN5tokio4sync15batch_semaphore9Semaphore18a*
+  .text*._ZN5tokio4sync6notify13notify_locked*
   .text*._ZN5tokio4sync6notify15NotifiedProject13drop*
   .text*._ZN5tokio4sync6notify15NotifiedProject13poll*
+  .text*._ZN5tokio4sync6notify6Notify20notify_with_st*
   .text*._ZN5tokio4util4wake12drop_arc_raw*
   .text*._ZN5tokio4util4wake12wake_arc_raw*
   .text*._ZN5tokio4util4wake13clone_arc_raw*
@@ -1543,6 +1523,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_api5admin7answers4path*
   .text*._ZN11beegate_api5pages4text*
   .text*._ZN11beegate_api5pages5Pages7refusal*
+  .text*._ZN11beegate_net4peer4Peer6let_go*
   .text*._ZN11beegate_net4peer7Pending6settle*
   .text*._ZN11beegate_net9messaging9Messenger7enqueue*
   .text*._ZN12actix_router6quoter6Quoter17requote_str_lossy*
@@ -1720,8 +1701,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN10serde_core3ser10Serializer11collect_seq*
   .text*._ZN11beegate_net7resolve8Resolver7resolve28_*
   .text*._ZN11beegate_net9messaging9Messenger7request*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*009eb4f7f2dd58ab*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*0349d98f1dbacc49*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*f59e57fa600c722a*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*12b87cb1db628f5b*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*27a9bb2cb73c46e3*
   .text*._ZN124_$LT$arc_swap..strategy..hybrid..Hybri*4784b33435ee3911*
@@ -1992,9 +1973,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN80_$LT$beegate_fleet..announcement..Annou*
   .text*._ZN82_$LT$beegate_fleet..announcement..Annou*
 )
-*.beegate_gossip.*(
-  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
-)
 *.beegate_journal.*(
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
   .text*._ZN3std4sync4once4Once15call_once_force28_$u*
@@ -2025,8 +2003,19 @@ OVERWRITE_SECTIONS { .text : {
 )
 *.beegate_net.*(
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
+  .text*._ZN11beegate_net4peer4Peer3run28_$u7b$$u7b$c*
+  .text*._ZN4core3ptr434drop_in_place$LT$$LP$beegate_*
+  .text*._ZN4core3ptr44drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr78drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr79drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr81drop_in_place$LT$core..option.*
+  .text*._ZN4core3ptr84drop_in_place$LT$beegate_net..*
+  .text*._ZN4core3ptr92drop_in_place$LT$tokio..sync..*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*3ab35bd8f45790bc*
+  .text*._ZN5alloc11collections5btree3map25IntoIter$L*2ce78c332c0e7670*
+  .text*._ZN5alloc11collections5btree6remove259_$LT$i*
+  .text*._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
+  .text*._ZN5tokio4sync4mpsc7bounded17Receiver$LT$T$G*
   .text*._ZN5tokio4sync7oneshot15Sender$LT$T$GT$4send*
 )
 *.beegate_otlp.*(
@@ -2129,7 +2118,7 @@ OVERWRITE_SECTIONS { .text : {
 *.tokio.*(
   .text*._RNvXs2_NtNtCsjrHSEGnQ3l9_3std4hash6randomNt*
   .text*._RNvXsq_NtCslNYArtu3iFV_5alloc6stringNtB5_6S*
-  .text*._ZN5tokio4sync6notify6Notify20notify_with_st*
+  .text*._ZN5tokio4sync15batch_semaphore9Semaphore5cl*
   .text*._ZN5tokio4time8interval20internal_interval_a*
 )
 *.tonic.*(
@@ -2261,7 +2250,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_tls6server9ServerTls4load*
   .text*._ZN11beegate_tls7cluster10ClusterTls4load*
   .text*._ZN11parking_lot7condvar7Condvar19wait_until_internal*
-  .text*._ZN11parking_lot9raw_mutex8RawMutex9lock_slow*
   .text*._ZN11toml_parser5lexer5Lexer8into_vec*
   .text*._ZN11toml_parser6parser8document14parse_document*
   .text*._ZN11toml_parser6source3Raw10decode_key*
@@ -2273,7 +2261,10 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_auth13authenticator13Authenticator5start*
   .text*._ZN12beegate_wire11broker_info10BrokerInfo13from_property*
   .text*._ZN12beegate_wire11broker_info10BrokerInfo6decode*
+  .text*._ZN12beegate_wire4kryo6reader6Reader10collection*
   .text*._ZN12beegate_wire4kryo6writer6Writer10byte_array*
+  .text*._ZN12beegate_wire4kryo6writer6Writer10collection*
+  .text*._ZN12beegate_wire4swim8Response6encode*
   .text*._ZN12beegate_wire4swim8datagram8Datagram6decode*
   .text*._ZN12beegate_wire4swim8datagram8Datagram6encode*
   .text*._ZN12beegate_wire6events13encode_topics*
@@ -2650,6 +2641,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*4bd330d35bace767*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*599f5d57ba493fc4*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*59b0379594ba256e*
+  .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*5fa2ca4e41b00e8a*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*644ef81b1e5ccdb4*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*649ca45734282836*
   .text*._ZN5alloc7raw_vec19RawVec$LT$T$C$A$GT$8grow_one*6649e9eeb8cafad5*
@@ -3089,7 +3081,6 @@ OVERWRITE_SECTIONS { .text : {
   .text*.pthread_self*
   .text*.realloc*
   .text*.recvfrom*
-  .text*.sched_yield*
   .text*.sendto*
   .text*.sigaction*
   .text*.sigaltstack*
@@ -3191,8 +3182,8 @@ OVERWRITE_SECTIONS { .text : {
   .text*._RNvMs0_NtNtNtCsjrHSEGnQ3l9_3std4sync4mpmc5w*
   .text*._ZN111_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u*
   .text*._ZN119_$LT$alloc..collections..btree..set..B*
+  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*0f8a4484c62d9461*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*3233e685e4762bff*
-  .text*._ZN121_$LT$actix..address..envelope..SyncEnv*47a95f06978cb18f*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*54dc04f9c01f3ca2*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*a76560ee6749e349*
   .text*._ZN121_$LT$actix..address..envelope..SyncEnv*c7e24ad7016ce091*
@@ -3202,12 +3193,11 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN14beegate_actors10activation6shards6Shard*
   .text*._ZN14beegate_actors10dispatcher10Dispatcher1*
   .text*._ZN14beegate_actors10job_stream6shards6Shard*
-  .text*._ZN14beegate_actors10job_stream7brokers60_$L*60454b491e2d3351*
-  .text*._ZN14beegate_actors10job_stream7brokers60_$L*674832ec8e9603b2*
-  .text*._ZN14beegate_actors10job_stream7brokers60_$L*7a97f77fde00ab2e*
-  .text*._ZN14beegate_actors10job_stream7brokers60_$L*aa83749e2bb2f23f*
-  .text*._ZN14beegate_actors10job_stream7brokers60_$L*adc3254166416455*
-  .text*._ZN14beegate_actors11idempotency9Creations3n*
+  .text*._ZN14beegate_actors10job_stream7brokers60_$L*149fc4fee69c62f0*
+  .text*._ZN14beegate_actors10job_stream7brokers60_$L*703d000dc1c63c40*
+  .text*._ZN14beegate_actors10job_stream7brokers60_$L*8237b474af7850e4*
+  .text*._ZN14beegate_actors10job_stream7brokers60_$L*c16ec5206c49be03*
+  .text*._ZN14beegate_actors10job_stream7brokers60_$L*e1d30664be614c0c*
   .text*._ZN14beegate_actors5fleet10FleetActor3new*
   .text*._ZN14beegate_actors5start6Around9data_path*
   .text*._ZN14beegate_actors5start8commands*
@@ -3236,21 +3226,23 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN4core3ptr203drop_in_place$LT$$u5b$$LP$all*
   .text*._ZN4core3ptr268drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr274drop_in_place$LT$actix_rt..ar*
-  .text*._ZN4core3ptr275drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr295drop_in_place$LT$beegate_acto*
   .text*._ZN4core3ptr303drop_in_place$LT$actix_rt..ar*
+  .text*._ZN4core3ptr304drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr322drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr323drop_in_place$LT$actix_rt..ar*
   .text*._ZN4core3ptr47drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr55drop_in_place$LT$beegate_wire.*
   .text*._ZN4core3ptr56drop_in_place$LT$beegate_net..*
   .text*._ZN4core3ptr63drop_in_place$LT$$u5b$actix_rt*
+  .text*._ZN4core3ptr63drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr82drop_in_place$LT$alloc..vec..d*
   .text*._ZN4core3ptr86drop_in_place$LT$beegate_actor*
   .text*._ZN4core3ptr97drop_in_place$LT$$u5b$alloc..v*
   .text*._ZN5alloc11collections5btree3fix178_$LT$impl*
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*12c1981c260ff0c7*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*c5fec94dda07e849*
+  .text*._ZN5tokio4task5spawn5spawn*
   .text*._ZN68_$LT$alloc..sync..Arc$LT$T$C$A$GT$$u20$*
   .text*._ZN77_$LT$beegate_gossip..broker_directory..*
   .text*._ZN79_$LT$beegate_actors..idempotency..Idemp*
@@ -3520,12 +3512,16 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN5alloc7raw_vec20RawVecInner$LT$A$GT$16wit*
 )
 *.beegate_gossip.*(
+  .text*._ZN14beegate_gossip4swim4Swim8hear_all*
   .text*._ZN14beegate_gossip7members7Members3add*
   .text*._ZN4core3ptr117drop_in_place$LT$alloc..vec..*
   .text*._ZN4core3ptr136drop_in_place$LT$alloc..colle*
   .text*._ZN4core3ptr58drop_in_place$LT$beegate_wire.*
+  .text*._ZN4core3ptr72drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core3ptr74drop_in_place$LT$alloc..vec..V*
   .text*._ZN4core3ptr90drop_in_place$LT$alloc..vec..i*
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*151c01bdf1089ac9*
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*b83d00661d9dbcf4*
   .text*._ZN8chacha203rng91_$LT$impl$u20$rand_core..b*
   .text*._ZN8chacha208backends4avx29rng_inner*
 )
@@ -3547,10 +3543,7 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN11beegate_net10membership6driver5Reach4te*
   .text*._ZN4core3ptr127drop_in_place$LT$tokio..net..*
   .text*._ZN4core3ptr59drop_in_place$LT$beegate_wire.*
-  .text*._ZN4core3ptr81drop_in_place$LT$core..option.*
   .text*._ZN4core3ptr87drop_in_place$LT$beegate_net..*
-  .text*._ZN5tokio4sync4mpsc4list11Rx$LT$T$GT$3pop*
-  .text*._ZN5tokio4sync4mpsc7bounded17Receiver$LT$T$G*
   .text*._ZN9hashbrown3raw13RawTableInner22fallible_w*
 )
 *.beegate_otlp.*(
@@ -3583,6 +3576,9 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN12beegate_wire11broker_info10read_group*
   .text*._ZN12beegate_wire11broker_info14read_address*
   .text*._ZN12beegate_wire13little_endian12LittleEndi*
+  .text*._ZN12beegate_wire4swim6decode7members*
+  .text*._ZN12beegate_wire4swim6encode6member*
+  .text*._ZN12beegate_wire4swim6encode7members*
   .text*._ZN12beegate_wire6record4auth8AuthInfo5token*
   .text*._ZN12beegate_wire6record8property6Record8to_*
   .text*._ZN3std4sync4once4Once15call_once_force28_$u*
@@ -3935,12 +3931,11 @@ OVERWRITE_SECTIONS { .text : {
   .text*._ZN10serde_core2de7Visitor12visit_string*
 )
 *.beegate_gossip.*(
+  .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
   .text*._ZN5alloc11collections5btree6remove259_$LT$i*
 )
 *.beegate_net.*(
-  .text*._ZN42_$LT$$RF$T$u20$as$u20$core..fmt..Debug$*
   .text*._ZN5alloc11collections5btree3map25IntoIter$L*
-  .text*._ZN5alloc11collections5btree6remove259_$LT$i*
 )
 *.beegate_routing.*(
   .text*._ZN5alloc11collections5btree3map25BTreeMap$L*
