@@ -24,9 +24,11 @@ use tokio_util::sync::CancellationToken;
 use super::usage::Open;
 use beegate_runtime::task;
 
-/// Data arbiters for each cluster arbiter: that does about a quarter of the work for a job that is pushed and
+/// Data arbiters for each cluster arbiter: those do about a third of the work for a job that is pushed and
 /// completed.
-const DATA_PER_CLUSTER: usize = 4;
+const DATA_PER_CLUSTER: usize = 2;
+/// Data arbiters that do not count for this. With a second cluster arbiter, jobs change threads more often.
+const DATA_UNCOUNTED: usize = 4;
 /// The id of a job stream has one byte to say which it is of.
 const CLUSTER_MAX: usize = 256;
 
@@ -277,7 +279,8 @@ impl Drop for Inner {
 fn run_system(data: usize, report: &mpsc::SyncSender<io::Result<Started>>) {
     let runner = System::new();
     // This thread is the first for the cluster; one more is for operators.
-    let count = data + (data / DATA_PER_CLUSTER).clamp(1, CLUSTER_MAX);
+    let count =
+        data + (data.saturating_sub(DATA_UNCOUNTED) / DATA_PER_CLUSTER).clamp(1, CLUSTER_MAX);
     let arbiters: io::Result<Vec<Arbiter>> = (0..count).map(|_| Arbiter::try_new()).collect();
     let arbiters = match arbiters {
         Ok(arbiters) => arbiters,

@@ -243,7 +243,7 @@ const TYPES: usize = 24;
 /// A gateway with three cluster threads, and as many streams as it may have: one for each type.
 async fn large_stage() -> (Stage, Vec<JobDeliveries>) {
     let mut config = config();
-    (config.threads.data, config.limits.job_streams) = (12, TYPES);
+    (config.threads.data, config.limits.job_streams) = (10, TYPES);
     // With a name it has brokers forget its old streams.
     config.cluster.member_id = "large".to_owned();
     let stage = stage_with(config).await;

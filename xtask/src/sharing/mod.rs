@@ -59,7 +59,7 @@ pub fn run() -> Result<()> {
         let lines = watch(&rig, call)?;
         println!("{}: {:.1} writes to {} lines", call.name(), writes(&lines), lines.len());
         lines.iter().for_each(|line| println!("  {:>4.1}  {}", line.writes, line.writer));
-        // Four data threads have one actor for pushes, so a busy one hears from all.
+        // There are fewer actors for pushes than data threads, so a busy one hears from all.
         if call != Call::Push
             && lines
                 .iter()
