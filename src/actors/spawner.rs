@@ -24,8 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::usage::Open;
 use beegate_runtime::task;
 
-/// Data arbiters for each cluster arbiter: those do about a third of the work for a job that is pushed and
-/// completed.
+/// Data arbiters for each cluster arbiter: with four, pushed jobs filled those long before the cores.
 const DATA_PER_CLUSTER: usize = 2;
 /// Data arbiters that do not count for this. With a second cluster arbiter, jobs change threads more often.
 const DATA_UNCOUNTED: usize = 4;

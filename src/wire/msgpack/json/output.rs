@@ -79,7 +79,7 @@ impl<'a> Output<'a> {
         }
     }
 
-    /// The same as far as the vector need not be moved for it.
+    /// The same as far as the vector need not be moved for it. It is a call, which leaves the converter its registers.
     #[inline(always)]
     pub fn wish(&mut self, wanted: usize) {
         grow_in_place(self.bytes, self.len, wanted);

@@ -24,6 +24,7 @@ pub(super) struct Progress {
 #[inline(never)]
 pub(super) fn to_msgpack(text: &[u8], out: &mut [u8]) -> Progress {
     let mut done = short_numbers(text, out);
+    // With more room they go on faster than here.
     if done.numbers > 0 && out.len() - done.written < WINDOW_ROOM {
         return done;
     }
