@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use beegate::config::{Arguments, InForce, Task};
+use beegate::config::{Arguments, LiveConfig, Task};
 use beegate::{bootstrap, logging, tools};
 use clap::Parser;
 
@@ -62,7 +62,7 @@ fn main() -> ExitCode {
     for warning in &loaded.warnings {
         log::warn!("event=configuration {warning}");
     }
-    match bootstrap::run(&InForce::new(loaded, Some(arguments))) {
+    match bootstrap::run(&LiveConfig::new(loaded, Some(arguments))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             log::error!("event=failed cause=\"{error}\"");

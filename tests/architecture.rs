@@ -17,7 +17,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     ("auth/core/", "crate", &["core"]),
     ("auth/core/", "beegate_runtime", &[]),
     ("gossip/", "beegate_wire", &["swim", "broker_info", "configuration"]),
-    ("journal/", "beegate_wire", &["msgpack", "DecodeError"]),
+    ("request_log/", "beegate_wire", &["msgpack", "DecodeError"]),
     ("routing/", "beegate_wire", &["record"]),
     ("tools/", "beegate_broker", &["dry_run"]),
 ];

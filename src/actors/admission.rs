@@ -5,14 +5,14 @@
 //! freed by dropping, wherever the command ends. Before there is a command, the bytes of the request
 //! are held as [`RequestBytes`], from the moment their number is known.
 //!
-//! An eighth of each of these limits is for [`Purpose::Relief`] alone: a gateway that is full gets
+//! An eighth of each of these limits is for [`Purpose::Priority`] alone: a gateway that is full gets
 //! room again only when work is ended. [`Purpose::Waiting`] finds room only in the first half, so that
 //! clients who await results never keep out the workers and creations that bring them about.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
-use super::budget::{Budget, LimitUse, Permit, Purpose};
+use super::budget::{Budget, LimitUsage, Permit, Purpose};
 use beegate_config::{Compatibility, Limits};
 use beegate_error::GatewayError;
 use beegate_metrics::{Local, PerThread};
@@ -76,7 +76,7 @@ impl RequestBytes {
     }
 
     /// The client took too long to send them (`abuse.body_timeout`).
-    pub fn was_too_slow(&self) {
+    pub fn record_body_timeout(&self) {
         self.budgets.state.slow_bodies.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -253,7 +253,7 @@ impl Admission {
 
     /// The limits of the gateway as a whole.
     #[must_use]
-    pub fn limits(&self) -> [LimitUse; 3] {
+    pub fn limits(&self) -> [LimitUsage; 3] {
         [self.budgets.in_flight.shown(), self.budgets.bytes.shown(), self.sessions.shown()]
     }
 
@@ -332,7 +332,7 @@ mod tests {
         assert_eq!((tight.in_flight(), tight.bytes()), (1, 60), "a refused command holds nothing");
         let [in_flight, bytes, sessions] = tight.limits();
         assert_eq!((in_flight.used, in_flight.refused), (1, 0));
-        let expected = LimitUse { key: "limits.request_bytes", limit: 100, used: 60, refused: 1 };
+        let expected = LimitUsage { key: "limits.request_bytes", limit: 100, used: 60, refused: 1 };
         assert_eq!(bytes, expected);
         assert_eq!((sessions.key, sessions.used), ("limits.sessions", 0));
     }
@@ -346,7 +346,7 @@ mod tests {
         let _half: Vec<_> = (0..4).map(|_| admit(awaited).unwrap()).collect();
         assert_eq!(refused(admit(awaited)), "limits.in_flight");
         let _others: Vec<_> = (0..3).map(|_| admit(ORDINARY).unwrap()).collect();
-        assert!(admit(Purpose::Relief).is_ok());
+        assert!(admit(Purpose::Priority).is_ok());
     }
 
     #[test]
@@ -356,7 +356,7 @@ mod tests {
         let _most = tight.admit(700, &session, ORDINARY).unwrap();
         assert_eq!(refused(tight.admit(1, &session, ORDINARY)), "limits.request_bytes");
         let relief = tight.admit(100, &session, Purpose::of(CommandKind::CompleteJob)).unwrap();
-        assert_eq!(refused(tight.admit(1, &session, Purpose::Relief)), "limits.request_bytes");
+        assert_eq!(refused(tight.admit(1, &session, Purpose::Priority)), "limits.request_bytes");
         drop(relief);
         assert_eq!(tight.bytes(), 700);
     }
@@ -372,7 +372,7 @@ mod tests {
         let other = tight.request(ORDINARY);
         let refused = other.hold(1).expect_err("over the limit").to_string();
         assert!(refused.ends_with("70 of 80 bytes in use, 1 more wanted, 10 kept for workers"));
-        assert!(tight.request(Purpose::Relief).hold(10).is_ok());
+        assert!(tight.request(Purpose::Priority).hold(10).is_ok());
         drop((request, other));
         assert_eq!(tight.bytes(), 0);
     }

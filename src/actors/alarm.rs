@@ -5,7 +5,7 @@ use actix::{Actor, AsyncContext as _, Context, SpawnHandle};
 use beegate_model::Millis;
 use beegate_runtime::clock::Clock;
 
-/// See the module. Whoever it wakes says so with [`Alarm::rang`] and sets it anew.
+/// See the module. Whoever it wakes says so with [`Alarm::fired`] and sets it anew.
 #[derive(Debug, Default)]
 pub(super) struct Alarm(Option<(Millis, SpawnHandle)>);
 
@@ -27,7 +27,7 @@ impl Alarm {
     }
 
     /// It woke the actor.
-    pub(super) fn rang(&mut self) {
+    pub(super) fn fired(&mut self) {
         self.0 = None;
     }
 }

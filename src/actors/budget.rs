@@ -24,7 +24,7 @@ pub enum Purpose {
     /// Anything that may wait until there is room.
     Ordinary,
     /// What makes room, or shows that the gateway lives: the calls of workers, health.
-    Relief,
+    Priority,
 }
 
 impl Purpose {
@@ -33,7 +33,7 @@ impl Purpose {
     pub fn of(kind: CommandKind) -> Self {
         match kind {
             CommandKind::CreateProcessInstanceWithResult => Self::Waiting,
-            _ if Class::of(kind) == Class::Relief => Self::Relief,
+            _ if Class::of(kind) == Class::Completion => Self::Priority,
             _ => Self::Ordinary,
         }
     }
@@ -43,12 +43,12 @@ impl Purpose {
         match self {
             Self::Waiting => limit / 2,
             Self::Ordinary => limit / RESERVE,
-            Self::Relief => 0,
+            Self::Priority => 0,
         }
     }
 }
 
-/// One part in so many of a limit is for [`Purpose::Relief`] alone.
+/// One part in so many of a limit is for [`Purpose::Priority`] alone.
 const RESERVE: usize = 8;
 /// A limit has so many batches for each stock. A stock holds two at most, so all hold a quarter of the limit.
 const BATCHES: usize = 8;
@@ -71,7 +71,7 @@ struct Pool {
     unit: &'static str,
     /// Shared by all budgets of this name.
     limit: Arc<AtomicUsize>,
-    /// Whether a part of them is for [`Purpose::Relief`] alone.
+    /// Whether a part of them is for [`Purpose::Priority`] alone.
     reserves: bool,
     stocks: ArcSwap<Vec<Local<AtomicUsize>>>,
     /// A batch is the limit shifted by so many bits.
@@ -83,7 +83,7 @@ struct Pool {
 
 /// A limit, as operators see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LimitUse {
+pub struct LimitUsage {
     /// Its name in the configuration.
     pub key: &'static str,
     /// Units there are.
@@ -101,7 +101,7 @@ impl Budget {
         Self::of(key, unit, Arc::new(limit.into()), false)
     }
 
-    /// The same with a part that is kept for [`Purpose::Relief`]. Other budgets may have the same `limit`.
+    /// The same with a part that is kept for [`Purpose::Priority`]. Other budgets may have the same `limit`.
     #[must_use]
     pub fn with_reserve(key: &'static str, unit: &'static str, limit: Arc<AtomicUsize>) -> Self {
         Self::of(key, unit, limit, true)
@@ -204,9 +204,9 @@ impl Budget {
         self.handle.pool.limit.store(limit, Relaxed);
     }
 
-    pub(super) fn shown(&self) -> LimitUse {
+    pub(super) fn shown(&self) -> LimitUsage {
         let Pool { key, ref refused, .. } = *self.handle.pool;
-        LimitUse { key, limit: self.limit(), used: self.used(), refused: refused.load(Relaxed) }
+        LimitUsage { key, limit: self.limit(), used: self.used(), refused: refused.load(Relaxed) }
     }
 }
 
@@ -294,7 +294,8 @@ mod tests {
             for budget in &budgets {
                 scope.spawn(|| {
                     for wanted in (0..500).map(|round| round * 37 % 700) {
-                        let takes = (0..wanted).map_while(|_| budget.take(2, Purpose::Relief).ok());
+                        let takes =
+                            (0..wanted).map_while(|_| budget.take(2, Purpose::Priority).ok());
                         let counted =
                             takes.inspect(|_| assert!(held.fetch_add(2, AcqRel) + 2 <= LIMIT));
                         let permits: Vec<_> = counted.collect();
@@ -316,7 +317,7 @@ mod tests {
 
     fn step() -> impl Strategy<Value = Step> {
         let purpose =
-            prop::sample::select(&[Purpose::Waiting, Purpose::Ordinary, Purpose::Relief][..]);
+            prop::sample::select(&[Purpose::Waiting, Purpose::Ordinary, Purpose::Priority][..]);
         prop_oneof![
             20 => (0..3_usize, 0..60_usize, purpose).prop_map(|(a, b, c)| Step::Take(a, b, c)),
             14 => any::<prop::sample::Index>().prop_map(Step::Release),

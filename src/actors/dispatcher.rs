@@ -27,8 +27,8 @@ use super::{DISPATCHER, supervise};
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, CommandKind, PartitionId};
 use beegate_routing::{CircuitBreaker, Next, QueueTime, RetryQueue, Router, Waited};
-use beegate_runtime::chance;
 use beegate_runtime::clock::{instant, iso_duration};
+use beegate_runtime::random;
 
 /// Kind of this actor.
 pub const KIND: &str = Holder::Dispatcher.name();
@@ -107,7 +107,7 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
     // One gateway begins with partition 1, as the JVM gateway does; those of a fleet anywhere.
     let turn = match shared.config().fleet.cluster_id.is_empty() {
         true => 0,
-        false => u64::from(chance::rng().next_u32()),
+        false => u64::from(random::rng().next_u32()),
     };
     let router = Arc::new(Router::beginning_at(turn));
     let start = |thread| {
@@ -232,7 +232,7 @@ impl Dispatcher {
             // The number is only a guess.
             GatewayError::Connect { detail: "no remote address found".to_owned() }
         };
-        if ticket.after_failure(&error) == Next::Again {
+        if ticket.after_failure(&error) == Next::Retry {
             let deadline = ticket.deadline();
             self.resting.park(ticket, partition, deadline);
             self.arm(context);
@@ -243,8 +243,8 @@ impl Dispatcher {
 
     fn after(&mut self, mut ticket: Ticket, error: GatewayError, context: &mut Context<Self>) {
         match ticket.after_failure(&error) {
-            Next::Answer => self.refuse(ticket, error),
-            Next::Again => {
+            Next::Fail => self.refuse(ticket, error),
+            Next::Retry => {
                 self.parts.gauges.retried.fetch_add(1, Relaxed);
                 let (partition, deadline) = (ticket.partition(), ticket.deadline());
                 let now = self.parts.shared.clock().now();
@@ -293,12 +293,12 @@ impl Dispatcher {
 
     /// Tries again what waited long enough, and ends what waited too long.
     fn retry_due(&mut self, context: &mut Context<Self>) {
-        self.alarm.rang();
+        self.alarm.fired();
         let now = self.parts.shared.clock().now();
         while let Some(waited) = self.resting.take_due(now) {
             match waited {
-                Waited::Again(ticket) if ticket.is_abandoned() => drop(ticket),
-                Waited::Again(ticket) => {
+                Waited::Retry(ticket) if ticket.is_abandoned() => drop(ticket),
+                Waited::Retry(ticket) => {
                     let partition = ticket.partition();
                     self.transmit(ticket, partition, context);
                 }

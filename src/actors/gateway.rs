@@ -21,25 +21,25 @@ use super::ticket::{Answered, Holder, ReplyTo, Ticket};
 use super::usage::Open;
 use beegate_config::Config;
 use beegate_error::GatewayError;
-use beegate_journal::{Client, Journal};
 use beegate_metrics as metrics;
 use beegate_model::management::{ManagementOperation, ManagementOutcome};
-use beegate_model::{ActivateJobs, ActorSnapshot, ClusterView, Command, Course, Reply};
+use beegate_model::{ActivateJobs, ActorSnapshot, ClusterView, Command, DispatchInfo, Reply};
 use beegate_model::{Millis, PartitionId, StreamJobs};
 use beegate_net::{Handlers, Membership};
+use beegate_request_log::{Client, RequestLog};
 use beegate_routing::quota::Use;
 use beegate_runtime::clock::whole_millis;
 
 pub use super::admission::RequestBytes;
-pub use super::budget::{LimitUse, Purpose};
+pub use super::budget::{LimitUsage, Purpose};
 pub use super::client::SessionInfo;
 pub use super::delivery::{
     ActivatedJob, Delivered, JobDelivery, OnDelivered, OnTaken, OnUnconfirmed, Recall, Returned,
     Unconfirmed,
 };
-pub use super::fleet::{FleetDoor, Leaving, Listeners};
+pub use super::fleet::{FleetHandle, Leaving, Listeners};
 pub use super::job_deliveries::JobDeliveries;
-pub use super::spawner::{Place, ServingThread};
+pub use super::spawner::{Executor, ServingThread};
 pub use super::start::Shutdown;
 pub use super::supervise::Fatal;
 pub use super::topology::{MemberOptions, StartError};
@@ -59,7 +59,7 @@ pub struct Gateway {
 /// What all groups have in common.
 struct Whole {
     management: Mailbox<Management>,
-    fleet: FleetDoor,
+    fleet: FleetHandle,
     /// The other partition groups than the default one.
     paths: Paths,
     /// None where the view is fixed.
@@ -77,7 +77,7 @@ impl Gateway {
     pub(super) fn new(
         path: DataPath,
         management: Mailbox<Management>,
-        fleet: FleetDoor,
+        fleet: FleetHandle,
         paths: Paths,
     ) -> Self {
         let (membership, next_session) = (OnceLock::new(), AtomicU64::new(1));
@@ -87,7 +87,7 @@ impl Gateway {
 
     /// The way to the partition group of this name, which is not the default one, if there is one.
     #[must_use]
-    pub fn of_group(&self, group: &str) -> Option<Self> {
+    pub fn for_group(&self, group: &str) -> Option<Self> {
         let path = self.whole.paths.find(group)?;
         Some(Self { whole: Arc::clone(&self.whole), path })
     }
@@ -105,7 +105,7 @@ impl Gateway {
 
     /// Contact points that do not answer, each with the reason.
     #[must_use]
-    pub fn unanswered(&self) -> Vec<String> {
+    pub fn unreachable_contact_points(&self) -> Vec<String> {
         let members = self.whole.membership.get().map(Membership::members).unwrap_or_default();
         super::topology::failures(&members.contacts)
     }
@@ -140,7 +140,7 @@ impl Gateway {
 
     /// Where a frontend does what is to be done once.
     #[must_use]
-    pub fn first_thread(&self) -> &Place {
+    pub fn first_thread(&self) -> &Executor {
         self.path.shared.spawner().first()
     }
 
@@ -202,7 +202,7 @@ impl Gateway {
 
     /// The gateways beside this one.
     #[must_use]
-    pub fn fleet(&self) -> &FleetDoor {
+    pub fn fleet(&self) -> &FleetHandle {
         &self.whole.fleet
     }
 
@@ -236,10 +236,10 @@ impl Gateway {
         self.path.shared.metrics()
     }
 
-    /// The journal of calls, in which the frontends write.
+    /// The request log of calls, in which the frontends write.
     #[must_use]
-    pub fn journal(&self) -> &Arc<Journal> {
-        self.path.shared.journal()
+    pub fn request_log(&self) -> &Arc<RequestLog> {
+        self.path.shared.request_log()
     }
 
     /// Requests that were given up because their bodies did not come in time.
@@ -262,7 +262,7 @@ impl Gateway {
 
     /// The limits of the gateway as a whole, and what is in use of them.
     #[must_use]
-    pub fn limits(&self) -> [LimitUse; 3] {
+    pub fn limits(&self) -> [LimitUsage; 3] {
         self.path.shared.admission().limits()
     }
 
@@ -325,14 +325,14 @@ impl Drop for OpenSession {
 impl SessionHandle {
     /// The same session, for calls of whom a token names: quotas are theirs.
     #[must_use]
-    pub fn called_by(&self, caller: Option<Arc<str>>) -> Self {
+    pub fn with_caller(&self, caller: Option<Arc<str>>) -> Self {
         let elsewhere = self.elsewhere.clone();
         Self { inner: Arc::clone(&self.inner), elsewhere, caller, good_until: None }
     }
 
     /// The same session, for calls that go this way.
     #[must_use]
-    pub fn by_way_of(&self, gateway: &Gateway) -> Self {
+    pub fn via(&self, gateway: &Gateway) -> Self {
         Self { elsewhere: Some(Arc::clone(&gateway.path)), ..self.clone() }
     }
 
@@ -343,7 +343,7 @@ impl SessionHandle {
 
     /// The same, for calls whose caller is known as such until then: its polls end then, too.
     #[must_use]
-    pub fn until(self, good_until: Option<Millis>) -> Self {
+    pub fn with_expiry(self, good_until: Option<Millis>) -> Self {
         Self { good_until, ..self }
     }
 
@@ -373,16 +373,16 @@ impl SessionHandle {
         &self,
         command: Command,
         tenant: Option<&str>,
-    ) -> (Result<Reply, GatewayError>, Course) {
+    ) -> (Result<Reply, GatewayError>, DispatchInfo) {
         let (_held, permits) = match self.admit(&command, tenant) {
             Ok(admitted) => admitted,
-            Err(error) => return (Err(error), Course::default()),
+            Err(error) => return (Err(error), DispatchInfo::default()),
         };
         let (caller, answer) = oneshot::channel();
         self.submit(command, permits, caller);
         // A ticket answers even when it is dropped, so a closed channel means a defect.
         let defect = GatewayError::ActorRestarted { actor: "gateway", partition: None };
-        answer.await.unwrap_or((Err(defect), Course::default()))
+        answer.await.unwrap_or((Err(defect), DispatchInfo::default()))
     }
 
     /// The same for a creation that names an idempotency key: it runs once, however often it comes.
@@ -393,7 +393,7 @@ impl SessionHandle {
         principal: Option<&str>,
         command: Command,
         tenant: Option<&str>,
-    ) -> (Result<Reply, GatewayError>, Course) {
+    ) -> (Result<Reply, GatewayError>, DispatchInfo) {
         let creations = &self.path().creations;
         if !creations.is_enabled() {
             return self.execute_traced(command, tenant).await;
@@ -405,7 +405,7 @@ impl SessionHandle {
             Err(error) => Err(error),
         };
         let partition = answer.as_ref().ok().map(|reply| reply.partition);
-        (answer, Course { partition, ..Course::default() })
+        (answer, DispatchInfo { partition, ..DispatchInfo::default() })
     }
 
     /// The session's number, as in the actor's name.
@@ -414,7 +414,7 @@ impl SessionHandle {
         self.inner.state.id
     }
 
-    /// The client, as the journal knows it.
+    /// The client, as the request log knows it.
     #[must_use]
     pub fn client(&self) -> &Arc<Client> {
         &self.inner.state.client

@@ -2,7 +2,7 @@
 //!
 //! Topology → **paths** → door, which is asked for one by the name that a call gives. Each group has a view,
 //! a dispatcher, leader connections, job actors and idempotency keys of its own; threads, limits, quotas,
-//! journal and metrics are the gateway's.
+//! request log and metrics are the gateway's.
 //!
 //! Invariants: no call for a group is served by the actors of another. The actors of a group are started once
 //! and stay; while the group is gone nobody finds them.
@@ -125,9 +125,9 @@ impl Paths {
     }
 
     /// Tells the actors of a group what happened to a broker.
-    pub fn tell_broker(&self, group: &str, event: &BrokerEvent) {
+    pub fn publish_broker_event(&self, group: &str, event: &BrokerEvent) {
         if let Some(path) = self.find(group) {
-            path.shared.tell_broker(event);
+            path.shared.publish_broker_event(event);
         }
     }
 

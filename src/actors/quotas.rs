@@ -2,7 +2,7 @@
 //! client, before anything is taken for it. The rules are [`routing::quota`](beegate_routing::quota).
 //!
 //! Invariants: while no quota is configured nothing is looked up; a session finds its client's account
-//! without a lock, for it keeps it; commands of [`Class::Relief`] are only counted.
+//! without a lock, for it keeps it; commands of [`Class::Completion`] are only counted.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,7 +17,9 @@ use beegate_error::GatewayError;
 use beegate_metrics::{Exposition, Kind, Source as MetricsSource};
 use beegate_model::CommandKind;
 use beegate_routing::Class;
-use beegate_routing::quota::{Account, Accounts, Entered, MOST, Measure, Over, Source, Terms, Use};
+use beegate_routing::quota::{
+    ACCOUNTS_MAX, Account, Accounts, Entered, Exceeded, Measure, QuotaLimits, Source, Use,
+};
 use beegate_runtime::clock::instant;
 
 /// When to try again where it depends on when a call ends.
@@ -70,7 +72,7 @@ impl Wanted {
     /// What a command is.
     pub(super) fn of(kind: CommandKind) -> Self {
         match Class::of(kind) {
-            Class::Relief => Self::Relief,
+            Class::Completion => Self::Relief,
             _ => Self::Work(Use::Call),
         }
     }
@@ -205,7 +207,7 @@ impl Quotas {
         Err(refusal(side.of, account, over))
     }
 
-    fn tell(&self, of: Of, account: &Account, over: Over, dry_run: bool, now: Duration) {
+    fn tell(&self, of: Of, account: &Account, over: Exceeded, dry_run: bool, now: Duration) {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let now = ms(now).saturating_add(1);
         let due =
@@ -235,7 +237,7 @@ impl Quotas {
     }
 }
 
-fn refusal(of: Of, account: &Account, over: Over) -> GatewayError {
+fn refusal(of: Of, account: &Account, over: Exceeded) -> GatewayError {
     let unit = match over.measure {
         Measure::Rate => "calls per second",
         Measure::Concurrency => "open calls",
@@ -251,7 +253,7 @@ fn refusal(of: Of, account: &Account, over: Over) -> GatewayError {
 
 impl Side {
     fn new(of: Of) -> Self {
-        let accounts = Mutex::new(Accounts::new(MOST));
+        let accounts = Mutex::new(Accounts::new(ACCOUNTS_MAX));
         Self { of, on: AtomicBool::new(false), accounts, over: Default::default() }
     }
 
@@ -272,7 +274,7 @@ impl Side {
         });
         let named = named.into_iter().map(|(name, quota)| (name, terms(&quota))).collect();
         let mut accounts = self.accounts();
-        accounts.set_terms(terms(general), named);
+        accounts.set_limits(terms(general), named);
         self.on.store(applies && accounts.limits_anything(), Relaxed);
     }
 
@@ -306,15 +308,15 @@ impl Side {
     fn shown(&self) -> Value {
         let (general, count, all): (_, _, Vec<_>) = {
             let accounts = self.accounts();
-            (accounts.terms(), accounts.count(), accounts.iter().cloned().collect())
+            (accounts.limits(), accounts.count(), accounts.iter().cloned().collect())
         };
-        let mut all: Vec<_> = all.iter().map(|account| (account, account.figures())).collect();
+        let mut all: Vec<_> = all.iter().map(|account| (account, account.stats())).collect();
         all.sort_by_cached_key(|(account, figures)| {
             let over: u64 = figures.over.iter().sum();
             let used = figures.admitted.saturating_add(figures.exempt);
             (std::cmp::Reverse((over, used)), account.name().to_owned())
         });
-        let used = |figures: &beegate_routing::quota::Figures| {
+        let used = |figures: &beegate_routing::quota::AccountStats| {
             figures.admitted > 0 || figures.exempt > 0 || figures.over != [0; Measure::ALL.len()]
         };
         let busiest = all.iter().filter(|(_, figures)| used(figures)).take(SHOWN_MAX);
@@ -340,13 +342,13 @@ impl Side {
     }
 }
 
-fn terms(quota: &config::Quota) -> Terms {
+fn terms(quota: &config::Quota) -> QuotaLimits {
     let config::Quota { rate, burst, concurrency, streams } = *quota;
-    Terms { rate, burst, concurrency, streams }
+    QuotaLimits { rate, burst, concurrency, streams }
 }
 
-fn shown(terms: &Terms) -> Value {
-    let Terms { rate, burst, concurrency, streams } = *terms;
+fn shown(terms: &QuotaLimits) -> Value {
+    let QuotaLimits { rate, burst, concurrency, streams } = *terms;
     json!({ "rate": rate, "burst": burst, "concurrency": concurrency, "streams": streams })
 }
 

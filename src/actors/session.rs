@@ -19,8 +19,8 @@ use super::shared::Shared;
 use super::supervise::{self, Policy};
 use super::usage::Open;
 use beegate_error::GatewayError;
-use beegate_journal::Client;
 use beegate_model::Frontend;
+use beegate_request_log::Client;
 
 /// Kind of this actor.
 pub const KIND: &str = "session";
@@ -30,7 +30,7 @@ pub const KIND: &str = "session";
 pub(super) struct SessionState {
     pub id: u64,
     pub info: SessionInfo,
-    /// The client as the journal knows it.
+    /// The client as the request log knows it.
     pub client: Arc<Client>,
     /// The data thread that it is on.
     pub thread: usize,

@@ -18,11 +18,11 @@ use super::usage::Usage;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_gossip::Change;
-use beegate_journal::Journal;
 use beegate_metrics::{self as metrics, RequestMetrics};
 use beegate_model::{
     BrokerId, ClusterView, CommandKind, DEFAULT_GROUP, Millis, PHYSICAL_TENANT, PartitionId, Reply,
 };
+use beegate_request_log::RequestLog;
 use beegate_routing::QueueTime;
 use beegate_runtime::clock::Clock;
 
@@ -89,7 +89,7 @@ struct Common {
     config: ArcSwap<Config>,
     clock: Clock,
     metrics: metrics::Registry,
-    journal: Arc<Journal>,
+    request_log: Arc<RequestLog>,
     spawner: Spawner,
     registry: Registry,
     admission: Admission,
@@ -113,8 +113,8 @@ impl Shared {
         let requests = Arc::new(RequestMetrics::default());
         metrics.add(Arc::<RequestMetrics>::clone(&requests));
         let clock = Clock::system();
-        let journal = Journal::new(&config, clock);
-        metrics.add(Arc::<Journal>::clone(&journal));
+        let request_log = RequestLog::new(&config, clock);
+        metrics.add(Arc::<RequestLog>::clone(&request_log));
         let admission = Admission::new(&config.limits, config.compatibility);
         let quotas = Arc::new(Quotas::new(&config));
         metrics.add(Arc::<Quotas>::clone(&quotas));
@@ -124,7 +124,7 @@ impl Shared {
             config: ArcSwap::from_pointee(config),
             clock,
             metrics,
-            journal,
+            request_log,
             spawner,
             registry: Registry::new(clock),
             admission,
@@ -218,10 +218,10 @@ impl Shared {
         &self.inner.common.metrics
     }
 
-    /// The journal of calls.
+    /// The request log of calls.
     #[must_use]
-    pub fn journal(&self) -> &Arc<Journal> {
-        &self.inner.common.journal
+    pub fn request_log(&self) -> &Arc<RequestLog> {
+        &self.inner.common.request_log
     }
 
     /// Metrics of commands to partitions.
@@ -324,7 +324,7 @@ impl Shared {
         listeners.unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
     }
 
-    pub(super) fn tell_broker(&self, event: &BrokerEvent) {
+    pub(super) fn publish_broker_event(&self, event: &BrokerEvent) {
         let listeners = self.inner.broker_listeners.read().unwrap_or_else(PoisonError::into_inner);
         listeners.iter().for_each(|listener| listener(event));
     }

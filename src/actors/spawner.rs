@@ -40,9 +40,9 @@ pub struct Spawner {
 #[derive(Debug)]
 struct Inner {
     /// The first one is the control arbiter.
-    cluster: Vec<Place>,
-    data: Vec<Place>,
-    operators: Place,
+    cluster: Vec<Executor>,
+    data: Vec<Executor>,
+    operators: Executor,
     /// Clients' connections of each data arbiter.
     clients: Vec<Arc<AtomicU64>>,
     next: AtomicUsize,
@@ -56,20 +56,20 @@ pub struct ServingThread {
     /// The number of the data thread; 0 for the one of operators.
     pub number: usize,
     /// Where the connection is served.
-    pub place: Place,
+    pub executor: Executor,
     _client: Open,
 }
 
 /// A thread that polls the actors that were started on it.
 #[derive(Clone, Debug)]
-pub enum Place {
+pub enum Executor {
     /// A thread of our own.
     Arbiter(ArbiterHandle),
     /// The [`LocalSet`](tokio::task::LocalSet) of the caller, until this token is cancelled.
     Here(CancellationToken),
 }
 
-impl Place {
+impl Executor {
     /// Calls `start` there. From any thread for an arbiter, otherwise from the place itself. False if
     /// the place has ended.
     pub fn run(&self, start: impl FnOnce() + Send + 'static) -> bool {
@@ -83,7 +83,7 @@ impl Place {
         }
     }
 
-    /// Polls there what `make` gives. Where and when as with [`Place::run`].
+    /// Polls there what `make` gives. Where and when as with [`Executor::run`].
     pub fn spawn<F>(&self, make: impl FnOnce() -> F + Send + 'static) -> bool
     where
         F: Future<Output = ()> + 'static,
@@ -143,24 +143,24 @@ impl Spawner {
             .spawn(move || run_system(data.max(1), &report))?;
         let gone = |_| io::Error::other("the actors' thread ended while starting");
         let Started { system, cluster, operators, data } = started.recv().map_err(gone)??;
-        let data = data.into_iter().map(Place::Arbiter).collect();
+        let data = data.into_iter().map(Executor::Arbiter).collect();
         let threads = Threads { system, first: Mutex::new(Some(thread)) };
-        let cluster = cluster.into_iter().map(Place::Arbiter).collect();
-        Ok(Self::new(cluster, Place::Arbiter(operators), data, Some(threads)))
+        let cluster = cluster.into_iter().map(Executor::Arbiter).collect();
+        Ok(Self::new(cluster, Executor::Arbiter(operators), data, Some(threads)))
     }
 
     /// Starts no thread: all actors run on the [`LocalSet`](tokio::task::LocalSet) of the caller, and
     /// whatever starts actors must be called there.
     #[must_use]
     pub fn here() -> Self {
-        let here = Place::Here(CancellationToken::new());
+        let here = Executor::Here(CancellationToken::new());
         Self::new(vec![here.clone()], here.clone(), vec![here], None)
     }
 
     fn new(
-        cluster: Vec<Place>,
-        operators: Place,
-        data: Vec<Place>,
+        cluster: Vec<Executor>,
+        operators: Executor,
+        data: Vec<Executor>,
         threads: Option<Threads>,
     ) -> Self {
         let clients = data.iter().map(|_| Arc::default()).collect();
@@ -177,13 +177,13 @@ impl Spawner {
 
     /// The control arbiter.
     #[must_use]
-    pub fn control(&self) -> &Place {
+    pub fn control(&self) -> &Executor {
         &self.inner.cluster[0]
     }
 
     /// The cluster arbiters.
     #[must_use]
-    pub fn cluster(&self) -> &[Place] {
+    pub fn cluster(&self) -> &[Executor] {
         &self.inner.cluster
     }
 
@@ -203,12 +203,12 @@ impl Spawner {
     #[must_use]
     pub fn for_operator(&self) -> ServingThread {
         let place = self.inner.operators.clone();
-        ServingThread { number: 0, place, _client: Open::count(&Arc::default()) }
+        ServingThread { number: 0, executor: place, _client: Open::count(&Arc::default()) }
     }
 
     /// The data arbiter of what there is one of.
     #[must_use]
-    pub fn first(&self) -> &Place {
+    pub fn first(&self) -> &Executor {
         self.nth(0)
     }
 
@@ -230,12 +230,12 @@ impl Spawner {
         let clients = self.inner.clients.iter().take(most.max(1)).enumerate();
         let fewest = clients.min_by_key(|(_, clients)| clients.load(Relaxed));
         let (number, clients) = fewest.expect("there is at least one data arbiter");
-        ServingThread { number, place: self.nth(number).clone(), _client: Open::count(clients) }
+        ServingThread { number, executor: self.nth(number).clone(), _client: Open::count(clients) }
     }
 
     /// The data arbiter for the `n`-th of a fixed set of actors.
     #[must_use]
-    pub fn nth(&self, n: usize) -> &Place {
+    pub fn nth(&self, n: usize) -> &Executor {
         let data = &self.inner.data;
         data.get(n % data.len()).expect("there is at least one data arbiter")
     }
@@ -259,7 +259,7 @@ impl Spawner {
 
 impl Inner {
     fn end_here(&self) {
-        if let Place::Here(ended) = &self.operators {
+        if let Executor::Here(ended) = &self.operators {
             ended.cancel();
         }
     }

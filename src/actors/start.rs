@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use super::dispatcher;
-use super::fleet::{self, FleetDoor};
+use super::fleet::{self, FleetHandle};
 use super::gateway::Gateway;
 use super::idempotency;
 use super::jobs::{self, Jobs};
@@ -186,7 +186,7 @@ fn commands(shared: &Shared, connector: &Connector, messenger: &Messenger) -> (S
 struct Around {
     connector: Connector,
     messenger: Messenger,
-    fleet: FleetDoor,
+    fleet: FleetHandle,
 }
 
 impl Around {

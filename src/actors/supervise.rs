@@ -23,10 +23,10 @@ use tokio::time::Sleep;
 
 use super::cell::{ActorCell, Registry};
 use super::mailbox::Mailbox;
-use super::spawner::Place;
+use super::spawner::Executor;
 use beegate_model::ActorState;
-use beegate_runtime::chance;
 use beegate_runtime::clock::instant;
+use beegate_runtime::random;
 
 /// What happens after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl Backoff {
     pub fn pause(&self, failures: u32) -> Duration {
         let doublings = failures.saturating_sub(1).min(16);
         let pause = self.first.saturating_mul(1 << doublings).min(self.max);
-        pause.mul_f64(chance::rng().random_range(0.8..=1.2))
+        pause.mul_f64(random::rng().random_range(0.8..=1.2))
     }
 }
 
@@ -97,7 +97,7 @@ pub struct Supervision {
 
 /// Starts a supervised actor in its place. `make` runs there and gets the actor's own mailbox.
 pub fn start<A, F>(
-    place: &Place,
+    place: &Executor,
     cell: Arc<ActorCell>,
     supervision: Supervision,
     make: F,
@@ -119,7 +119,7 @@ where
 
 /// The same when called on that place: `make` may then hold what cannot leave the thread.
 pub fn start_here<A>(
-    place: &Place,
+    place: &Executor,
     cell: Arc<ActorCell>,
     supervision: Supervision,
     make: impl FnOnce(Mailbox<A>) -> A + 'static,
@@ -134,7 +134,7 @@ where
 
 /// An actor's mailbox, and what starts the actor when it is called on its place.
 fn prepare<A>(
-    place: Place,
+    place: Executor,
     cell: Arc<ActorCell>,
     supervision: Supervision,
     make: impl FnOnce(Mailbox<A>) -> A + 'static,

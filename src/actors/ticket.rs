@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use super::admission::Permits;
 use super::budget::{Budget, Purpose};
 use beegate_error::GatewayError;
-use beegate_model::{BrokerId, ClusterView, Command, Course, Millis, PartitionId, Reply};
+use beegate_model::{BrokerId, ClusterView, Command, DispatchInfo, Millis, PartitionId, Reply};
 use beegate_routing::{Candidates, Next, Throttle, after_failure, versions};
 use beegate_runtime::clock::instant;
 
@@ -22,7 +22,7 @@ use beegate_runtime::clock::instant;
 pub type CommandResult = Result<Reply, GatewayError>;
 
 /// An answer, and how the command came to it.
-pub type Answered = (CommandResult, Course);
+pub type Answered = (CommandResult, DispatchInfo);
 
 /// Where an answer goes.
 pub enum ReplyTo {
@@ -188,7 +188,7 @@ impl Ticket {
     /// # Errors
     /// [`GatewayError::Unsupported`].
     pub fn fit_leader(&mut self, view: &ClusterView) -> Result<(), GatewayError> {
-        versions::fit(&mut self.0.command, self.0.partition, view)
+        versions::adapt(&mut self.0.command, self.0.partition, view)
     }
 
     /// Notes that an attempt at this broker ended `now`; `written` is when the command was.
@@ -200,12 +200,12 @@ impl Ticket {
     }
 
     /// Where it went until now.
-    fn course(&self) -> Course {
+    fn course(&self) -> DispatchInfo {
         let (until, broker) = match self.0.written {
             Some((broker, at)) => (at, Some(broker)),
             None => (instant(), None),
         };
-        Course {
+        DispatchInfo {
             partition: (self.0.attempt > 0).then_some(self.0.partition),
             broker,
             attempts: self.0.attempt,
@@ -416,7 +416,7 @@ mod tests {
         sent.note_attempt(BrokerId(1), Some(second), read);
         sent.note_attempt(BrokerId(7), None, at(200));
         sent.answer(Ok(reply()));
-        let course = Course {
+        let course = DispatchInfo {
             partition: Some(PartitionId(2)),
             broker: Some(BrokerId(1)),
             attempts: 2,

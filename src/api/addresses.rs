@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 #[derive(Debug)]
 pub(crate) struct Addresses {
     /// Most connections of each; 0 is no limit.
-    most: usize,
+    limit: usize,
     open: Mutex<BTreeMap<IpAddr, usize>>,
 }
 
@@ -21,23 +21,23 @@ pub(crate) struct Counted(Option<(Arc<Addresses>, IpAddr)>);
 impl Addresses {
     /// Addresses that may have `most` connections each; 0 is no limit.
     pub(crate) fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { most, open: Mutex::default() })
+        Arc::new(Self { limit: most, open: Mutex::default() })
     }
 
     /// The limit.
-    pub(crate) fn most(&self) -> usize {
-        self.most
+    pub(crate) fn limit(&self) -> usize {
+        self.limit
     }
 
     /// Counts a connection from this address; `None` if it has as many as it may.
     pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Counted> {
-        if self.most == 0 {
+        if self.limit == 0 {
             return Some(Counted(None));
         }
         let address = address.to_canonical();
         let mut open = self.open();
         let count = open.entry(address).or_insert(0);
-        if *count >= self.most {
+        if *count >= self.limit {
             return None;
         }
         *count += 1;

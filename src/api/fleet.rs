@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use beegate_actors::gateway::{FleetDoor, Gateway};
+use beegate_actors::gateway::{FleetHandle, Gateway};
 use beegate_config::{Config, TopologyAddresses};
 use beegate_fleet::{FleetMember, FleetView, Load, PartitionMapping, candidates};
 use beegate_model::{ClusterView, Frontend};
@@ -16,7 +16,7 @@ const TEXT_MAX: usize = 256;
 /// How questions about the fleet are answered.
 #[derive(Clone, Debug)]
 pub struct Fleet {
-    door: FleetDoor,
+    handle: FleetHandle,
     /// Whether each gateway is named, or only this one by what stands in front.
     internal: bool,
     topology: TopologyAddresses,
@@ -24,7 +24,7 @@ pub struct Fleet {
 
 /// What a client asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct FleetQuery {
     /// Who asks: the same text gets the same mapping.
     #[serde(default)]
     pub client: String,
@@ -38,14 +38,14 @@ pub(crate) struct Question {
 
 /// The answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct FleetAnswer {
-    pub gateways: Vec<Named>,
-    pub mapping: Vec<Mapped>,
+pub(crate) struct FleetResponse {
+    pub gateways: Vec<GatewayEntry>,
+    pub mapping: Vec<PartitionEntry>,
 }
 
 /// A gateway in an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Named {
+pub(crate) struct GatewayEntry {
     pub member_id: String,
     pub rack: Option<String>,
     pub grpc: String,
@@ -57,18 +57,18 @@ pub(crate) struct Named {
 
 /// A partition in an answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Mapped {
+pub(crate) struct PartitionEntry {
     pub partition: u16,
     pub broker: Option<i32>,
     pub gateway: String,
 }
 
-impl Question {
+impl FleetQuery {
     /// The question in a query string; what it does not know is passed over.
     ///
     /// # Errors
     /// What is wrong with it.
-    pub(crate) fn of_query(query: &str) -> Result<Self, String> {
+    pub(crate) fn parse(query: &str) -> Result<Self, String> {
         let question = actix_web::web::Query::<Self>::from_query(query);
         let question = question.map_err(|error| error.to_string())?.into_inner();
         question.check()?;
@@ -111,12 +111,12 @@ impl Fleet {
             false => fleet.topology_addresses,
         };
         let internal = fleet.internal_load_balancing;
-        Self { door: gateway.fleet().clone(), internal, topology }
+        Self { handle: gateway.fleet().clone(), internal, topology }
     }
 
     /// The fleet itself.
-    pub(crate) fn door(&self) -> &FleetDoor {
-        &self.door
+    pub(crate) fn handle(&self) -> &FleetHandle {
+        &self.handle
     }
 
     /// Whether each gateway is named.
@@ -125,33 +125,33 @@ impl Fleet {
     }
 
     /// Answers a question.
-    pub(crate) fn answer(&self, question: &Question) -> FleetAnswer {
-        let view = self.door.view();
-        let mapping = self.door.mapping(&question.client, question.rack());
-        let own = view.own().map(|own| own.told.member_id.as_str());
-        let mapped = |one: PartitionMapping| Mapped {
+    pub(crate) fn respond(&self, question: &FleetQuery) -> FleetResponse {
+        let view = self.handle.view();
+        let mapping = self.handle.mapping(&question.client, question.rack());
+        let own = view.own().map(|own| own.announcement.member_id.as_str());
+        let mapped = |one: PartitionMapping| PartitionEntry {
             partition: one.partition.0,
             broker: one.broker.map(|broker| broker.0),
             // All lead to the balancer.
             gateway: if self.internal { one.gateway } else { own.unwrap_or_default().to_owned() },
         };
-        let gateways = self.named(&view, question).into_iter().map(Named::new).collect();
-        FleetAnswer { gateways, mapping: mapping.into_iter().map(mapped).collect() }
+        let gateways = self.named(&view, question).into_iter().map(GatewayEntry::new).collect();
+        FleetResponse { gateways, mapping: mapping.into_iter().map(mapped).collect() }
     }
 
     /// Addresses for gRPC that clients should use now, one per line.
-    pub(crate) fn plain(&self, question: &Question) -> String {
-        let view = self.door.view();
+    pub(crate) fn plain(&self, question: &FleetQuery) -> String {
+        let view = self.handle.view();
         let named = self.named(&view, question);
         let any = named.iter().any(|one| one.is_usable());
         let used = named.iter().filter(|one| !any || one.is_usable());
-        let mut lines: Vec<&str> = used.map(|one| one.told.grpc.as_str()).collect();
+        let mut lines: Vec<&str> = used.map(|one| one.announcement.grpc.as_str()).collect();
         lines.dedup();
         lines.into_iter().flat_map(|line| [line, "\n"]).collect()
     }
 
     /// Those that a client is told of: who does not answer is left out while somebody else does.
-    fn named<'v>(&self, view: &'v FleetView, question: &Question) -> Vec<&'v FleetMember> {
+    fn named<'v>(&self, view: &'v FleetView, question: &FleetQuery) -> Vec<&'v FleetMember> {
         if !self.internal {
             return view.own().into_iter().collect();
         }
@@ -173,9 +173,9 @@ impl Fleet {
         if self.topology == TopologyAddresses::Brokers {
             return Cow::Borrowed(cluster);
         }
-        let view = self.door.view();
-        let question = Question::default().from(peer);
-        let mapping = self.door.broker_mapping(&question.client);
+        let view = self.handle.view();
+        let question = FleetQuery::default().from(peer);
+        let mapping = self.handle.broker_mapping(&question.client);
         let mut shown = cluster.clone();
         for broker in &mut shown.brokers {
             let mapped = mapping.iter().find(|(id, _)| *id == broker.id);
@@ -184,7 +184,7 @@ impl Fleet {
                 false => view.own(),
             };
             let Some(member) = member else { continue };
-            let told = &member.told;
+            let told = &member.announcement;
             let rest = frontend == Frontend::Rest && !told.rest.is_empty();
             broker.command_address.clone_from(if rest { &told.rest } else { &told.grpc });
         }
@@ -192,9 +192,9 @@ impl Fleet {
     }
 }
 
-impl Named {
+impl GatewayEntry {
     fn new(member: &FleetMember) -> Self {
-        let told = &member.told;
+        let told = &member.announcement;
         let given = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         Self {
             member_id: told.member_id.clone(),
@@ -215,16 +215,16 @@ mod tests {
     #[test]
     fn questions_are_bounded_and_clients_without_a_name_have_an_address() {
         let peer: SocketAddr = "10.0.0.9:1234".parse().expect("an address");
-        let plain = Question::of_query("format=plain&other=1").expect("fine");
+        let plain = FleetQuery::parse("format=plain&other=1").expect("fine");
         assert_eq!((plain.format.as_str(), plain.rack()), ("plain", None));
         assert_eq!(plain.from(Some(peer)).client, "10.0.0.9");
-        let named = Question::of_query("client=a%20b&rack=zone").expect("fine");
+        let named = FleetQuery::parse("client=a%20b&rack=zone").expect("fine");
         assert_eq!(
             (named.rack(), named.clone().from(Some(peer)).client),
             (Some("zone"), "a b".into())
         );
-        assert!(Question::of_query("format=xml").is_err());
-        assert!(Question::of_query("client=a&client=b").is_err());
-        assert!(Question::of_query(&format!("rack={}", "r".repeat(257))).is_err());
+        assert!(FleetQuery::parse("format=xml").is_err());
+        assert!(FleetQuery::parse("client=a&client=b").is_err());
+        assert!(FleetQuery::parse(&format!("rack={}", "r".repeat(257))).is_err());
     }
 }

@@ -19,12 +19,12 @@ const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];
 
 /// TLS of a port for HTTP, and where its handshakes are counted.
 #[derive(Clone)]
-pub(super) struct Secured {
+pub(super) struct HttpTls {
     acceptor: TlsAcceptor,
     surface: Arc<Surface>,
 }
 
-impl Secured {
+impl HttpTls {
     /// As this table of the configuration says, for the surface of this name.
     pub(super) fn load(
         name: &'static str,

@@ -101,7 +101,7 @@ impl Lifecycle {
     }
 
     /// Asks for the end; `false` when it was asked for or has begun before.
-    pub fn ask_to_leave(&self, asked_by: &str) -> bool {
+    pub fn request_shutdown(&self, asked_by: &str) -> bool {
         self.0.life.send_if_modified(|life| {
             let first = life.asked_by.is_none() && !life.phase.is_leaving();
             if first {
@@ -112,7 +112,7 @@ impl Lifecycle {
     }
 
     /// Resolves when somebody asked for the end, with who it was.
-    pub async fn asked_to_leave(&self) -> String {
+    pub async fn shutdown_requested(&self) -> String {
         let mut changes = self.0.life.subscribe();
         let asked = changes.wait_for(|life| life.asked_by.is_some()).await;
         // The sender lives as long as `self`.
@@ -170,16 +170,16 @@ mod tests {
             (lifecycle.phase(), lifecycle.cause()),
             (Phase::Draining, Some("SIGTERM".into()))
         );
-        assert!(!lifecycle.ask_to_leave("late"), "it leaves already");
+        assert!(!lifecycle.request_shutdown("late"), "it leaves already");
     }
 
     #[tokio::test]
     async fn one_request_to_leave_counts() {
         let lifecycle = Lifecycle::default();
         let waiting = lifecycle.clone();
-        let asked = tokio::spawn(async move { waiting.asked_to_leave().await });
-        assert!(lifecycle.ask_to_leave("first"));
-        assert!(!lifecycle.ask_to_leave("second"));
+        let asked = tokio::spawn(async move { waiting.shutdown_requested().await });
+        assert!(lifecycle.request_shutdown("first"));
+        assert!(!lifecycle.request_shutdown("second"));
         assert_eq!(asked.await.expect("not cancelled"), "first");
     }
 }

@@ -21,7 +21,7 @@ pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, 
     let Some(name) = named.filter(|name| *name != DEFAULT_GROUP.as_bytes()) else {
         return Ok(None);
     };
-    let found = std::str::from_utf8(name).ok().and_then(|name| gateway.of_group(name));
+    let found = std::str::from_utf8(name).ok().and_then(|name| gateway.for_group(name));
     let unknown = || format!("physical tenant '{}' does not exist", String::from_utf8_lossy(name));
     found.map(Some).ok_or_else(unknown)
 }

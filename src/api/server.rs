@@ -57,7 +57,7 @@ pub(super) struct Port {
 
 /// What a service is for.
 #[derive(Clone, Debug)]
-pub(super) struct Serves {
+pub(super) struct ServiceContext {
     /// The number of the data thread that it is on.
     pub(super) thread: usize,
     /// Announces the end.
@@ -120,7 +120,7 @@ impl Server {
     pub(super) fn start<S>(
         port: Port,
         gateway: &Gateway,
-        service: impl Fn(Serves) -> S + Clone + Send + 'static,
+        service: impl Fn(ServiceContext) -> S + Clone + Send + 'static,
     ) -> Self
     where
         S: ServiceFactory<TcpStream, Config = ()> + 'static,
@@ -142,7 +142,7 @@ impl Server {
         let stopped = handle.stopped.clone().drop_guard();
         let place = match accept.port.threads {
             Threads::Data(_) => gateway.first_thread().clone(),
-            Threads::Operators => gateway.thread_for_operator().place,
+            Threads::Operators => gateway.thread_for_operator().executor,
         };
         place.spawn(move || async move {
             let _stopped = stopped;
@@ -170,7 +170,7 @@ struct Accept {
 }
 
 impl Accept {
-    async fn run<S>(mut self, service: impl Fn(Serves) -> S + Clone + Send + 'static)
+    async fn run<S>(mut self, service: impl Fn(ServiceContext) -> S + Clone + Send + 'static)
     where
         S: ServiceFactory<TcpStream, Config = ()> + 'static,
     {
@@ -222,7 +222,7 @@ impl Accept {
         &mut self,
         stream: TcpStream,
         place: OwnedSemaphorePermit,
-        service: &(impl Fn(Serves) -> S + Clone + Send + 'static),
+        service: &(impl Fn(ServiceContext) -> S + Clone + Send + 'static),
     ) where
         S: ServiceFactory<TcpStream, Config = ()> + 'static,
     {
@@ -238,10 +238,10 @@ impl Accept {
         let Some(worker) = self.workers.get_mut(thread.number) else { return };
         let worker = worker.get_or_insert_with(|| {
             let (sender, connections) = mpsc::unbounded_channel();
-            let serves = Serves { thread: thread.number, end: self.handle.end.clone() };
+            let serves = ServiceContext { thread: thread.number, end: self.handle.end.clone() };
             let (service, tasks) = (service.clone(), self.tasks.clone());
             let (abort, own) = (self.handle.abort.clone(), tasks.token());
-            thread.place.spawn(move || async move {
+            thread.executor.spawn(move || async move {
                 work(|| service(serves.clone()), connections, tasks, abort).await;
                 drop(own);
             });
@@ -272,7 +272,7 @@ async fn work<S>(
         while let Some((stream, thread, place)) = next {
             let serving =
                 abort.clone().run_until_cancelled_owned(serve(Rc::clone(&service), stream));
-            let (here, counted) = (thread.place.clone(), open.token());
+            let (here, counted) = (thread.executor.clone(), open.token());
             here.keep(tasks.track_future(async move {
                 serving.await;
                 drop((thread, place, counted));

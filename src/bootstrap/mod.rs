@@ -16,7 +16,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use beegate_actors::gateway::{FleetDoor, Gateway, MemberOptions, StartError};
+use beegate_actors::gateway::{FleetHandle, Gateway, MemberOptions, StartError};
 use beegate_actors::start::Shutdown;
 use beegate_actors::supervise::Fatal;
 use beegate_api::admin::{
@@ -28,9 +28,9 @@ use beegate_api::http::{self, Listening};
 use beegate_api::server::ServerHandle;
 use beegate_auth::{self as auth, Authenticator};
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
-use beegate_config::{self as config, Config, InForce};
-use beegate_journal::Journal;
+use beegate_config::{self as config, Config, LiveConfig};
 use beegate_metrics as metrics;
+use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, TlsError};
 
 /// Time that is needed to cut off what is left, and to give back the jobs in it.
@@ -95,7 +95,7 @@ fn each(errors: &[TlsError]) -> String {
 ///
 /// # Errors
 /// [`RunError`]; whatever was started is stopped again.
-pub fn run(force: &InForce) -> Result<(), RunError> {
+pub fn run(force: &LiveConfig) -> Result<(), RunError> {
     let began = Instant::now();
     let mut config = Config::clone(&force.config());
     tls::check(&config).map_err(RunError::Tls)?;
@@ -127,7 +127,7 @@ fn member(config: &Config, broker: Option<&BrokerHandle>) -> Result<MemberOption
 
 async fn serve(
     config: &Config,
-    force: &InForce,
+    force: &LiveConfig,
     broker: Option<&BrokerHandle>,
     seed: Option<seed::Seed>,
     began: Instant,
@@ -176,7 +176,7 @@ async fn serve(
     let lifecycle = frontends.lifecycle.clone();
     let (outcome, end) = tokio::select! {
         name = signals.next() => (Ok(()), End::of(config, name.to_owned())),
-        who = lifecycle.asked_to_leave() => {
+        who = lifecycle.shutdown_requested() => {
             let end = End::of(config, format!("asked by {who}"));
             // Whoever stops the process sends a signal in any case: that one is no second one.
             (Ok(()), End { impatience: 2, ..end })
@@ -206,30 +206,30 @@ fn tell_systemd(state: NotifyState<'_>) {
     }
 }
 
-/// Who writes down what the journal tells of calls.
+/// Who writes down what the request log tells of calls.
 struct Recorders {
-    journal: Arc<Journal>,
+    request_log: Arc<RequestLog>,
     #[cfg(feature = "otlp")]
     exporter: Option<beegate_otlp::Exporter>,
 }
 
 impl Recorders {
     fn start(config: &Config, gateway: &Gateway) -> Result<Self, RunError> {
-        let journal = Arc::clone(gateway.journal());
-        journal.open_logs(config).map_err(RunError::Log)?;
+        let request_log = Arc::clone(gateway.request_log());
+        request_log.open_logs(config).map_err(RunError::Log)?;
         Ok(Self {
             #[cfg(feature = "otlp")]
             exporter: match config.tracing.otlp_endpoint.as_str() {
                 "" => None,
-                _ => Some(beegate_otlp::start(&config.tracing, &journal, gateway.metrics())?),
+                _ => Some(beegate_otlp::start(&config.tracing, &request_log, gateway.metrics())?),
             },
-            journal,
+            request_log,
         })
     }
 
     /// Has what is queued written and sent, within seconds.
     fn stop(self) {
-        self.journal.flush();
+        self.request_log.flush();
         #[cfg(feature = "otlp")]
         if let Some(exporter) = self.exporter {
             exporter.stop();
@@ -291,7 +291,7 @@ impl Signals {
 /// Everything that listens for clients and operators.
 struct Frontends {
     lifecycle: Lifecycle,
-    fleet: FleetDoor,
+    fleet: FleetHandle,
     grpc: GrpcServer,
     grpc_shutdown: CancellationToken,
     authenticator: Option<Authenticator>,
@@ -321,7 +321,7 @@ impl Http {
 impl Frontends {
     fn start(
         config: &Config,
-        force: &InForce,
+        force: &LiveConfig,
         gateway: &Gateway,
         broker: Option<&BrokerHandle>,
     ) -> Result<Self, RunError> {
@@ -461,11 +461,11 @@ fn test_broker(controls: broker::Controls) -> TestBroker {
 }
 
 /// What else the admin port shows.
-fn observations(force: &InForce, broker: Option<&BrokerHandle>) -> Vec<Observation> {
+fn observations(force: &LiveConfig, broker: Option<&BrokerHandle>) -> Vec<Observation> {
     let events = broker.filter(|_| force.config().broker.keeps_records());
     let force = force.clone();
     let shows = "the configuration in force, where each value is from, how the last reload ended";
-    let config = Observation::new("/config", shows, move || force.shown());
+    let config = Observation::new("/config", shows, move || force.snapshot());
     let broker = broker.map(|broker| {
         let shows = "the embedded broker: partitions, their engines, open incidents";
         Observation::new("/broker", shows, broker.observer())

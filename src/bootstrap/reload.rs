@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 
 use beegate_actors::gateway::Gateway;
 use beegate_auth::Authenticator;
-use beegate_config::{InForce, Reloaded};
+use beegate_config::{LiveConfig, Reloaded};
 use beegate_logging as logging;
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::Millis;
@@ -19,11 +19,11 @@ use beegate_runtime::task;
 
 /// What monitoring tells of reloads.
 #[derive(Debug)]
-pub(super) struct ReloadMetrics(pub(super) InForce);
+pub(super) struct ReloadMetrics(pub(super) LiveConfig);
 
 impl Source for ReloadMetrics {
     fn expose(&self, out: &mut Exposition) {
-        let told = self.0.told();
+        let told = self.0.stats();
         const RELOADS: &str = "beegate_config_reloads_total";
         out.family(RELOADS, Kind::Counter, "Times that the configuration was read again.");
         out.sample(RELOADS, &[], told.reloads);
@@ -41,7 +41,7 @@ impl Source for ReloadMetrics {
 /// inside an actix system.
 pub(super) fn start(
     mut hangup: Signal,
-    force: InForce,
+    force: LiveConfig,
     gateway: Gateway,
     authenticator: Option<Authenticator>,
 ) -> JoinHandle<()> {
@@ -52,7 +52,7 @@ pub(super) fn start(
         loop {
             let cause = tokio::select! {
                 Some(()) = hangup.recv() => {
-                    gateway.journal().reopen();
+                    gateway.request_log().reopen();
                     "SIGHUP"
                 }
                 Some(()) = changes.recv() => "file",
@@ -80,7 +80,7 @@ impl Seen {
     }
 
     /// True if the file has changed. Reading may block for long, where it is on another machine.
-    async fn renew(&self, force: &InForce) -> bool {
+    async fn renew(&self, force: &LiveConfig) -> bool {
         let force = force.clone();
         let text = tokio::task::spawn_blocking(move || force.file_text()).await.ok().flatten();
         let changed = self.is_outdated_by(text.as_deref());
@@ -113,7 +113,7 @@ impl Stamp {
 }
 
 /// Tells when the file has changed. A thread of its own reads it, so no other wakes up for nothing.
-fn watch_file(force: InForce, seen: Seen) -> mpsc::Receiver<()> {
+fn watch_file(force: LiveConfig, seen: Seen) -> mpsc::Receiver<()> {
     let ((changed, changes), every) = (mpsc::channel(1), force.config().reload.check_every);
     let watch = move || {
         let (path, mut same_as) = (force.file_path().unwrap_or_default(), None);
@@ -138,7 +138,7 @@ fn watch_file(force: InForce, seen: Seen) -> mpsc::Receiver<()> {
 }
 
 async fn reload(
-    force: &InForce,
+    force: &LiveConfig,
     gateway: &Gateway,
     authenticator: Option<&Authenticator>,
     cause: &'static str,

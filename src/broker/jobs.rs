@@ -206,7 +206,7 @@ impl Jobs {
             return partition.push_failed(key);
         };
         let mut consumers = self.streams().consumers(stream);
-        consumers.shuffle(&mut beegate_runtime::chance::rng());
+        consumers.shuffle(&mut beegate_runtime::random::rng());
         let jobs = Arc::clone(self);
         task::spawn(async move {
             let payload = JobPush { key: key.0, record: *job }.to_bytes();

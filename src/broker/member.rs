@@ -12,7 +12,7 @@ use super::configuration;
 use super::hub::Hub;
 use beegate_gossip::Event;
 use beegate_net::{Members, RequestError};
-use beegate_runtime::chance::{self, select};
+use beegate_runtime::random::{self, select};
 use beegate_runtime::task;
 use beegate_wire::configuration::{SYNC_SUBJECT, encode};
 use beegate_wire::swim::Member;
@@ -39,7 +39,7 @@ pub async fn follow(hub: Arc<Hub>, mut events: mpsc::Receiver<Event>) {
             },
             _ = sync.tick() => {
                 let members = hub.membership().members();
-                if let Some(known) = members.others.choose(&mut chance::rng()) {
+                if let Some(known) = members.others.choose(&mut random::rng()) {
                     task::spawn(tell_configuration(Arc::clone(&hub), known.member.clone()));
                 }
             }

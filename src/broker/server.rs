@@ -28,7 +28,7 @@ use beegate_net::{
     Candidate, Endpoint, EndpointOptions, Handlers, Listener, MembershipOptions, Message,
     Messenger, MessengerOptions, Responder, ServeOptions,
 };
-use beegate_runtime::chance;
+use beegate_runtime::random;
 use beegate_runtime::task;
 use beegate_tls::ClusterTls;
 use beegate_wire::address::Address;
@@ -161,7 +161,7 @@ impl<P: Processor> Server<P> {
                 properties: Properties::from([(PROPERTY.to_owned(), announcement)]),
                 config: swim_config(&cluster.membership, limits.members),
                 contact_points: siblings::addresses(config, &sockets.internal_address)?,
-                seed: chance::rng().random(),
+                seed: random::rng().random(),
             },
             sockets,
             hub,

@@ -46,13 +46,13 @@ struct State {
 
 /// The configuration in force. Clones are the same one.
 #[derive(Clone)]
-pub struct InForce {
+pub struct LiveConfig {
     state: Arc<ArcSwap<State>>,
     /// Where it is read from again; none where it came from no command line.
     arguments: Option<Arc<Arguments>>,
 }
 
-impl fmt::Debug for InForce {
+impl fmt::Debug for LiveConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("InForce").finish_non_exhaustive()
     }
@@ -60,7 +60,7 @@ impl fmt::Debug for InForce {
 
 /// How reloading goes, in numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReloadsTold {
+pub struct ReloadStats {
     /// Times that the configuration was read again.
     pub reloads: u64,
     /// Whether the last of them was refused.
@@ -69,7 +69,7 @@ pub struct ReloadsTold {
     pub waiting: usize,
 }
 
-impl InForce {
+impl LiveConfig {
     /// What was loaded at the start, and the arguments by which it can be loaded again.
     #[must_use]
     pub fn new(loaded: Loaded, arguments: Option<Arguments>) -> Self {
@@ -93,10 +93,10 @@ impl InForce {
 
     /// How reloading goes.
     #[must_use]
-    pub fn told(&self) -> ReloadsTold {
+    pub fn stats(&self) -> ReloadStats {
         let state = self.state.load();
         let refused = matches!(state.last, Some((.., Reloaded::Refused(_))));
-        ReloadsTold { reloads: state.reloads, refused, waiting: state.waiting.len() }
+        ReloadStats { reloads: state.reloads, refused, waiting: state.waiting.len() }
     }
 
     /// The text of the file it is read from, to see whether that changed. Blocks.
@@ -148,7 +148,7 @@ impl InForce {
     /// Every key with its value and where that is from, and how the last reload ended. Secrets are
     /// masked.
     #[must_use]
-    pub fn shown(&self) -> Value {
+    pub fn snapshot(&self) -> Value {
         let state = self.state.load();
         let sources = &state.loaded.sources;
         let key = |(key, value): (String, toml::Value)| {
@@ -279,15 +279,15 @@ mod tests {
 
     #[test]
     fn a_reload_is_taken_shown_and_an_invalid_one_keeps_the_old() {
-        let force = InForce::new(loaded("[limits]\nin_flight = 10\n").expect("loads"), None);
-        assert_eq!(force.shown()["last_reload"], Value::Null);
+        let force = LiveConfig::new(loaded("[limits]\nin_flight = 10\n").expect("loads"), None);
+        assert_eq!(force.snapshot()["last_reload"], Value::Null);
         let new = loaded("[limits]\nin_flight = 11\n[rest]\nport = 1\n");
         let changed = Reloaded::Changed(vec!["limits.in_flight".to_owned()]);
         assert_eq!(force.take(new, "SIGHUP", 5), changed);
         let refused = force.take(loaded("[limits]\nin_fligth = 12\n"), "file", 6);
         assert!(matches!(&refused, Reloaded::Refused(m) if m[0].contains("did you mean")));
         assert_eq!(force.config().limits.in_flight, 11);
-        let shown = force.shown();
+        let shown = force.snapshot();
         assert_eq!(shown["keys"]["limits.in_flight"]["value"], 11);
         assert_eq!(shown["keys"]["limits.in_flight"]["source"], "gate.toml:2");
         assert_eq!(shown["keys"]["limits.in_flight"]["reloadable"], true);
@@ -295,10 +295,10 @@ mod tests {
         assert_eq!(shown["waiting_for_restart"][0]["key"], "rest.port");
         assert_eq!(shown["last_reload"]["result"], "refused");
         assert_eq!((&shown["last_reload"]["at_ms"], &shown["reloads"]), (&6.into(), &2.into()));
-        assert_eq!(force.told(), ReloadsTold { reloads: 2, refused: true, waiting: 1 });
+        assert_eq!(force.stats(), ReloadStats { reloads: 2, refused: true, waiting: 1 });
         let new = loaded("[limits]\nin_flight = 11\n");
         assert_eq!(force.take(new, "file", 7), Reloaded::Unchanged);
-        assert_eq!(force.shown()["waiting_for_restart"], json!([]));
+        assert_eq!(force.snapshot()["waiting_for_restart"], json!([]));
     }
 
     #[test]

@@ -42,7 +42,7 @@ pub use convert::{Converted, convert};
 pub use error::{ConfigError, Source};
 pub use fleet::{Advertised, BrokerRacks, Fleet, TopologyAddresses};
 pub use hints::{hint, of_file as hint_of_file};
-pub use in_force::{InForce, Reloaded, ReloadsTold};
+pub use in_force::{LiveConfig, ReloadStats, Reloaded};
 pub use layers::{Layers, Loaded};
 pub use logs::{AccessLog, AuditLog, Log, LogFormat, SlowLog};
 pub use ports::not_bound;

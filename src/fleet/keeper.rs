@@ -10,14 +10,16 @@ use super::view::{FleetMember, FleetView};
 /// The gateways that answer just now and proved that they are of the fleet, the one that keeps this key
 /// first. Draining ones still keep what they kept: their memory is worth having until they are gone.
 #[must_use]
-pub fn keepers<'v>(view: &'v FleetView, key: &[u8]) -> Vec<&'v FleetMember> {
+pub fn owners<'v>(view: &'v FleetView, key: &[u8]) -> Vec<&'v FleetMember> {
     let mut members: Vec<_> = view
         .members
         .iter()
-        .filter(|member| !member.suspect && member.proven)
-        .map(|member| (weight(&member.told.member_id, key), member))
+        .filter(|member| !member.suspect && member.authenticated)
+        .map(|member| (weight(&member.announcement.member_id, key), member))
         .collect();
-    members.sort_by(|(a, x), (b, y)| b.cmp(a).then(x.told.member_id.cmp(&y.told.member_id)));
+    members.sort_by(|(a, x), (b, y)| {
+        b.cmp(a).then(x.announcement.member_id.cmp(&y.announcement.member_id))
+    });
     members.into_iter().map(|(_, member)| member).collect()
 }
 
@@ -37,18 +39,18 @@ mod tests {
 
     fn view(names: &[&str]) -> FleetView {
         let member = |name: &&str| FleetMember {
-            told: Announcement { member_id: (*name).to_owned(), ..Announcement::default() },
+            announcement: Announcement { member_id: (*name).to_owned(), ..Announcement::default() },
             gossip_id: MemberId::new(*name),
             own: false,
             suspect: false,
-            proven: true,
-            heard: Millis(0),
+            authenticated: true,
+            updated_at: Millis(0),
         };
         FleetView { members: names.iter().map(member).collect(), ..FleetView::default() }
     }
 
     fn keeper(view: &FleetView, key: u32) -> Option<String> {
-        keepers(view, &key.to_le_bytes()).first().map(|member| member.told.member_id.clone())
+        owners(view, &key.to_le_bytes()).first().map(|member| member.announcement.member_id.clone())
     }
 
     #[test]
@@ -69,8 +71,8 @@ mod tests {
     fn who_does_not_answer_or_is_unproven_keeps_nothing_and_who_drains_still_does() {
         let mut fleet = view(&["a", "b", "c"]);
         fleet.members[0].suspect = true;
-        fleet.members[1].told.draining = true;
-        fleet.members[2].proven = false;
+        fleet.members[1].announcement.draining = true;
+        fleet.members[2].authenticated = false;
         assert!((0..100).all(|key| keeper(&fleet, key).as_deref() == Some("b")));
         assert_eq!(keeper(&view(&[]), 1), None);
     }

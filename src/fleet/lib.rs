@@ -24,9 +24,9 @@ mod shedding;
 mod view;
 
 pub use announcement::{Announcement, AnnouncementError, Limit, Load, PROPERTY, is_listener};
-pub use keeper::keepers;
+pub use keeper::owners;
 pub use mapping::{BrokerRackOf, PartitionMapping, brokers, candidates, partitions, preferred};
 pub use pace::Pace;
-pub use seal::{SEAL, Secret, Unproven};
+pub use seal::{SEAL, SealError, Secret};
 pub use shedding::Shedding;
-pub use view::{Fleet, FleetMember, FleetView, Ignored, Peer, Stranger, place};
+pub use view::{Fleet, FleetMember, FleetView, Ignored, Peer, UnauthenticatedPeer, seal_context};

@@ -25,7 +25,7 @@ pub struct Secret {
 
 /// Why something is not believed to be of this fleet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unproven {
+pub enum SealError {
     /// It carries no code, or one of another secret, or is about something else.
     #[error("does not know fleet.secret")]
     Code,
@@ -75,16 +75,16 @@ impl Secret {
     /// Whether these bytes were sealed with this secret, about the same, and not long ago.
     ///
     /// # Errors
-    /// [`Unproven`], always if there is no secret.
-    pub fn verify(&self, about: &[u8], bytes: &[u8], now: Millis) -> Result<(), Unproven> {
-        let key = self.key.as_ref().ok_or(Unproven::Code)?;
-        let (sealed, code) = bytes.split_last_chunk::<CODE>().ok_or(Unproven::Code)?;
-        let (_, time) = sealed.split_last_chunk::<TIME>().ok_or(Unproven::Code)?;
+    /// [`SealError`], always if there is no secret.
+    pub fn verify(&self, about: &[u8], bytes: &[u8], now: Millis) -> Result<(), SealError> {
+        let key = self.key.as_ref().ok_or(SealError::Code)?;
+        let (sealed, code) = bytes.split_last_chunk::<CODE>().ok_or(SealError::Code)?;
+        let (_, time) = sealed.split_last_chunk::<TIME>().ok_or(SealError::Code)?;
         // Compares in a time that does not depend on where they differ.
-        hmac::verify(key, &message(about, sealed), code).map_err(|_| Unproven::Code)?;
+        hmac::verify(key, &message(about, sealed), code).map_err(|_| SealError::Code)?;
         let age = now - Millis(i64::from_le_bytes(*time));
         match age.0.unsigned_abs() > Self::AGE_MAX.0.unsigned_abs() {
-            true => Err(Unproven::Time(age.0)),
+            true => Err(SealError::Time(age.0)),
             false => Ok(()),
         }
     }
@@ -118,18 +118,18 @@ mod tests {
         let bytes = sealed(&ours, b"a");
         assert_eq!(bytes.len(), 5 + SEAL);
         assert_eq!(ours.verify(b"a", &bytes, NOW), Ok(()));
-        assert_eq!(ours.verify(b"b", &bytes, NOW), Err(Unproven::Code));
-        assert_eq!(ours.verify(b"a", b"hello", NOW), Err(Unproven::Code));
-        assert_eq!(ours.verify(b"a", &sealed(&Secret::none(), b"a"), NOW), Err(Unproven::Code));
+        assert_eq!(ours.verify(b"b", &bytes, NOW), Err(SealError::Code));
+        assert_eq!(ours.verify(b"a", b"hello", NOW), Err(SealError::Code));
+        assert_eq!(ours.verify(b"a", &sealed(&Secret::none(), b"a"), NOW), Err(SealError::Code));
         let theirs = Secret::new("0123456789abcdeF", false);
-        assert_eq!(theirs.verify(b"a", &bytes, NOW), Err(Unproven::Code));
+        assert_eq!(theirs.verify(b"a", &bytes, NOW), Err(SealError::Code));
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            assert_eq!(ours.verify(b"a", &changed, NOW), Err(Unproven::Code), "byte {at}");
+            assert_eq!(ours.verify(b"a", &changed, NOW), Err(SealError::Code), "byte {at}");
         }
         let late = NOW + Secret::AGE_MAX + Millis(1);
-        assert_eq!(ours.verify(b"a", &bytes, late), Err(Unproven::Time(120_001)));
+        assert_eq!(ours.verify(b"a", &bytes, late), Err(SealError::Time(120_001)));
         let early = NOW - Secret::AGE_MAX - Millis(1);
         assert!(ours.verify(b"a", &bytes, early).is_err());
     }
@@ -140,8 +140,8 @@ mod tests {
         let then = Secret::new("0123456789abcdef", false);
         assert_eq!([&without, &first, &then].map(Secret::admits_unproven), [true, true, false]);
         // To be a member is one thing, to prove it another.
-        assert_eq!(without.verify(b"a", &sealed(&first, b"a"), NOW), Err(Unproven::Code));
-        assert_eq!(first.verify(b"a", &sealed(&without, b"a"), NOW), Err(Unproven::Code));
+        assert_eq!(without.verify(b"a", &sealed(&first, b"a"), NOW), Err(SealError::Code));
+        assert_eq!(first.verify(b"a", &sealed(&without, b"a"), NOW), Err(SealError::Code));
         assert_eq!(then.verify(b"a", &sealed(&first, b"a"), NOW), Ok(()));
         assert_eq!(first.verify(b"a", &sealed(&then, b"a"), NOW), Ok(()));
         assert!(!format!("{then:?}").contains("0123"));

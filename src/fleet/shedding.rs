@@ -69,7 +69,7 @@ fn others(now: Millis, view: &FleetView, own: f64) -> Option<(f64, f64)> {
     let others = view.members.iter().filter(|one| !one.own);
     let known: Vec<f64> = others
         .filter(|one| one.is_usable() && !one.is_stale(now))
-        .map(|one| f64::from(one.told.load.connections))
+        .map(|one| f64::from(one.announcement.load.connections))
         .collect();
     let least = known.iter().copied().reduce(f64::min)?;
     let mean = (known.iter().sum::<f64>() + own) / (known.len() as f64 + 1.0);
@@ -91,7 +91,14 @@ mod tests {
         let load = Load { connections, ..Load::default() };
         let told = Announcement { member_id: format!("g{name}"), load, ..Announcement::default() };
         let gossip_id = MemberId::new(format!("g{name}"));
-        FleetMember { told, gossip_id, own, suspect: false, proven: true, heard: Millis(0) }
+        FleetMember {
+            announcement: told,
+            gossip_id,
+            own,
+            suspect: false,
+            authenticated: true,
+            updated_at: Millis(0),
+        }
     }
 
     /// A fleet whose first member is ourselves.
@@ -136,7 +143,7 @@ mod tests {
             decided(&view, 500)
         };
         assert_eq!(change(|_| ()), 50);
-        assert_eq!(change(|other| other.told.draining = true), 0);
+        assert_eq!(change(|other| other.announcement.draining = true), 0);
         assert_eq!(change(|other| other.suspect = true), 0);
         let stale = Pace::STALE_AFTER.0;
         let mut shedding = Shedding::new(0.1, Millis(10_000));
@@ -194,12 +201,12 @@ mod tests {
             let seen = self.told.clone();
             for own in 0..self.connections.len() {
                 let connections = self.connections[own];
-                let we = member(own, true, connections).told;
+                let we = member(own, true, connections).announcement;
                 if let Some(told) = self.paces[own].announce(now, &we) {
                     self.told[own] = (told.load.connections, now);
                 }
                 let members = seen.iter().enumerate().map(|(name, (count, heard))| FleetMember {
-                    heard: *heard,
+                    updated_at: *heard,
                     ..member(name, name == own, *count)
                 });
                 let view =

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::announcement::{Announcement, AnnouncementError, PROPERTY};
 use super::pace::Pace;
-use super::seal::{Secret, Unproven};
+use super::seal::{SealError, Secret};
 use beegate_model::{MemberId, MemberState, Millis};
 
 /// Gateways of one fleet; more are ignored.
@@ -44,13 +44,13 @@ impl<'a> Peer<'a> {
     /// The same at this address.
     #[must_use]
     pub fn at(self, address: &impl std::fmt::Display) -> Self {
-        Self { place: place(self.id, address), ..self }
+        Self { place: seal_context(self.id, address), ..self }
     }
 }
 
 /// What a gateway's seal is about, for itself and for all others.
 #[must_use]
-pub fn place(id: &MemberId, address: &impl std::fmt::Display) -> String {
+pub fn seal_context(id: &MemberId, address: &impl std::fmt::Display) -> String {
     format!("{}@{address}", id.as_str())
 }
 
@@ -58,7 +58,7 @@ pub fn place(id: &MemberId, address: &impl std::fmt::Display) -> String {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FleetMember {
     /// What it tells.
-    pub told: Announcement,
+    pub announcement: Announcement,
     /// Its id in gossip.
     pub gossip_id: MemberId,
     /// Whether it is this gateway.
@@ -66,28 +66,29 @@ pub struct FleetMember {
     /// Whether it does not answer just now.
     pub suspect: bool,
     /// Whether it proved that it knows `fleet.secret`. Only who did is trusted with more than clients.
-    pub proven: bool,
+    pub authenticated: bool,
     /// When it last told something new.
-    pub heard: Millis,
+    pub updated_at: Millis,
 }
 
 impl FleetMember {
     /// Whether clients should go there.
     #[must_use]
     pub fn is_usable(&self) -> bool {
-        !self.suspect && !self.told.draining
+        !self.suspect && !self.announcement.draining
     }
 
     /// Whether what it told of its load is too old to decide by.
     #[must_use]
     pub fn is_stale(&self, now: Millis) -> bool {
-        !self.own && now - self.heard > Pace::STALE_AFTER
+        !self.own && now - self.updated_at > Pace::STALE_AFTER
     }
 
     /// All but the load.
     fn shape(&self) -> (&str, &MemberId, [&str; 4], [bool; 4]) {
-        let Announcement { member_id, rack, grpc, rest, version, draining, .. } = &self.told;
-        let flags = [*draining, self.suspect, self.own, self.proven];
+        let Announcement { member_id, rack, grpc, rest, version, draining, .. } =
+            &self.announcement;
+        let flags = [*draining, self.suspect, self.own, self.authenticated];
         (member_id, &self.gossip_id, [rack, grpc, rest, version], flags)
     }
 }
@@ -105,13 +106,13 @@ pub struct Ignored {
     pub duplicate: u64,
     /// More than a fleet may have.
     pub surplus: u64,
-    /// Without a proof that they know `fleet.secret`: see [`FleetView::strangers`].
+    /// Without a proof that they know `fleet.secret`: see [`FleetView::unauthenticated`].
     pub unproven: u64,
 }
 
 /// Somebody who says to be of this fleet and does not prove it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Stranger {
+pub struct UnauthenticatedPeer {
     /// The name that it gives itself.
     pub member_id: String,
     /// Its id in gossip.
@@ -119,7 +120,8 @@ pub struct Stranger {
     /// Where it wants clients to go.
     pub grpc: String,
     /// Why it is not believed.
-    pub because: String,
+    #[serde(rename = "because")]
+    pub reason: String,
 }
 
 /// The fleet at one moment.
@@ -136,7 +138,7 @@ pub struct FleetView {
     /// Who is left out.
     pub ignored: Ignored,
     /// Who must not be trusted; clients are never told of them.
-    pub strangers: Vec<Stranger>,
+    pub unauthenticated: Vec<UnauthenticatedPeer>,
 }
 
 impl FleetView {
@@ -149,7 +151,7 @@ impl FleetView {
     /// The gateway of this name.
     #[must_use]
     pub fn member(&self, member_id: &str) -> Option<&FleetMember> {
-        self.members.iter().find(|member| member.told.member_id == member_id)
+        self.members.iter().find(|member| member.announcement.member_id == member_id)
     }
 }
 
@@ -210,8 +212,15 @@ impl Fleet {
         if let Some((id, told)) = own {
             let (told, gossip_id) = (told.clone(), id.clone());
             let (own, suspect, proven) = (true, false, true);
-            let we = FleetMember { told, gossip_id, own, suspect, proven, heard: now };
-            members.insert(we.told.member_id.clone(), we);
+            let we = FleetMember {
+                announcement: told,
+                gossip_id,
+                own,
+                suspect,
+                authenticated: proven,
+                updated_at: now,
+            };
+            members.insert(we.announcement.member_id.clone(), we);
         }
         let mut seen = BTreeSet::new();
         for peer in peers {
@@ -235,7 +244,7 @@ impl Fleet {
                     {
                         ignored.unproven += 1;
                         if strangers.len() < MEMBERS_MAX {
-                            strangers.push(Stranger::new(told, peer.id, why));
+                            strangers.push(UnauthenticatedPeer::new(told, peer.id, why));
                         }
                         continue;
                     }
@@ -243,7 +252,14 @@ impl Fleet {
                     let (told, gossip_id) = (told.clone(), peer.id.clone());
                     let heard = known.since;
                     let (own, proven) = (false, proof.is_ok());
-                    let member = FleetMember { told, gossip_id, own, suspect, proven, heard };
+                    let member = FleetMember {
+                        announcement: told,
+                        gossip_id,
+                        own,
+                        suspect,
+                        authenticated: proven,
+                        updated_at: heard,
+                    };
                     enter(&mut members, member, &mut ignored);
                 }
             }
@@ -269,19 +285,19 @@ impl Fleet {
         &mut self,
         members: Vec<FleetMember>,
         ignored: Ignored,
-        strangers: Vec<Stranger>,
+        strangers: Vec<UnauthenticatedPeer>,
     ) -> bool {
         let old = &self.view;
         // We are heard all the time; that is no news.
         let same = |(one, two): (&FleetMember, &FleetMember)| {
             one.shape() == two.shape()
-                && one.told == two.told
-                && (one.own || one.heard == two.heard)
+                && one.announcement == two.announcement
+                && (one.own || one.updated_at == two.updated_at)
         };
         let alike = |same: &dyn Fn((&FleetMember, &FleetMember)) -> bool| {
             old.members.len() == members.len() && old.members.iter().zip(&members).all(same)
         };
-        if alike(&same) && old.ignored == ignored && old.strangers == strangers {
+        if alike(&same) && old.ignored == ignored && old.unauthenticated == strangers {
             return false;
         }
         let reshaped = !alike(&|(one, two)| one.shape() == two.shape());
@@ -291,21 +307,21 @@ impl Fleet {
             cluster_id: self.cluster_id.clone(),
             members,
             ignored,
-            strangers,
+            unauthenticated: strangers,
         });
         true
     }
 }
 
-impl Stranger {
-    fn new(told: &Announcement, id: &MemberId, why: Unproven) -> Self {
+impl UnauthenticatedPeer {
+    fn new(told: &Announcement, id: &MemberId, why: SealError) -> Self {
         // How long ago it was changes all the time, and is no news.
         let because = match why {
-            Unproven::Code => why.to_string(),
-            Unproven::Time(_) => "its proof is old, or its clock differs from ours".to_owned(),
+            SealError::Code => why.to_string(),
+            SealError::Time(_) => "its proof is old, or its clock differs from ours".to_owned(),
         };
         let (member_id, grpc) = (told.member_id.clone(), told.grpc.clone());
-        Self { member_id, gossip_id: id.clone(), grpc, because }
+        Self { member_id, gossip_id: id.clone(), grpc, reason: because }
     }
 }
 
@@ -313,12 +329,14 @@ impl Stranger {
 /// other is what is left of its earlier life. Nobody takes our name.
 fn enter(members: &mut BTreeMap<String, FleetMember>, new: FleetMember, ignored: &mut Ignored) {
     let full = members.len() >= MEMBERS_MAX;
-    match members.get_mut(&new.told.member_id) {
+    match members.get_mut(&new.announcement.member_id) {
         None if full => ignored.surplus += 1,
-        None => drop(members.insert(new.told.member_id.clone(), new)),
+        None => drop(members.insert(new.announcement.member_id.clone(), new)),
         Some(old) => {
             ignored.duplicate += 1;
-            let rank = |one: &FleetMember| (one.own, !one.suspect, one.proven, one.told.started);
+            let rank = |one: &FleetMember| {
+                (one.own, !one.suspect, one.authenticated, one.announcement.started)
+            };
             if rank(&new) > rank(old) {
                 *old = new;
             }
@@ -357,13 +375,13 @@ mod tests {
                 id,
                 state: Some(*state),
                 property: text.as_deref(),
-                place: place(id, &"host:1"),
+                place: seal_context(id, &"host:1"),
             })
         }
     }
 
     fn names(fleet: &Fleet) -> Vec<&str> {
-        fleet.view().members.iter().map(|m| m.told.member_id.as_str()).collect()
+        fleet.view().members.iter().map(|m| m.announcement.member_id.as_str()).collect()
     }
 
     #[test]
@@ -382,7 +400,7 @@ mod tests {
         assert!(fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers()));
         assert_eq!(names(&fleet), ["a", "b", "c"]);
         let view = Arc::clone(fleet.view());
-        assert_eq!(view.own().map(|own| &own.told), Some(&own));
+        assert_eq!(view.own().map(|own| &own.announcement), Some(&own));
         let usable: Vec<bool> = view.members.iter().map(FleetMember::is_usable).collect();
         assert_eq!(usable, [true, true, false]);
         let expected =
@@ -409,7 +427,7 @@ mod tests {
         gossip.set("g-1", MemberState::Suspect, &told("b", 2));
         assert_eq!(step(&mut fleet, &gossip, 3), (true, 3, 2));
         let member = fleet.view().member("b").expect("there").clone();
-        assert_eq!(member.heard, Millis(2), "suspicion is no word of its own");
+        assert_eq!(member.updated_at, Millis(2), "suspicion is no word of its own");
         assert!(!member.is_stale(Millis(90_002)) && member.is_stale(Millis(90_003)));
     }
 
@@ -430,7 +448,8 @@ mod tests {
     fn who_does_not_know_the_secret_is_a_stranger() {
         let secret = Secret::new("0123456789abcdef", false);
         let (id, ghost) = (MemberId::new("g-1"), MemberId::new("g-2"));
-        let proven = told("b", 1).to_sealed_property(&secret, &place(&id, &"host:1"), Millis(0));
+        let proven =
+            told("b", 1).to_sealed_property(&secret, &seal_context(&id, &"host:1"), Millis(0));
         let mut gossip = Gossip::default();
         gossip.0.insert(id, (MemberState::Alive, proven.clone().ok()));
         // Somebody repeats what another one said.
@@ -440,7 +459,12 @@ mod tests {
         fleet.update(Millis(1), None, gossip.peers());
         assert_eq!(names(&fleet), ["b"]);
         let strangers = |fleet: &Fleet| -> Vec<String> {
-            fleet.view().strangers.iter().map(|one| one.gossip_id.as_str().to_owned()).collect()
+            fleet
+                .view()
+                .unauthenticated
+                .iter()
+                .map(|one| one.gossip_id.as_str().to_owned())
+                .collect()
         };
         assert_eq!(
             (strangers(&fleet), fleet.view().ignored.unproven),
@@ -455,16 +479,17 @@ mod tests {
     fn who_is_let_in_without_a_proof_takes_nobodys_place() {
         let secret = Secret::new("0123456789abcdef", true);
         let id = MemberId::new("g-1");
-        let proven = told("b", 1).to_sealed_property(&secret, &place(&id, &"host:1"), Millis(0));
+        let proven =
+            told("b", 1).to_sealed_property(&secret, &seal_context(&id, &"host:1"), Millis(0));
         let mut gossip = Gossip::default();
         gossip.0.insert(id, (MemberState::Alive, proven.ok()));
         gossip.set("g-2", MemberState::Alive, &Announcement { started: 9, ..told("b", 1) });
         gossip.set("g-3", MemberState::Alive, &told("c", 1));
         let mut fleet = Fleet::guarded("blue", secret);
         fleet.update(Millis(1), None, gossip.peers());
-        let members = fleet.view().members.iter().map(|m| (m.gossip_id.as_str(), m.proven));
+        let members = fleet.view().members.iter().map(|m| (m.gossip_id.as_str(), m.authenticated));
         assert_eq!(members.collect::<Vec<_>>(), [("g-1", true), ("g-3", false)]);
-        assert!(fleet.view().strangers.is_empty());
+        assert!(fleet.view().unauthenticated.is_empty());
     }
 
     #[test]

@@ -255,7 +255,7 @@ mod tests {
         groups.apply(NOW, &Event::MemberAdded(broker(&[("billing", 2)])));
         let numbers = |groups: &mut Groups| {
             let view = groups.get_mut("billing").unwrap().view(NOW, None, &[]);
-            (view.partitions_count, view.correlation_partitions, view.turns())
+            (view.partitions_count, view.correlation_partitions, view.active_partition_count())
         };
         assert_eq!(numbers(&mut groups), (2, Some(1), 1));
         assert_eq!(groups.learn_configuration(&told(2, 2)), Ok(vec!["billing".into()]));

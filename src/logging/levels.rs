@@ -27,7 +27,7 @@ const SHOWN: [&str; 12] = [
     "beegate::broker",
     "beegate::config",
     "beegate::gossip",
-    "beegate::journal",
+    "beegate::request_log",
     "beegate::net",
     "beegate::slow",
     "actix_server",

@@ -20,8 +20,8 @@ pub use levels::{LevelError, Levels, ROOT, level};
 pub use limit::RateLimit;
 
 use beegate_config::{self as config, LogFormat};
-use beegate_journal::{iso_time, json_text};
 use beegate_model::Millis;
+use beegate_request_log::{iso_time, json_text};
 use beegate_runtime::clock::Clock;
 
 /// In which warnings and errors of one place are counted.

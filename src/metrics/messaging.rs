@@ -116,7 +116,7 @@ impl Default for Counts {
 
 /// A request that was sent and has no outcome yet. Dropped, nobody waits for it any more.
 #[derive(Debug)]
-pub struct Asked {
+pub struct PendingRequest {
     row: Local<Counts>,
     began: Instant,
 }
@@ -169,22 +169,22 @@ impl Traffic {
 
 impl Row {
     /// A message of this many bytes was sent that nobody answers.
-    pub fn told(&self, bytes: usize) {
+    pub fn message_sent(&self, bytes: usize) {
         self.0.messages.fetch_add(1, Relaxed);
         self.0.sizes.observe_thousandths(bytes as u64);
     }
 
     /// A request of this many bytes was sent at this moment.
     #[must_use]
-    pub fn asked(&self, bytes: usize, now: Instant) -> Asked {
+    pub fn request_sent(&self, bytes: usize, now: Instant) -> PendingRequest {
         self.0.requests.fetch_add(1, Relaxed);
         self.0.in_flight.fetch_add(1, Relaxed);
         self.0.sizes.observe_thousandths(bytes as u64);
-        Asked { row: Arc::clone(&self.0), began: now }
+        PendingRequest { row: Arc::clone(&self.0), began: now }
     }
 }
 
-impl Asked {
+impl PendingRequest {
     /// The request ended at this moment.
     pub fn ended(self, outcome: Outcome, now: Instant) {
         let place = OUTCOMES.iter().position(|(known, _)| *known == outcome);
@@ -195,7 +195,7 @@ impl Asked {
     }
 }
 
-impl Drop for Asked {
+impl Drop for PendingRequest {
     fn drop(&mut self) {
         self.row.in_flight.fetch_sub(1, Relaxed);
     }
@@ -278,7 +278,7 @@ mod tests {
         let (traffic, now) = (Traffic::default(), Instant::now());
         crate::per_thread::on_two_threads(|| {
             for address in ["a:1", "b:1"] {
-                traffic.row(address, "t").asked(10, now).ended(Outcome::Success, now);
+                traffic.row(address, "t").request_sent(10, now).ended(Outcome::Success, now);
             }
         });
         for line in [
@@ -296,8 +296,8 @@ mod tests {
         let traffic = Traffic::default();
         let row = traffic.row("b:26501", "command-api-1");
         let now = Instant::now();
-        let requests: Vec<Asked> = (0..4).map(|_| row.asked(250, now)).collect();
-        row.told(20);
+        let requests: Vec<PendingRequest> = (0..4).map(|_| row.request_sent(250, now)).collect();
+        row.message_sent(20);
         let at = r#"address="b:26501",topic="command-api-1""#;
         assert!(text(&traffic).contains(&format!("{IN_FLIGHT}{{{at}}} 4\n")));
         let outcomes =
@@ -340,7 +340,7 @@ mod tests {
     fn addresses_without_end_make_no_series_without_end() {
         let traffic = Traffic::default();
         for number in 0..3 * ROWS_MAX {
-            traffic.row(&format!("b{number}:1"), &format!("t{}", number % 500)).told(1);
+            traffic.row(&format!("b{number}:1"), &format!("t{}", number % 500)).message_sent(1);
         }
         let series = text(&traffic).lines().filter(|line| line.starts_with(REQUESTS)).count();
         assert_eq!(series, ROWS_MAX + 1);

@@ -65,13 +65,13 @@ impl Authorization {
 
     /// The same with something else for brokers before 8.8.
     #[must_use]
-    pub fn with_older(self, tenants: Bytes) -> Self {
+    pub fn with_legacy(self, tenants: Bytes) -> Self {
         Self { tenants, ..self }
     }
 
     /// What a broker of this release gets.
     #[must_use]
-    pub fn fitting(&self, release: Release) -> &Bytes {
+    pub fn for_release(&self, release: Release) -> &Bytes {
         if release < Release::V8_8 { &self.tenants } else { &self.subject }
     }
 

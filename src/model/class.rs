@@ -11,7 +11,7 @@ pub enum Class {
     /// Moves work on.
     Progress,
     /// Ends work, or keeps it from being done twice: what a worker says of its job.
-    Relief,
+    Completion,
 }
 
 impl Class {
@@ -21,7 +21,7 @@ impl Class {
             Self::Poll => 5,
             Self::Creation => 6,
             Self::Progress => 7,
-            Self::Relief => 8,
+            Self::Completion => 8,
         }
     }
 

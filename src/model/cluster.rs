@@ -1,6 +1,6 @@
 //! The cluster as the gateway sees it: an immutable snapshot, published anew on every change.
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 
@@ -22,6 +22,8 @@ pub struct ClusterView {
     /// Sorted partitions that take commands without a key, when the cluster configuration names
     /// them; otherwise all do.
     pub active_partitions: Option<Vec<PartitionId>>,
+    /// The id of the cluster, when the cluster configuration has one.
+    pub cluster_id: Option<Arc<str>>,
     /// Brokers of the cluster configuration, by the order of their ids as text; empty until known.
     pub configured_members: Vec<MemberId>,
     /// How far the cluster configuration is; none until one was seen.
@@ -62,6 +64,7 @@ impl Default for ClusterView {
             replication_factor: 0,
             correlation_partitions: None,
             active_partitions: None,
+            cluster_id: None,
             configured_members: Vec::new(),
             configuration: None,
             partitions: Vec::new(),
@@ -217,15 +220,15 @@ impl ClusterView {
 
     /// Number of partitions that take commands without a key.
     #[must_use]
-    pub fn turns(&self) -> u64 {
+    pub fn active_partition_count(&self) -> u64 {
         let named = self.active_partitions.as_ref().map(|active| active.len() as u64);
         named.unwrap_or_else(|| self.partitions_count.try_into().unwrap_or(0))
     }
 
     /// Which of them has this turn; they take turns for ever.
     #[must_use]
-    pub fn in_turn(&self, turn: u64) -> Option<PartitionId> {
-        let place = turn.checked_rem(self.turns())?;
+    pub fn nth_active_partition(&self, turn: u64) -> Option<PartitionId> {
+        let place = turn.checked_rem(self.active_partition_count())?;
         match &self.active_partitions {
             Some(active) => active.get(usize::try_from(place).ok()?).copied(),
             None => u16::try_from(place + 1).ok().map(PartitionId),

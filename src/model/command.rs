@@ -78,17 +78,17 @@ command_kinds! {
     /// Activate a batch of jobs.
     ActivateJobs = JobBatch, job_batch::ACTIVATE, Poll;
     /// Complete a job.
-    CompleteJob = Job, job::COMPLETE, Relief;
+    CompleteJob = Job, job::COMPLETE, Completion;
     /// Fail a job.
-    FailJob = Job, job::FAIL, Relief;
+    FailJob = Job, job::FAIL, Completion;
     /// Throw a BPMN error from a job.
-    ThrowError = Job, job::THROW_ERROR, Relief;
+    ThrowError = Job, job::THROW_ERROR, Completion;
     /// Set a job's retries.
-    UpdateJobRetries = Job, job::UPDATE_RETRIES, Relief;
+    UpdateJobRetries = Job, job::UPDATE_RETRIES, Completion;
     /// Set a job's timeout.
-    UpdateJobTimeout = Job, job::UPDATE_TIMEOUT, Relief;
+    UpdateJobTimeout = Job, job::UPDATE_TIMEOUT, Completion;
     /// Set a job's retries and timeout (REST, brokers from 8.6).
-    UpdateJob = Job, job::UPDATE, Relief since V8_6;
+    UpdateJob = Job, job::UPDATE, Completion since V8_6;
     /// Resolve an incident.
     ResolveIncident = Incident, incident::RESOLVE, Progress;
     /// Set variables of a scope.
@@ -254,7 +254,7 @@ impl Command {
 /// Where a command went, and how long each part of the way took: what its caller learns beside the
 /// answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Course {
+pub struct DispatchInfo {
     /// The partition it was last meant for, if one was chosen.
     pub partition: Option<PartitionId>,
     /// The broker it was last written to.

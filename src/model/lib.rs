@@ -23,7 +23,7 @@ pub use cluster::{
     BrokerView, ChangeStatus, ClusterView, ConfigurationView, MemberState, MemberView,
     PartitionView, ReplicaView, ViewIndex,
 };
-pub use command::{Command, CommandKind, Course, Reply, Route};
+pub use command::{Command, CommandKind, DispatchInfo, Reply, Route};
 pub use ids::{BrokerId, Key, MemberId, PartitionId};
 pub use jobs::{ActivateJobs, Frontend, StreamJobs};
 pub use principal::{Principal, PrincipalSource};

@@ -56,7 +56,7 @@ impl KeepAlive {
     }
 
     /// Takes note of a received frame; true if it is about heartbeats and nobody else's business.
-    pub fn swallow(&mut self, frame: &Frame) -> bool {
+    pub fn intercept(&mut self, frame: &Frame) -> bool {
         let mine = match frame {
             Frame::Request { subject, .. } => *subject == *HEARTBEAT_SUBJECT,
             Frame::Reply { id, .. } => self.last_sent == Some(*id),
@@ -71,7 +71,7 @@ impl KeepAlive {
     }
 
     /// No request waits for a reply.
-    pub fn rest(&mut self) {
+    pub fn idle(&mut self) {
         self.timers.rest();
     }
 
@@ -113,11 +113,11 @@ mod tests {
         assert_eq!(alive.due(start + 19 * second), Due::Send);
         assert_eq!(alive.due(start + 20 * second), Due::Close, "nothing came back");
         let reply = |id| Frame::Reply { id, status: Status::NoHandler, payload: Bytes::new() };
-        assert!(!alive.swallow(&reply(6)));
-        assert!(alive.swallow(&reply(7)));
+        assert!(!alive.intercept(&reply(6)));
+        assert!(alive.intercept(&reply(7)));
         assert_eq!(alive.due(start + 15 * second), Due::Close);
         alive.read(start + 6 * second);
-        alive.rest();
+        alive.idle();
         assert_eq!(alive.due(start + 15 * second), Due::At(Some(start + 36 * second)));
     }
 
@@ -130,7 +130,7 @@ mod tests {
         alive.read(later);
         let frame =
             Frame::Request { id: 1, subject: HEARTBEAT_SUBJECT.into(), payload: Bytes::new() };
-        assert!(alive.swallow(&frame));
+        assert!(alive.intercept(&frame));
         assert_eq!(alive.due(later), Due::Send);
     }
 }

@@ -25,8 +25,8 @@ use super::resolve::Resolver;
 use super::sockets::{self, TcpListener, TcpStream};
 use super::stream::Stream;
 use super::transport::Transport;
-use beegate_runtime::chance::select;
 use beegate_runtime::clock::instant;
+use beegate_runtime::random::select;
 use beegate_wire::address::Address;
 use beegate_wire::frame::{Frame, FrameError, Handshake, HandshakeError, Status};
 use beegate_wire::heartbeat::Role;
@@ -270,7 +270,7 @@ impl Intake<'_> {
     }
 
     async fn dispatch(&self, frame: Frame, sender: &Address) {
-        if self.clock(|clock| clock.swallow(&frame)) {
+        if self.clock(|clock| clock.intercept(&frame)) {
             self.heartbeats.notify_one();
             return;
         }

@@ -17,7 +17,7 @@ use super::connection::{Connection, ConnectionError};
 use super::endpoint::Endpoint;
 use super::peer::{MessengerOptions, Outgoing, Peer};
 use super::reply::{RequestError, counted_as, outcome};
-use beegate_metrics::messaging::{Asked, Outcome};
+use beegate_metrics::messaging::{Outcome, PendingRequest};
 use beegate_runtime::clock::instant;
 use beegate_runtime::task;
 use beegate_wire::address::Address;
@@ -110,7 +110,7 @@ impl Messenger {
         address: &Address,
         subject: &str,
         payload: Bytes,
-        sent: &mut Option<Asked>,
+        sent: &mut Option<PendingRequest>,
     ) -> Result<Bytes, RequestError> {
         let endpoint = &self.inner.endpoint;
         let Connection { mut reader, mut writer } =
@@ -122,7 +122,7 @@ impl Messenger {
         let asked = endpoint.next_message_id();
         writer.request(asked, subject, &payload)?;
         let row = endpoint.traffic().row(&address.to_string(), subject);
-        *sent = Some(row.asked(payload.len(), instant()));
+        *sent = Some(row.request_sent(payload.len(), instant()));
         let mut ended = |outcome| {
             if let Some(sent) = sent.take() {
                 sent.ended(outcome, instant());

@@ -21,9 +21,9 @@ use super::keep_alive::{Due, HEARTBEAT_SUBJECT, HEARTBEAT_TIMEOUT, KeepAlive};
 use super::listen::sleep_until;
 use super::reply::{RequestError, counted_as, outcome};
 use super::stream::Stream;
-use beegate_metrics::messaging::{Asked, Outcome};
-use beegate_runtime::chance::select;
+use beegate_metrics::messaging::{Outcome, PendingRequest};
 use beegate_runtime::clock::instant;
+use beegate_runtime::random::select;
 use beegate_wire::address::Address;
 use beegate_wire::frame::{Frame, FrameError};
 use beegate_wire::heartbeat::Role;
@@ -77,7 +77,7 @@ impl Outgoing {
 struct Pending {
     subject: Box<str>,
     reply: oneshot::Sender<Result<Bytes, RequestError>>,
-    asked: Asked,
+    asked: PendingRequest,
 }
 
 impl Pending {
@@ -197,7 +197,7 @@ impl Peer {
                 result = reader.read(&mut frames) => {
                     keep_alive.read(instant());
                     for frame in frames.drain(..) {
-                        if !keep_alive.swallow(&frame) {
+                        if !keep_alive.intercept(&frame) {
                             self.settle(frame);
                         }
                     }
@@ -236,10 +236,10 @@ impl Peer {
                     let row = traffic.row(&self.address.to_string(), &message.subject);
                     let bytes = message.payload.len();
                     if let Outgoing { subject, reply: Some(reply), .. } = message {
-                        let asked = row.asked(bytes, instant());
+                        let asked = row.request_sent(bytes, instant());
                         self.pending.insert(id, Pending { subject, reply, asked });
                     } else {
-                        row.told(bytes);
+                        row.message_sent(bytes);
                     }
                 }
             }

@@ -29,8 +29,8 @@ use tokio_util::sync::CancellationToken;
 use answer::{Verdict, pause, verdict};
 
 use beegate_config as config;
-use beegate_journal::{Entry, Journal};
 use beegate_metrics::{Exposition, Kind, Source};
+use beegate_request_log::{Entry, RequestLog};
 use beegate_tls::{self as tls, TlsError};
 
 /// Entries that wait to be sent.
@@ -89,13 +89,13 @@ pub struct Exporter {
 
 type Pool = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
 
-/// Sends spans of the journal's calls from now on.
+/// Sends spans of the request log's calls from now on.
 ///
 /// # Errors
 /// [`StartError`]; that the collector does not answer is none.
 pub fn start(
     settings: &config::Tracing,
-    journal: &Arc<Journal>,
+    request_log: &Arc<RequestLog>,
     metrics: &beegate_metrics::Registry,
 ) -> Result<Exporter, StartError> {
     let uri = address(&settings.otlp_endpoint)?;
@@ -111,7 +111,7 @@ pub fn start(
     let thread = std::thread::Builder::new()
         .name("otlp".to_owned())
         .spawn(move || runtime.block_on(sending.run(entries)))?;
-    journal.trace(settings, move |entry| {
+    request_log.trace(settings, move |entry| {
         if queue.try_send(entry.clone()).is_err() {
             counts.lost.fetch_add(1, Relaxed);
         }
@@ -215,7 +215,7 @@ impl Sending {
 
     /// Sends a batch, and again as long as the collector may take it later.
     async fn send(&self, batch: &[Entry]) {
-        let mut random = beegate_runtime::chance::rng();
+        let mut random = beegate_runtime::random::rng();
         let body = spans::export(&self.resource, batch, || random.random_range(1..=u64::MAX));
         let body = Bytes::from(body.to_string());
         let (began, requests) = (Instant::now(), batch.len() as u64);

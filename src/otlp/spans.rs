@@ -1,4 +1,4 @@
-//! Entries of the journal as spans, in the JSON of OTLP. Pure but for the numbers of new spans,
+//! Entries of the request log as spans, in the JSON of OTLP. Pure but for the numbers of new spans,
 //! which are an input.
 //!
 //! A call is a server span. Within it are what its command waited for before it was written
@@ -9,8 +9,8 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use beegate_config::Tracing;
-use beegate_journal::{Entry, SpanId, Status, Value as Member};
 use beegate_model::Frontend;
+use beegate_request_log::{Entry, SpanId, Status, Value as Member};
 
 /// Kinds of spans.
 const INTERNAL: u8 = 1;
@@ -71,7 +71,7 @@ fn append(entry: &Entry, new_id: &mut impl FnMut() -> u64, spans: &mut Vec<Value
         root.insert("status".to_owned(), status);
     }
     spans.push(Value::Object(root));
-    let course = entry.note.course;
+    let course = entry.note.dispatch;
     let (Some(admitted), Some(queue)) = (entry.note.admitted, course.queue) else { return };
     let mut child = |name, kind, begin, took| {
         let mut child = span(&trace_id, SpanId(new_id()), name, kind, begin, took);

@@ -14,7 +14,7 @@ impl Candidates {
     /// The partitions of the view that are left after the one that has this turn.
     #[must_use]
     pub fn after(turn: u64, view: &ClusterView) -> Self {
-        let turns = view.turns();
+        let turns = view.active_partition_count();
         Self { next: turn.checked_rem(turns).unwrap_or(0) + 1, left: turns.saturating_sub(1) }
     }
 
@@ -27,7 +27,7 @@ impl Candidates {
         admits: impl Fn(PartitionId) -> bool,
     ) -> Option<PartitionId> {
         while self.left > 0 {
-            let candidate = view.in_turn(self.next)?;
+            let candidate = view.nth_active_partition(self.next)?;
             (self.next, self.left) = (self.next + 1, self.left - 1);
             if view.has_leader(candidate) && admits(candidate) {
                 return Some(candidate);

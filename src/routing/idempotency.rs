@@ -61,7 +61,7 @@ impl Fingerprint {
     pub fn of(command: &Command) -> Self {
         let kind = command.kind.intent_name();
         // Not who calls: that a token was renewed makes no other command.
-        let tenants = command.authorization.fitting(Release::V8_6);
+        let tenants = command.authorization.for_release(Release::V8_6);
         Self(digest([kind.as_bytes(), &command.value, tenants]))
     }
 
@@ -96,7 +96,7 @@ pub enum Begun<W> {
     /// Another one runs. Its waiter is kept, too.
     Wait,
     /// It was answered before.
-    Answered(W, Reply),
+    Completed(W, Reply),
     /// It cannot be done.
     Refused(W, GatewayError),
 }
@@ -185,7 +185,7 @@ impl<W> Attempts<W> {
         waiter: W,
         now: Millis,
     ) -> Begun<W> {
-        self.forget(now);
+        self.evict_expired(now);
         let Some(attempt) = self.attempts.get_mut(&key) else {
             let state = State::Running(vec![waiter]);
             self.attempts.insert(key, Attempt { fingerprint, state });
@@ -199,7 +199,7 @@ impl<W> Attempts<W> {
                 waiters.push(waiter);
                 Begun::Wait
             }
-            State::Done(Some(reply)) => Begun::Answered(waiter, reply.clone()),
+            State::Done(Some(reply)) => Begun::Completed(waiter, reply.clone()),
             State::Done(None) => Begun::Refused(waiter, unknown("its answer is too large to keep")),
             State::Unknown(cause) => Begun::Refused(waiter, unknown(cause)),
         }
@@ -207,7 +207,7 @@ impl<W> Attempts<W> {
 
     /// Whether an attempt with this key runs, or its outcome is remembered.
     #[must_use]
-    pub fn knows(&self, key: &IdempotencyKey) -> bool {
+    pub fn contains(&self, key: &IdempotencyKey) -> bool {
         self.attempts.contains_key(key)
     }
 
@@ -241,12 +241,12 @@ impl<W> Attempts<W> {
 
     /// When the time of the oldest outcome is over.
     #[must_use]
-    pub fn next_end(&self) -> Option<Millis> {
+    pub fn next_expiry(&self) -> Option<Millis> {
         self.ended.front().map(|(until, _)| *until)
     }
 
     /// Forgets outcomes whose time is over.
-    pub fn forget(&mut self, now: Millis) {
+    pub fn evict_expired(&mut self, now: Millis) {
         while self.ended.front().is_some_and(|(until, _)| *until <= now) {
             self.drop_oldest();
         }
@@ -341,7 +341,7 @@ mod tests {
         attempts.finish(key("a"), &Ok(Reply { value: buffer.slice(..10), ..reply(0) }), Millis(0));
         assert!(buffer.is_unique());
         let again = attempts.begin(key("a"), print(1), (), Millis(0));
-        assert!(matches!(again, Begun::Answered((), reply) if reply.value == buffer[..10]));
+        assert!(matches!(again, Begun::Completed((), reply) if reply.value == buffer[..10]));
     }
 
     #[test]
@@ -356,7 +356,7 @@ mod tests {
         assert_eq!(attempts.finish(key("a"), &Ok(reply(10)), Millis(3)), ['a', 'b']);
         assert!(matches!(
             attempts.begin(key("a"), print(1), 'd', Millis(1002)),
-            Begun::Answered('d', _)
+            Begun::Completed('d', _)
         ));
         assert!(matches!(attempts.begin(key("a"), print(2), 'e', Millis(1003)), Begun::Run));
         assert_eq!((attempts.len(), attempts.bytes()), (1, 0));
@@ -419,7 +419,7 @@ mod tests {
                     match attempts.begin(key, print(fingerprint / 3), given, now) {
                         Begun::Run => prop_assert!(running.insert(key), "two run at a time"),
                         Begun::Wait => prop_assert!(running.contains(&key)),
-                        Begun::Answered(waiter, _) | Begun::Refused(waiter, _) => back.push(waiter),
+                        Begun::Completed(waiter, _) | Begun::Refused(waiter, _) => back.push(waiter),
                     }
                 } else {
                     let answer = match fingerprint {

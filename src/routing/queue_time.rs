@@ -34,7 +34,7 @@ pub fn allowance(class: Class, most: Duration) -> Option<Duration> {
         Class::Poll => Some(most),
         Class::Creation => Some(most.saturating_mul(2)),
         Class::Progress => Some(most.saturating_mul(4)),
-        Class::Relief => None,
+        Class::Completion => None,
     }
 }
 
@@ -161,7 +161,7 @@ mod tests {
     #[test]
     fn a_queue_that_does_not_empty_is_kept_short_at_the_cost_of_what_begins_work() {
         let mut world = World::default();
-        let load = [(1.5, Class::Creation), (0.2, Class::Poll), (0.4, Class::Relief)];
+        let load = [(1.5, Class::Creation), (0.2, Class::Poll), (0.4, Class::Completion)];
         world.run(4_000, 1, &load);
         world.longest = 0;
         let (sent, refused) = (world.sent, world.refused);
@@ -171,7 +171,7 @@ mod tests {
         assert!(polls < 40, "{polls} polls of 4000 were sent");
         let creations = world.sent[Class::Creation as usize] - sent[Class::Creation as usize];
         assert!(creations > 9_000, "what there is room for is sent: {creations}");
-        assert_eq!(world.refused[Class::Relief as usize], 0);
+        assert_eq!(world.refused[Class::Completion as usize], 0);
         assert!(world.refused[Class::Creation as usize] > refused[Class::Creation as usize]);
         // The load goes away: after two stretches nothing is refused.
         world.run(2_100, 1, &[(0.5, Class::Creation), (0.1, Class::Poll)]);
@@ -220,7 +220,7 @@ mod tests {
         fn only_what_waited_too_long_is_refused_and_higher_classes_later(
             comes in prop::collection::vec((0usize..4, 0u64..1_000, 0i64..50), 1..500),
         ) {
-            let classes = [Class::Poll, Class::Creation, Class::Progress, Class::Relief];
+            let classes = [Class::Poll, Class::Creation, Class::Progress, Class::Completion];
             let (mut rule, mut now) = (QueueTime::default(), Millis(0));
             for (class, waited, pause) in comes {
                 now = now + Millis(pause);

@@ -15,9 +15,9 @@ pub const RETRY_DELAY: Millis = Millis(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
     /// The failure is the answer.
-    Answer,
+    Fail,
     /// Send again to the same partition after [`RETRY_DELAY`].
-    Again,
+    Retry,
     /// Send to the next partition at once.
     NextPartition,
 }
@@ -31,7 +31,7 @@ pub fn after_failure(command: &Command, error: &GatewayError) -> Next {
         return if unsent || error.provably_not_executed() {
             Next::NextPartition
         } else {
-            Next::Answer
+            Next::Fail
         };
     }
     let no_leader = match error {
@@ -41,14 +41,14 @@ pub fn after_failure(command: &Command, error: &GatewayError) -> Next {
         GatewayError::Broker { code, .. } => *code == ErrorCode::PartitionLeaderMismatch,
         _ => false,
     };
-    if command.transport_retry && no_leader { Next::Again } else { Next::Answer }
+    if command.transport_retry && no_leader { Next::Retry } else { Next::Fail }
 }
 
 /// Something that waited, and what is to be done with it now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Waited<T> {
     /// Try it again.
-    Again(T),
+    Retry(T),
     /// Its deadline has passed.
     Expired(T),
 }
@@ -116,7 +116,7 @@ impl<T> RetryQueue<T> {
         let deadline_passed = |waiting: &Waiting<T>| waiting.deadline <= now;
         let waiting = self.remove(id)?;
         let expired = deadline_passed(&waiting);
-        Some(if expired { Waited::Expired(waiting.item) } else { Waited::Again(waiting.item) })
+        Some(if expired { Waited::Expired(waiting.item) } else { Waited::Retry(waiting.item) })
     }
 
     /// Takes all commands parked for partitions that have a leader now, oldest first per partition.
@@ -183,39 +183,35 @@ mod tests {
         let text = String::new;
         // (failure, with transport retry, creation)
         let table = [
-            (GatewayError::Connect { detail: text() }, Next::Again, Next::NextPartition),
-            (GatewayError::ConnectTimeout { detail: text() }, Next::Again, Next::NextPartition),
+            (GatewayError::Connect { detail: text() }, Next::Retry, Next::NextPartition),
+            (GatewayError::ConnectTimeout { detail: text() }, Next::Retry, Next::NextPartition),
             (
                 GatewayError::NoRemoteHandler {
                     partition: PartitionId(1),
                     subject: text(),
                     address: text(),
                 },
-                Next::Again,
+                Next::Retry,
                 Next::NextPartition,
             ),
-            (broker(ErrorCode::PartitionLeaderMismatch), Next::Again, Next::NextPartition),
-            (broker(ErrorCode::ResourceExhausted), Next::Answer, Next::NextPartition),
+            (broker(ErrorCode::PartitionLeaderMismatch), Next::Retry, Next::NextPartition),
+            (broker(ErrorCode::ResourceExhausted), Next::Fail, Next::NextPartition),
             (
                 GatewayError::Overloaded { limit: "x", detail: text() },
-                Next::Answer,
+                Next::Fail,
                 Next::NextPartition,
             ),
-            (broker(ErrorCode::InternalError), Next::Answer, Next::Answer),
-            (GatewayError::Timeout { cause: text() }, Next::Answer, Next::Answer),
-            (GatewayError::ConnectionClosed { detail: text() }, Next::Answer, Next::Answer),
-            (GatewayError::LeaderChanged { detail: text() }, Next::Answer, Next::Answer),
-            (
-                GatewayError::ActorRestarted { actor: "x", partition: None },
-                Next::Answer,
-                Next::Answer,
-            ),
-            (GatewayError::Internal(text()), Next::Answer, Next::Answer),
+            (broker(ErrorCode::InternalError), Next::Fail, Next::Fail),
+            (GatewayError::Timeout { cause: text() }, Next::Fail, Next::Fail),
+            (GatewayError::ConnectionClosed { detail: text() }, Next::Fail, Next::Fail),
+            (GatewayError::LeaderChanged { detail: text() }, Next::Fail, Next::Fail),
+            (GatewayError::ActorRestarted { actor: "x", partition: None }, Next::Fail, Next::Fail),
+            (GatewayError::Internal(text()), Next::Fail, Next::Fail),
         ];
         for (error, with_retry, creation) in table {
             let keyed = Route::Key(Key(1));
             assert_eq!(after_failure(&command(keyed.clone(), true), &error), with_retry);
-            assert_eq!(after_failure(&command(keyed, false), &error), Next::Answer);
+            assert_eq!(after_failure(&command(keyed, false), &error), Next::Fail);
             assert_eq!(after_failure(&command(Route::Creation, false), &error), creation);
         }
     }
@@ -257,7 +253,7 @@ mod tests {
                 now += step;
                 while let Some(waited) = queue.take_due(Millis(now)) {
                     match waited {
-                        Waited::Again((id, deadline, since)) => {
+                        Waited::Retry((id, deadline, since)) => {
                             prop_assert!(deadline.0 > now && now >= since + RETRY_DELAY.0);
                             left.push(id);
                         }

@@ -29,9 +29,9 @@ impl RoundRobin {
         admits: impl Fn(PartitionId) -> bool,
     ) -> Option<(PartitionId, u64)> {
         let mut reluctant = None;
-        for _ in 0..view.turns() {
+        for _ in 0..view.active_partition_count() {
             let turn = self.next.fetch_add(1, Relaxed);
-            let candidate = view.in_turn(turn)?;
+            let candidate = view.nth_active_partition(turn)?;
             if view.has_leader(candidate) {
                 if admits(candidate) {
                     return Some((candidate, turn));

@@ -22,7 +22,7 @@ pub fn subject(group: &str, name: &str, release: Release) -> String {
 ///
 /// # Errors
 /// [`GatewayError::Unsupported`] when there is none that does the same.
-pub fn fit(
+pub fn adapt(
     command: &mut Command,
     partition: PartitionId,
     view: &ClusterView,
@@ -99,7 +99,7 @@ mod tests {
         let changed_attributes = changed.iter().map(|&name| name.to_owned()).collect();
         let record = JobRecord { changed_attributes, ..JobRecord::default() };
         let mut command = command(kind, record.to_bytes());
-        let fit = fit(&mut command, PartitionId(1), &view(version));
+        let fit = adapt(&mut command, PartitionId(1), &view(version));
         fit.map(|()| command.kind).map_err(|error| error.to_string())
     }
 
@@ -138,7 +138,7 @@ mod tests {
     fn what_is_newer_needs_all_leaders() {
         let mut command = command(CommandKind::CreateGroup, Bytes::from_static(b"\x80"));
         let mut mixed = view("8.9.1");
-        assert_eq!(fit(&mut command, PartitionId(1), &view("8.9.1")), Ok(()));
+        assert_eq!(adapt(&mut command, PartitionId(1), &view("8.9.1")), Ok(()));
         mixed.partitions.push(PartitionView {
             id: PartitionId(2),
             leader: Some(BrokerId(1)),
@@ -148,7 +148,7 @@ mod tests {
             BrokerView { id: BrokerId(1), version: "8.7.3".into(), ..mixed.brokers[0].clone() };
         mixed.brokers.push(older);
         assert_eq!(
-            fit(&mut command, PartitionId(1), &mixed).unwrap_err().to_string(),
+            adapt(&mut command, PartitionId(1), &mixed).unwrap_err().to_string(),
             "Expected to send command 'CREATE' of GROUP to partition 2, but its leader has version \
              8.7.3, and only brokers from 8.8 know it"
         );

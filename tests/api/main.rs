@@ -10,7 +10,6 @@ mod health;
 mod http;
 mod idempotency;
 mod identity;
-mod journal;
 mod management;
 mod monitoring;
 #[cfg(feature = "otlp")]
@@ -19,6 +18,7 @@ mod physical_tenants;
 mod processes_page;
 mod reads;
 mod replay;
+mod request_log;
 mod rest;
 mod rest_broker;
 mod rest_documents;

@@ -92,8 +92,9 @@ async fn a_call_is_a_span_with_the_brokers_part_within_it() {
         config.tracing.sampling = 0.0;
     })
     .await;
-    let (journal, metrics) = (stand.gateway.journal(), stand.gateway.metrics());
-    let exporter = beegate::otlp::start(&stand.config.tracing, journal, metrics).expect("starts");
+    let (request_log, metrics) = (stand.gateway.request_log(), stand.gateway.metrics());
+    let exporter =
+        beegate::otlp::start(&stand.config.tracing, request_log, metrics).expect("starts");
     stand.deploy(&process("traced", INNER)).await.expect("deployed");
     let create = |flags: &str| {
         Request::new("POST", "/v2/process-instances")

@@ -155,7 +155,7 @@ impl Simulation {
             let member = view.member(&one.gateway).expect("it is one of the fleet");
             assert!(usable.is_empty() || member.is_usable(), "{one:?}");
             let broker = one.broker.and_then(|id| self.cluster.broker(id)).expect("led");
-            let near = |m: &&&FleetMember| rack_of(broker) == Some(m.told.rack.as_str());
+            let near = |m: &&&FleetMember| rack_of(broker) == Some(m.announcement.rack.as_str());
             if usable.iter().any(|m| near(&m)) {
                 assert!(near(&&member), "the broker's rack comes first: {one:?}");
             }
@@ -172,7 +172,7 @@ impl Simulation {
             .collect();
         let known = |at: &usize| -> BTreeSet<String> {
             let members = self.gateways[*at].fleet.view().members.iter();
-            members.filter(|m| m.is_usable()).map(|m| m.told.member_id.clone()).collect()
+            members.filter(|m| m.is_usable()).map(|m| m.announcement.member_id.clone()).collect()
         };
         let first = running.first().map(|at| self.mapping(*at, "client"));
         running.iter().all(|at| known(at) == serving && Some(self.mapping(*at, "client")) == first)

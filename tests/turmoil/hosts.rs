@@ -12,7 +12,7 @@ use beegate::config::Config;
 use beegate::error::{ErrorClass, GatewayError};
 use beegate::model::{Command, CommandKind, Frontend, Key, Reply};
 use beegate::wire::record::{ProcessInstanceCreationRecord, Record as _};
-use beegate::{broker, chance, metrics};
+use beegate::{broker, metrics, random};
 use rand::RngExt as _;
 
 use crate::commands;
@@ -128,7 +128,7 @@ impl Client {
     }
 
     async fn pause(&self, millis: std::ops::Range<u64>) {
-        let millis = chance::rng().random_range(millis);
+        let millis = random::rng().random_range(millis);
         tokio::time::sleep(Duration::from_millis(millis)).await;
     }
 
@@ -218,7 +218,7 @@ impl Client {
                     return;
                 }
             };
-            if chance::rng().random_bool(0.05) {
+            if random::rng().random_bool(0.05) {
                 // The client went away: the jobs go back.
                 return;
             }

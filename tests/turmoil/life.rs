@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Once;
 use std::time::{Duration, SystemTime};
 
-use beegate::chance;
 use beegate::model::PartitionId;
+use beegate::random;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use turmoil::Sim;
@@ -115,7 +115,7 @@ pub fn live(seed: u64, faults: u64) -> Outcome {
 
 impl World {
     fn new(seed: u64) -> Self {
-        chance::seed(seed);
+        random::seed(seed);
         let epoch = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);
         let mut sim = turmoil::Builder::new()
             .rng_seed(seed)

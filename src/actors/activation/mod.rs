@@ -45,7 +45,7 @@ use beegate_model::{
     ActivateJobs, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route,
 };
 use beegate_routing::long_poll::{
-    AskId, LongPolls, NewPoll, Output, PartitionAnswer, PollId, QueueKey, Settings, Wait,
+    ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Wait,
 };
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::Address;
@@ -94,7 +94,7 @@ pub struct Reconfigured;
 
 /// A partition's answer: its jobs, and whether it left some out for size.
 struct Answered {
-    ask: AskId,
+    ask: ActivationId,
     poll: PollId,
     partition: PartitionId,
     max_jobs: i32,
@@ -296,13 +296,13 @@ impl JobActivation {
         }
         let gauges = &self.parts.gauges;
         gauges.waiting.store(self.open.len() as u64, Relaxed);
-        gauges.asking.store(self.polls.asking() as u64, Relaxed);
+        gauges.asking.store(self.polls.activations_in_flight() as u64, Relaxed);
         self.set_timer(context);
     }
 
     fn carry_out_one(&mut self, output: Output, thread: Option<usize>, out: &mut Vec<Output>) {
         match output {
-            Output::Ask { ask, poll, partition, max_jobs } => {
+            Output::Activate { activation: ask, poll, partition, max_jobs } => {
                 let open = self.open.get(&poll).filter(|open| !open.caller.is_gone());
                 match open {
                     Some(open) => {
@@ -352,16 +352,16 @@ impl JobActivation {
     }
 
     /// The client is gone: its question is not sent, another poll may have its turn.
-    fn withdraw(&mut self, ask: AskId, poll: PollId, out: &mut Vec<Output>) {
+    fn withdraw(&mut self, ask: ActivationId, poll: PollId, out: &mut Vec<Output>) {
         let now = self.now();
         self.open.remove(&poll);
         self.polls.cancel(poll, now, out);
-        self.polls.answered(ask, PartitionAnswer::NotAsked, now, out);
+        self.polls.responded(ask, PartitionResponse::NotSent, now, out);
     }
 
     fn ask(
         &self,
-        ask: AskId,
+        ask: ActivationId,
         poll: PollId,
         request: &ActivateJobs,
         partition: PartitionId,
@@ -404,12 +404,12 @@ impl JobActivation {
         match outcome {
             Ok((mut jobs, truncated)) => {
                 jobs.why = Why::NotSent;
-                let answer = PartitionAnswer::Jobs { count: jobs.jobs.len(), truncated };
-                let shares = self.polls.answered(ask, answer, now, &mut out);
+                let answer = PartitionResponse::Jobs { count: jobs.jobs.len(), truncated };
+                let shares = self.polls.responded(ask, answer, now, &mut out);
                 self.distribute(jobs, &shares);
             }
             Err(error @ GatewayError::Rejected { .. }) => {
-                self.polls.answered(ask, PartitionAnswer::Rejected, now, &mut out);
+                self.polls.responded(ask, PartitionResponse::Rejected, now, &mut out);
                 if let Some(open) = self.open.remove(&poll) {
                     open.caller.fail(error);
                 }
@@ -419,7 +419,7 @@ impl JobActivation {
                     "event=partition_did_not_activate partition={partition} cause=\"{error}\""
                 );
                 let exhausted = is_exhausted(&error);
-                self.polls.answered(ask, PartitionAnswer::Failed { exhausted }, now, &mut out);
+                self.polls.responded(ask, PartitionResponse::Failed { exhausted }, now, &mut out);
             }
         }
         out
@@ -472,11 +472,11 @@ impl JobActivation {
     }
 
     fn due(&mut self, context: &mut Context<Self>) {
-        self.alarm.rang();
+        self.alarm.fired();
         let now = self.now();
         let mut out = Vec::new();
         self.sweep(now, &mut out);
-        self.polls.on_time(now, &mut out);
+        self.polls.handle_timeout(now, &mut out);
         // Such questions seldom bring jobs, so no other thread is woken for them.
         self.carry_out_on(Some(self.parts.thread), out, context);
     }

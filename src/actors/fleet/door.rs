@@ -21,7 +21,7 @@ pub struct Leaving {
 
 /// The fleet, for frontends. Cheap to clone; never waits for the actor.
 #[derive(Clone)]
-pub struct FleetDoor {
+pub struct FleetHandle {
     shared: Shared,
     board: Arc<Board>,
     /// Has the actor look at what changed.
@@ -30,13 +30,13 @@ pub struct FleetDoor {
     advertised_host: Arc<str>,
 }
 
-impl fmt::Debug for FleetDoor {
+impl fmt::Debug for FleetHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FleetDoor").field("board", &self.board).finish_non_exhaustive()
     }
 }
 
-impl FleetDoor {
+impl FleetHandle {
     pub(super) fn new(
         shared: Shared,
         board: Arc<Board>,

@@ -18,13 +18,13 @@ use std::sync::atomic::Ordering::{AcqRel, Relaxed};
 use actix::{Actor, Context, Handler, Supervised};
 
 pub use board::Listeners;
-pub use door::{FleetDoor, Leaving};
+pub use door::{FleetHandle, Leaving};
 
 use super::alarm::Alarm;
 use super::mailbox::{Mail, Mailbox};
 use super::shared::Shared;
 use super::{FLEET, supervise};
-use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, place};
+use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, seal_context};
 use beegate_model::{MemberId, Millis};
 use beegate_net::membership::Membership;
 use beegate_runtime::clock::whole_millis;
@@ -63,10 +63,14 @@ pub struct FleetActor {
     alarm: Alarm,
 }
 
-/// Starts the actor. Until [`FleetDoor::serve`] the view has nobody but others. `advertised_host` is
+/// Starts the actor. Until [`FleetHandle::serve`] the view has nobody but others. `advertised_host` is
 /// what members know us by.
 #[must_use]
-pub fn start(shared: &Shared, membership: Option<Membership>, advertised_host: &str) -> FleetDoor {
+pub fn start(
+    shared: &Shared,
+    membership: Option<Membership>,
+    advertised_host: &str,
+) -> FleetHandle {
     let board = Arc::new(Board::new(&shared.config().fleet.cluster_id));
     let observed: Arc<Board> = Arc::clone(&board);
     let cell = shared.register(KIND, &[], observed);
@@ -84,7 +88,7 @@ pub fn start(shared: &Shared, membership: Option<Membership>, advertised_host: &
     });
     let follower = mailbox.clone();
     shared.on_view(move |_| follower.send(Look));
-    FleetDoor::new(shared.clone(), board, move || mailbox.send(Look), advertised_host)
+    FleetHandle::new(shared.clone(), board, move || mailbox.send(Look), advertised_host)
 }
 
 impl FleetActor {
@@ -111,7 +115,7 @@ impl FleetActor {
             && let Some(we) = self.parts.announcement(id)
             && let Some(told) = self.pace.announce(now, &we)
         {
-            let address = members.own.as_ref().map(|own| place(&own.id, &own.address));
+            let address = members.own.as_ref().map(|own| seal_context(&own.id, &own.address));
             self.parts.tell(&told, &address.unwrap_or_default(), now);
             self.told = Some(told);
         }
@@ -126,7 +130,7 @@ impl FleetActor {
             self.parts.mailbox.cell().sent();
         }
         self.alarm.set_by(now + self.pause(), shared.clock(), context, |this, context| {
-            this.alarm.rang();
+            this.alarm.fired();
             this.look(context);
         });
     }
@@ -194,7 +198,7 @@ impl FleetParts {
 
 fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
     for member in new.members.iter().filter(|member| !member.own) {
-        let Announcement { member_id: id, rack, grpc, draining, .. } = &member.told;
+        let Announcement { member_id: id, rack, grpc, draining, .. } = &member.announcement;
         match old.member(id) {
             None => log::info!("event=fleet_member_joined id={id} rack={rack} grpc={grpc}"),
             Some(before) if before.is_usable() != member.is_usable() => {
@@ -204,11 +208,12 @@ fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
             Some(_) => {}
         }
     }
-    for gone in old.members.iter().filter(|one| new.member(&one.told.member_id).is_none()) {
-        log::info!("event=fleet_member_left id={}", gone.told.member_id);
+    for gone in old.members.iter().filter(|one| new.member(&one.announcement.member_id).is_none()) {
+        log::info!("event=fleet_member_left id={}", gone.announcement.member_id);
     }
-    for stranger in new.strangers.iter().filter(|one| !old.strangers.contains(one)) {
-        let beegate_fleet::Stranger { member_id: id, gossip_id, grpc, because } = stranger;
+    for stranger in new.unauthenticated.iter().filter(|one| !old.unauthenticated.contains(one)) {
+        let beegate_fleet::UnauthenticatedPeer { member_id: id, gossip_id, grpc, reason: because } =
+            stranger;
         log::warn!(
             "event=fleet_stranger id={id} gossip_id={} grpc={grpc} cause=\"{because}\"",
             gossip_id.as_str()

@@ -35,7 +35,7 @@ async fn address(gateway: &Gateway) -> Address {
 }
 
 fn names(gateway: &Gateway) -> Vec<String> {
-    gateway.fleet().view().members.iter().map(|one| one.told.member_id.clone()).collect()
+    gateway.fleet().view().members.iter().map(|one| one.announcement.member_id.clone()).collect()
 }
 
 fn open(gateway: &Gateway, frontend: Frontend) -> SessionHandle {
@@ -65,14 +65,14 @@ async fn gateways_of_one_id_find_each_other_and_tell_their_load_and_their_end() 
     let seen = || two.fleet().view().member("gateway-blue-a").cloned();
     let first = seen().expect("there");
     assert_eq!(
-        (first.told.grpc.as_str(), first.told.rest.as_str()),
+        (first.announcement.grpc.as_str(), first.announcement.rest.as_str()),
         ("127.0.0.1:1001", "127.0.0.1:1101")
     );
-    assert_eq!((first.told.rack.as_str(), first.own), ("a", false));
+    assert_eq!((first.announcement.rack.as_str(), first.own), ("a", false));
 
     let sessions: Vec<_> = (0..3).map(|_| open(&one, Frontend::Grpc)).collect();
     let _rest = open(&one, Frontend::Rest);
-    let connections = || seen().map(|one| one.told.load.connections);
+    let connections = || seen().map(|one| one.announcement.load.connections);
     eventually("its connections", || connections() == Some(3)).await;
     drop(sessions);
     eventually("their end", || connections() == Some(0)).await;
@@ -81,7 +81,7 @@ async fn gateways_of_one_id_find_each_other_and_tell_their_load_and_their_end() 
 
     let mut changes = two.fleet().changes();
     one.fleet().leave();
-    eventually("its draining", || seen().is_some_and(|one| one.told.draining)).await;
+    eventually("its draining", || seen().is_some_and(|one| one.announcement.draining)).await;
     assert!(changes.borrow_and_update().version >= 3);
     one_stop.stop(PATIENCE).await;
     eventually("its end", || names(&two) == ["gateway-blue-b"]).await;
@@ -99,5 +99,6 @@ async fn a_gateway_alone_rests_until_a_client_comes() {
     let before = actor().messages_in;
     let _client = open(&alone, Frontend::Grpc);
     eventually("told", || actor().messages_in > before).await;
-    eventually("shown", || alone.fleet().view().members[0].told.load.connections == 1).await;
+    eventually("shown", || alone.fleet().view().members[0].announcement.load.connections == 1)
+        .await;
 }

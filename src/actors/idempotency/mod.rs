@@ -31,7 +31,7 @@ use tokio::sync::oneshot;
 use crate::admission::Permits;
 use crate::alarm::Alarm;
 use crate::cell::Observe;
-use crate::fleet::FleetDoor;
+use crate::fleet::FleetHandle;
 use crate::mailbox::{Mail, Mailbox};
 use crate::shared::Shared;
 use crate::spawner::of_thread;
@@ -75,7 +75,7 @@ pub fn start(
     shared: &Shared,
     submitter: &Submitter,
     messenger: Messenger,
-    fleet: FleetDoor,
+    fleet: FleetHandle,
 ) -> Idempotency {
     let peers = Peers::new(shared.clone(), messenger, fleet);
     let Bounds { keys, bytes, .. } = share(&shared.config().idempotency, 1);
@@ -361,14 +361,14 @@ impl Creations {
 
     /// Keys whose time is over must not stay because no other comes.
     fn set_timer(&mut self, context: &mut Context<Self>) {
-        if let Some(end) = self.attempts.next_end() {
+        if let Some(end) = self.attempts.next_expiry() {
             self.alarm.set_by(end + SWEEP_AFTER, self.parts.shared.clock(), context, Self::sweep);
         }
     }
 
     fn sweep(&mut self, context: &mut Context<Self>) {
-        self.alarm.rang();
-        self.attempts.forget(self.now());
+        self.alarm.fired();
+        self.attempts.evict_expired(self.now());
         self.publish();
         self.set_timer(context);
     }
@@ -426,7 +426,7 @@ impl Handler<Mail<Create>> for Creations {
         let counter = match &begun {
             Begun::Run => &gauges.ran,
             Begun::Wait => &gauges.waited,
-            Begun::Answered(..) => &gauges.repeated,
+            Begun::Completed(..) => &gauges.repeated,
             Begun::Refused(..) => &gauges.refused,
         };
         counter.fetch_add(1, Relaxed);
@@ -435,7 +435,7 @@ impl Handler<Mail<Create>> for Creations {
         match begun {
             Begun::Run => self.first(asked),
             Begun::Wait => {}
-            Begun::Answered(waiter, reply) => waiter.tell(Ok(reply)),
+            Begun::Completed(waiter, reply) => waiter.tell(Ok(reply)),
             Begun::Refused(waiter, error) => waiter.tell(Err(error)),
         }
     }
@@ -459,8 +459,8 @@ impl Handler<Mail<Recall>> for Creations {
     /// each other.
     fn handle(&mut self, mail: Mail<Recall>, _: &mut Self::Context) {
         let Recall { key, back } = mail.open();
-        self.attempts.forget(self.now());
-        let known = self.attempts.knows(&key) && !self.asking.contains(&key);
+        self.attempts.evict_expired(self.now());
+        let known = self.attempts.contains(&key) && !self.asking.contains(&key);
         match known {
             true => back.reply(Bytes::from_static(b"\x01")),
             false => back.responder.reply(Bytes::new()),

@@ -13,11 +13,11 @@ use futures::stream::FuturesUnordered;
 
 use super::proof::{Proof, Question};
 use super::relay::{Asked, decode_answer};
-use crate::fleet::FleetDoor;
+use crate::fleet::FleetHandle;
 use crate::shared::Shared;
 use crate::ticket::CommandResult;
 use beegate_error::GatewayError;
-use beegate_fleet::{FleetView, keepers};
+use beegate_fleet::{FleetView, owners};
 use beegate_model::{CommandKind, Millis};
 use beegate_net::{Messenger, RequestError};
 use beegate_routing::idempotency::IdempotencyKey;
@@ -38,14 +38,14 @@ const WAY_BACK: Duration = Duration::from_millis(500);
 pub struct Peers {
     shared: Shared,
     messenger: Messenger,
-    fleet: FleetDoor,
+    fleet: FleetHandle,
     pub(super) proof: Proof,
 }
 
 impl Peers {
     /// The gateways that this door knows.
     #[must_use]
-    pub fn new(shared: Shared, messenger: Messenger, fleet: FleetDoor) -> Self {
+    pub fn new(shared: Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
         let proof = Proof::new(shared.clone(), messenger.endpoint().advertised().clone());
         Self { shared, messenger, fleet, proof }
     }
@@ -65,13 +65,14 @@ impl Peers {
         if view.members.len() < 2 {
             return Vec::new();
         }
-        let before = keepers(&view, key.bytes()).into_iter().take_while(|keeper| !keeper.own);
+        let before = owners(&view, key.bytes()).into_iter().take_while(|keeper| !keeper.own);
         before.filter_map(|keeper| self.address(&keeper.gossip_id.0)).collect()
     }
 
     /// All others that answer just now and are trusted.
     fn others(&self, view: &FleetView) -> Vec<Address> {
-        let others = view.members.iter().filter(|one| !one.own && !one.suspect && one.proven);
+        let others =
+            view.members.iter().filter(|one| !one.own && !one.suspect && one.authenticated);
         others.filter_map(|member| self.address(&member.gossip_id.0)).collect()
     }
 
@@ -163,7 +164,7 @@ impl Changes {
         let view = peers.fleet.view();
         if view.shape != self.shape {
             let id = |member: &beegate_fleet::FleetMember| Arc::clone(&member.gossip_id.0);
-            let members = view.members.iter().filter(|one| !one.suspect && one.proven);
+            let members = view.members.iter().filter(|one| !one.suspect && one.authenticated);
             let members = members.map(id).collect();
             if members != self.members {
                 (self.members, self.changed) = (members, now);

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use crate::shared::Shared;
-use beegate_fleet::{SEAL, Secret, Unproven};
+use beegate_fleet::{SEAL, SealError, Secret};
 use beegate_net::Message;
 use beegate_wire::Address;
 
@@ -59,8 +59,8 @@ impl Proof {
     /// Whether a gateway of the fleet asks this of us.
     ///
     /// # Errors
-    /// [`Unproven`].
-    pub fn check(&self, message: &Message) -> Result<(), Unproven> {
+    /// [`SealError`].
+    pub fn check(&self, message: &Message) -> Result<(), SealError> {
         let (about, now) = (about(message.subject.as_str(), &self.own), self.shared.clock().now());
         self.secret.verify(&about, &message.payload, now)
     }
@@ -74,8 +74,8 @@ impl Proof {
     /// Whether a gateway of the fleet answers this question.
     ///
     /// # Errors
-    /// [`Unproven`].
-    pub fn check_answer(&self, question: &Question, bytes: &[u8]) -> Result<(), Unproven> {
+    /// [`SealError`].
+    pub fn check_answer(&self, question: &Question, bytes: &[u8]) -> Result<(), SealError> {
         self.secret.verify(&question.0, bytes, self.shared.clock().now())
     }
 }

@@ -90,7 +90,7 @@ impl Asked {
             operation_reference: command.operation_reference,
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
             value: &command.value,
-            authorization: command.authorization.fitting(Release::NEWEST),
+            authorization: command.authorization.for_release(Release::NEWEST),
         });
         let (key, fingerprint) = (*self.key.bytes(), *self.fingerprint.bytes());
         write(AskedForm { key, fingerprint, command })

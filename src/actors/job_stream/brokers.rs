@@ -134,7 +134,7 @@ impl JobStreamActor {
             tenant_ids: shape.tenant_ids.clone(),
         };
         let Some(peer) = self.brokers.get(&broker) else { return };
-        let metadata = match metadata.fitting(&shape.authorization, peer.release) {
+        let metadata = match metadata.for_release(&shape.authorization, peer.release) {
             Ok(metadata) => with_properties(&metadata, &shape.newer).expect("a record"),
             Err(error) => return log::error!("event=stream_not_told cause=\"{error}\""),
         };

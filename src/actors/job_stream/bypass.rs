@@ -19,7 +19,7 @@ use super::messages::{encoded, gone};
 use crate::activation::{GiveBack, NOT_SENT, Why};
 use crate::job_caller::DeliverySender;
 use beegate_metrics::PerThread;
-use beegate_routing::job_streams::ANSWER_AFTER;
+use beegate_routing::job_streams::PUSH_RESPONSE_TIMEOUT;
 use beegate_runtime::task;
 use beegate_wire::sbe::stream::PushStreamResponse;
 
@@ -89,7 +89,7 @@ impl Bypass {
             settle.send((taken, owed)).ok();
         }));
         task::spawn(async move {
-            let patience = Duration::from_millis(ANSWER_AFTER.0.unsigned_abs());
+            let patience = Duration::from_millis(PUSH_RESPONSE_TIMEOUT.0.unsigned_abs());
             let in_time = tokio::time::timeout(patience, &mut settled).await;
             if let Ok(Ok((false, _)) | Err(_)) = in_time {
                 return responder.reply(gone());

@@ -41,7 +41,7 @@ use beegate_error::GatewayError;
 use beegate_model::{BrokerId, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
 use beegate_net::{Messenger, Responder};
 use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed, Window};
-use beegate_runtime::chance;
+use beegate_runtime::random;
 use beegate_wire::Address;
 use beegate_wire::record::JobPush;
 use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
@@ -390,7 +390,7 @@ impl JobStreamActor {
     }
 
     fn due(&mut self, context: &mut Context<Self>) {
-        self.alarm.rang();
+        self.alarm.fired();
         let now = self.now();
         let mut out = self.join_introduced(now);
         if now >= self.next_sweep && std::mem::take(&mut self.callers_left) {
@@ -402,7 +402,7 @@ impl JobStreamActor {
             }
         }
         self.warn_of_lonely(now);
-        self.streams.on_time(now, &mut out);
+        self.streams.handle_timeout(now, &mut out);
         self.end_some(now, &mut out);
         self.finish(out, context);
     }
@@ -411,7 +411,7 @@ impl JobStreamActor {
     fn end_some(&mut self, now: Millis, out: &mut Vec<Effect>) {
         let Some(ending) = self.ending.as_mut().filter(|ending| ending.next <= now) else { return };
         let pause = LAST_PAUSE.0;
-        ending.next = now + Millis(chance::rng().random_range(pause / 2..pause * 3 / 2));
+        ending.next = now + Millis(random::rng().random_range(pause / 2..pause * 3 / 2));
         let last: Vec<ClientId> = self.clients.keys().take(ending.batch).copied().collect();
         for client in last {
             if let Some(caller) = self.clients.remove(&client) {

@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use uuid::Uuid;
 
 use beegate_model::DEFAULT_GROUP;
-use beegate_runtime::chance;
+use beegate_runtime::random;
 
 /// The byte that has the number of the actor.
 const SHARD: usize = 7;
@@ -16,7 +16,7 @@ const MARK: std::ops::Range<usize> = 9..16;
 
 /// An id for a new stream of a group. The default one leaves no mark.
 pub(super) fn fresh_id(group: &str, shard: usize) -> Uuid {
-    let mut bytes: [u8; 16] = chance::rng().random();
+    let mut bytes: [u8; 16] = random::rng().random();
     bytes[SHARD] = shard as u8;
     if group != DEFAULT_GROUP
         && let Some(end) = bytes.get_mut(MARK)

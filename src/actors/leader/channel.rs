@@ -24,8 +24,8 @@ use beegate_net::keep_alive::{Due, HEARTBEAT_TIMEOUT};
 use beegate_net::{
     Connection, ConnectionError, FramedReader, FramedWriter, HEARTBEAT_SUBJECT, KeepAlive, Stream,
 };
-use beegate_runtime::chance::select;
 use beegate_runtime::clock::{Clock, instant};
+use beegate_runtime::random::select;
 use beegate_runtime::task;
 use beegate_wire::frame::Frame;
 use beegate_wire::heartbeat::Role;
@@ -180,7 +180,7 @@ impl State {
             let now = clock.at(at);
             self.keep_alive.borrow_mut().read(at);
             for frame in frames.drain(..) {
-                let is_heartbeat = self.keep_alive.borrow_mut().swallow(&frame);
+                let is_heartbeat = self.keep_alive.borrow_mut().intercept(&frame);
                 if is_heartbeat || now >= all_told + SIGN_OF_LIFE {
                     all_told = now;
                     self.users.borrow().iter().flatten().for_each(|user| user.mux.hear(now));
@@ -271,7 +271,7 @@ impl State {
     fn rest_if_idle(&self) {
         let is_idle = |user: &User| user.mux.table.borrow().is_empty();
         if self.users.borrow().iter().flatten().all(is_idle) {
-            self.keep_alive.borrow_mut().rest();
+            self.keep_alive.borrow_mut().idle();
         }
     }
 

@@ -186,7 +186,7 @@ impl OpenConnection {
         for id in table.ids_where(abandoned) {
             let given_up = table.orphan(id, now, note);
             if let Some(Request { ticket, written: Some(_), .. }) = given_up {
-                self.mux.health.ended(ticket.command().kind, now, End::GivenUp);
+                self.mux.health.ended(ticket.command().kind, now, End::Abandoned);
             }
         }
         let gauges = &self.mux.partition.gauges;

@@ -36,7 +36,7 @@ pub struct LeaderHint {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Evidence {
     /// The broker executed or rejected a command.
-    Answered,
+    Responded,
     /// The broker said that it does not lead, or cannot be reached: why.
     Lost(String),
 }

@@ -42,7 +42,7 @@ impl HealthCheck {
 
     /// The answer to a command came after it had ended.
     pub fn answered_late(&self, now: Millis) {
-        self.note(|detector| detector.answered(now));
+        self.note(|detector| detector.responded(now));
     }
 
     /// Bytes came.

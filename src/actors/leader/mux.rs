@@ -19,11 +19,11 @@ use super::target::Target;
 use crate::request_table::{Completion, RequestTable};
 use crate::ticket::{CommandResult, Ticket};
 use beegate_error::GatewayError;
-use beegate_metrics::messaging::{Asked, Outcome, Row};
+use beegate_metrics::messaging::{Outcome, PendingRequest, Row};
 use beegate_model::{CommandKind, ErrorCode, Millis};
 use beegate_net::{FramedWriter, counted_as};
 use beegate_routing::QueueTime;
-use beegate_routing::concurrency::{Concurrency, Sign};
+use beegate_routing::concurrency::{Concurrency, Feedback};
 use beegate_routing::health::{End, is_prompt};
 use beegate_runtime::clock::instant;
 use beegate_wire::frame::Status;
@@ -40,7 +40,7 @@ pub(super) struct Request {
     /// When it was written, if it was.
     pub written: Option<Instant>,
     /// The same for the metrics, until it has an outcome.
-    pub asked: Option<Asked>,
+    pub asked: Option<PendingRequest>,
 }
 
 impl Request {
@@ -114,7 +114,7 @@ impl Mux {
             match writer.command(id, &self.subject, &command) {
                 Ok(()) => {
                     request.written = Some(at);
-                    request.asked = Some(self.traffic.asked(command.encoded_len(), at));
+                    request.asked = Some(self.traffic.request_sent(command.encoded_len(), at));
                     self.health.sent(request.ticket.command().kind, now);
                     self.partition.gauges.sent.fetch_add(1, Relaxed);
                 }
@@ -139,7 +139,7 @@ impl Mux {
             intent: command.kind.intent(),
             operation_reference: command.operation_reference.unwrap_or(-1),
             value: Bytes::clone(&command.value),
-            authorization: command.authorization.fitting(self.target.release).clone(),
+            authorization: command.authorization.for_release(self.target.release).clone(),
         }
     }
 
@@ -159,7 +159,7 @@ impl Mux {
                 request.count(counted_as(status));
                 gauges.received.fetch_add(1, Relaxed);
                 let kind = request.ticket.command().kind;
-                self.health.ended(kind, now, End::Answered);
+                self.health.ended(kind, now, End::Responded);
                 let answer = interpret(kind, &self.subject, &self.target, status, payload);
                 self.confirm(&answer);
                 self.settle(request, answer);
@@ -184,7 +184,7 @@ impl Mux {
     fn confirm(&self, answer: &CommandResult) {
         let leads = matches!(answer, Ok(_) | Err(GatewayError::Rejected { .. }));
         if leads && !self.health.is_retired() && !self.confirmed.replace(true) {
-            self.partition.hint(&self.target, Evidence::Answered);
+            self.partition.hint(&self.target, Evidence::Responded);
         }
     }
 
@@ -194,13 +194,15 @@ impl Mux {
             return;
         };
         let sign = match answer {
-            Ok(_) | Err(GatewayError::Rejected { .. }) => Sign::Took,
-            Err(GatewayError::Broker { code: ErrorCode::ResourceExhausted, .. }) => Sign::Refused,
+            Ok(_) | Err(GatewayError::Rejected { .. }) => Feedback::Accepted,
+            Err(GatewayError::Broker { code: ErrorCode::ResourceExhausted, .. }) => {
+                Feedback::Refused
+            }
             Err(_) => return,
         };
         let throttle = &self.partition.gauges.throttle;
         if is_prompt(request.ticket.command().kind)
-            && let Some(limit) = learnt.note(sign, throttle.in_flight(), self.now())
+            && let Some(limit) = learnt.record(sign, throttle.in_flight(), self.now())
             && !self.health.is_retired()
         {
             throttle.set(limit);
@@ -210,7 +212,7 @@ impl Mux {
     /// Forgets what was learnt of a leader that has refused nothing for a while.
     pub fn forget_limit(&self, now: Millis) {
         if let Some(learnt) = self.concurrency.borrow_mut().as_mut()
-            && let Some(limit) = learnt.forget(now)
+            && let Some(limit) = learnt.expire_limit(now)
             && !self.health.is_retired()
         {
             self.partition.gauges.throttle.set(limit);

@@ -58,7 +58,7 @@ impl Partition {
             }
         }
         if let Err(error) = &answer
-            && ticket.after_failure(error) != Next::Answer
+            && ticket.after_failure(error) != Next::Fail
             && !ticket.is_abandoned()
         {
             self.cell.sent();

@@ -43,7 +43,7 @@ impl LeaderConnection {
 
     /// Answers what is overdue, and looks after the broker.
     pub(super) fn due(&mut self, context: &mut Context<Self>) {
-        self.alarm.rang();
+        self.alarm.fired();
         let now = self.now();
         if let State::Up(connection) = &self.state {
             connection.expire(now);
@@ -120,7 +120,7 @@ impl LeaderConnection {
     /// Lets go of what nobody waits for any more.
     pub(super) fn sweep(&mut self) {
         let now = self.now();
-        if self.health_log.look(&self.partition.gauges.breaker, now) {
+        if self.health_log.should_log(&self.partition.gauges.breaker, now) {
             self.partition.log_health();
         }
         self.pending.retain(|ticket| !ticket.is_abandoned());

@@ -11,7 +11,7 @@ use beegate_model::{
     RecordType, ValueType, intent,
 };
 use beegate_net::RequestError;
-use beegate_routing::management::{BrokerAnswer, Destination, ManagementError, Target};
+use beegate_routing::management::{BrokerResponse, Destination, ManagementError, Target};
 use beegate_routing::versions::subject;
 use beegate_wire::DecodeError;
 use beegate_wire::record::{CheckpointRecord, Record as _};
@@ -66,30 +66,30 @@ pub(super) fn answer(
     target: &Target,
     to: &Destination,
     payload: &Bytes,
-) -> Result<BrokerAnswer, ManagementError> {
+) -> Result<BrokerResponse, ManagementError> {
     match operation {
         ManagementOperation::Configuration(_) => {
-            configuration::response(payload, to.release).map(Box::new).map(BrokerAnswer::Outcome)
+            configuration::response(payload, to.release).map(Box::new).map(BrokerResponse::Outcome)
         }
         ManagementOperation::FlowControl => {
             let AdminResponse { payload } = read(payload)?;
             // The broker's own text, so that nothing in it is lost.
             let json: Box<RawValue> = serde_json::from_slice(&payload).map_err(unreadable)?;
-            Ok(BrokerAnswer::FlowControl(json.get().to_owned()))
+            Ok(BrokerResponse::FlowControl(json.get().to_owned()))
         }
         ManagementOperation::Exporting(_)
         | ManagementOperation::Rebalance
         | ManagementOperation::BanInstance(_)
         | ManagementOperation::SetFlowControl(_) => {
-            read::<AdminResponse>(payload).map(|_| BrokerAnswer::Done)
+            read::<AdminResponse>(payload).map(|_| BrokerResponse::Done)
         }
         ManagementOperation::TakeBackup(_) => checkpoint(&read(payload)?),
         ManagementOperation::BackupStatus(_) => {
             let status: BackupStatusResponse = read(payload)?;
-            Ok(BrokerAnswer::Backups(vec![(status.backup_id, detail(partition(target), status))]))
+            Ok(BrokerResponse::Backups(vec![(status.backup_id, detail(partition(target), status))]))
         }
         ManagementOperation::DeleteBackup(_) => {
-            read::<BackupStatusResponse>(payload).map(|_| BrokerAnswer::Done)
+            read::<BackupStatusResponse>(payload).map(|_| BrokerResponse::Done)
         }
         ManagementOperation::ListBackups => {
             let list: BackupListResponse = read(payload)?;
@@ -107,7 +107,7 @@ pub(super) fn answer(
                 };
                 (entry.backup_id, detail)
             });
-            Ok(BrokerAnswer::Backups(entries.collect()))
+            Ok(BrokerResponse::Backups(entries.collect()))
         }
     }
 }
@@ -144,7 +144,7 @@ fn exporting(mode: ExportingMode) -> AdminRequestType {
 }
 
 /// The partition's newest checkpoint: the backup it just began, or an earlier one.
-fn checkpoint(response: &ExecuteCommandResponse) -> Result<BrokerAnswer, ManagementError> {
+fn checkpoint(response: &ExecuteCommandResponse) -> Result<BrokerResponse, ManagementError> {
     if response.record_type == RecordType::CommandRejection {
         return Err(ManagementError::Failed(response.rejection_reason.clone()));
     }
@@ -153,7 +153,7 @@ fn checkpoint(response: &ExecuteCommandResponse) -> Result<BrokerAnswer, Managem
     }
     let record = CheckpointRecord::from_bytes(&response.value).map_err(unreadable)?;
     let created = response.intent == intent::checkpoint::CREATED;
-    Ok(BrokerAnswer::Checkpoint { created, id: record.id })
+    Ok(BrokerResponse::Checkpoint { created, id: record.id })
 }
 
 fn detail(partition: PartitionId, status: BackupStatusResponse) -> PartitionBackup {

@@ -31,7 +31,7 @@ use super::{MANAGEMENT, supervise};
 use beegate_model::management::{ManagementOperation, ManagementOutcome};
 use beegate_net::Messenger;
 use beegate_routing::management::{
-    BrokerAnswer, ManagementError, Target, again, fold, locate, targets,
+    BrokerResponse, ManagementError, Target, fold, locate, should_retry, targets,
 };
 use beegate_runtime::task;
 use beegate_wire::Address;
@@ -212,11 +212,11 @@ impl ManagementParts {
         operation: &ManagementOperation,
         target: &Target,
         deadline: Instant,
-    ) -> Result<BrokerAnswer, ManagementError> {
+    ) -> Result<BrokerResponse, ManagementError> {
         loop {
             let remaining = deadline.saturating_duration_since(Instant::now());
             let failure = match self.ask_once(operation, target, remaining).await {
-                Err(failure) if again(operation, &failure) => failure,
+                Err(failure) if should_retry(operation, &failure) => failure,
                 result => return result,
             };
             if deadline.saturating_duration_since(Instant::now()) <= RETRY_PAUSE {
@@ -231,7 +231,7 @@ impl ManagementParts {
         operation: &ManagementOperation,
         target: &Target,
         remaining: Duration,
-    ) -> Result<BrokerAnswer, ManagementError> {
+    ) -> Result<BrokerResponse, ManagementError> {
         let destination = locate(target, &self.shared.view())?;
         let address: Address = destination.address.parse().map_err(|error| {
             ManagementError::Unreachable(format!("{target} has no usable address: {error}"))

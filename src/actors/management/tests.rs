@@ -200,7 +200,7 @@ fn errors_of_partitions_keep_code_and_text() {
 
     let limits = vector("command/raw/admin-get-flow-control.rsp.hex");
     let answer = codec::answer(&ManagementOperation::FlowControl, &leader, &to(None), &limits);
-    let Ok(BrokerAnswer::FlowControl(json)) = answer else { panic!("{answer:?}") };
+    let Ok(BrokerResponse::FlowControl(json)) = answer else { panic!("{answer:?}") };
     assert!(json.contains("requestLimiter"), "{json}");
 
     let garbage = Bytes::from_static(b"garbage");

@@ -105,8 +105,8 @@ impl Stage {
     /// It says that it leads both partitions; gives back the way there.
     async fn open_group(&self) -> Gateway {
         self.say(&info(0, &self.other.address, 2));
-        eventually("the group", || self.gateway.of_group(GROUP).is_some()).await;
-        self.gateway.of_group(GROUP).unwrap()
+        eventually("the group", || self.gateway.for_group(GROUP).is_some()).await;
+        self.gateway.for_group(GROUP).unwrap()
     }
 
     fn own_address(&self) -> Address {
@@ -137,10 +137,10 @@ fn partitions(seen: &Mutex<Vec<(u16, ExecuteCommandRequest)>>) -> Vec<u16> {
 #[tokio::test]
 async fn commands_and_polls_reach_the_group_that_they_are_for() {
     let stage = stage().await;
-    assert!(stage.gateway.of_group(GROUP).is_none(), "nobody told of it");
+    assert!(stage.gateway.for_group(GROUP).is_none(), "nobody told of it");
     let (default, other) = (note(&stage.default), note(&stage.other));
     let here = session(&stage.gateway);
-    let there = here.by_way_of(&stage.open_group().await);
+    let there = here.via(&stage.open_group().await);
     for _ in 0..4 {
         execute(&there, creation()).await.unwrap();
     }
@@ -155,8 +155,8 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
     execute(&here, keyed(1, 8)).await.unwrap();
     execute(&here, creation()).await.unwrap();
     assert_eq!((partitions(&default), partitions(&other)), (vec![1, 1], vec![]));
-    assert!(stage.gateway.of_group("sales").is_none());
-    assert!(stage.gateway.of_group("default").is_none(), "its own door leads there");
+    assert!(stage.gateway.for_group("sales").is_none());
+    assert!(stage.gateway.for_group("default").is_none(), "its own door leads there");
 
     let actors = stage.gateway.actors();
     for name in
@@ -182,7 +182,7 @@ async fn keys_and_quotas_of_tenants_hold_within_a_group() {
     let stage = stage().await;
     let (default, other) = (note(&stage.default), note(&stage.other));
     let here = session(&stage.gateway);
-    let there = here.by_way_of(&stage.open_group().await);
+    let there = here.via(&stage.open_group().await);
     for session in [&here, &there, &here, &there] {
         let (reply, _) = session.execute_once(b"key", None, creation(), Some("acme")).await;
         assert!(reply.is_ok(), "{reply:?}");
@@ -200,7 +200,7 @@ async fn keys_and_quotas_of_tenants_hold_within_a_group() {
 async fn notifications_and_pushed_jobs_reach_the_group_that_they_are_of() {
     let stage = stage().await;
     let other = stage.open_group().await;
-    let there = session(&stage.gateway).by_way_of(&other);
+    let there = session(&stage.gateway).via(&other);
 
     // A poll that found nothing waits for a notification, on a topic that the gateway asks for.
     let seen = note(&stage.other);
@@ -266,17 +266,17 @@ async fn notifications_and_pushed_jobs_reach_the_group_that_they_are_of() {
 #[tokio::test]
 async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
     let stage = stage().await;
-    let there = session(&stage.gateway).by_way_of(&stage.open_group().await);
+    let there = session(&stage.gateway).via(&stage.open_group().await);
     let seen = note(&stage.other);
     let mut waits = there.activate_jobs(poll());
     eventually("both asked", || seen.lock().unwrap().len() == 2).await;
     stage.say(&info(0, &stage.other.address, 0));
-    eventually("gone", || stage.gateway.of_group(GROUP).is_none()).await;
+    eventually("gone", || stage.gateway.for_group(GROUP).is_none()).await;
     let ended = tokio::time::timeout(PATIENCE, waits.next()).await.unwrap();
     assert!(ended.is_none(), "who waits there is told");
-    let there = session(&stage.gateway).by_way_of(&stage.open_group().await);
+    let there = session(&stage.gateway).via(&stage.open_group().await);
     eventually("a leader", || {
-        stage.gateway.of_group(GROUP).unwrap().view().has_leader(PartitionId(2))
+        stage.gateway.for_group(GROUP).unwrap().view().has_leader(PartitionId(2))
     })
     .await;
     let command = Command { kind: CommandKind::FailJob, ..keyed(2, 1) };

@@ -306,11 +306,11 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     let (one, one_stop) = joined("one", &contact).await;
     let (two, two_stop) = joined("two", &contact).await;
     all_know(&[&one, &two]).await;
-    let known = || [&one, &two].iter().all(|gateway| gateway.of_group("billing").is_some());
+    let known = || [&one, &two].iter().all(|gateway| gateway.for_group("billing").is_some());
     eventually("the group", known).await;
 
-    let there = [&one, &two]
-        .map(|gateway| session(gateway).by_way_of(&gateway.of_group("billing").unwrap()));
+    let there =
+        [&one, &two].map(|gateway| session(gateway).via(&gateway.for_group("billing").unwrap()));
     let through_one = answers_to(&there[0], KEYS).await;
     assert_eq!(answers_to(&there[1], KEYS).await, through_one);
     let counts = || created.each_ref().map(|created| created.load(Relaxed));
@@ -388,7 +388,7 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     all_know(&[&old, &one, &two]).await;
     // Who has the secret shares keys with whom it knows to have it; the other keeps its own.
     let proven = |gateway: &Gateway| {
-        gateway.fleet().view().members.iter().filter(|member| member.proven).count()
+        gateway.fleet().view().members.iter().filter(|member| member.authenticated).count()
     };
     eventually("their proofs", || (proven(&one), proven(&two), proven(&old)) == (2, 2, 1)).await;
     let through_one = answers(&one, KEYS).await;

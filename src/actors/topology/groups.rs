@@ -25,7 +25,7 @@ impl Topology {
                 Vec::new()
             });
             for event in changes.into_iter().filter_map(BrokerEvent::of) {
-                self.parts.paths.tell_broker(&group, &event);
+                self.parts.paths.publish_broker_event(&group, &event);
             }
         }
     }

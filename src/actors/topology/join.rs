@@ -22,7 +22,7 @@ use beegate_net::{
     Endpoint, EndpointOptions, Handlers, Listener, Message, Messenger, MessengerOptions, Responder,
     ServeOptions,
 };
-use beegate_runtime::chance::{self, select};
+use beegate_runtime::random::{self, select};
 use beegate_runtime::task;
 use beegate_tls::{ClusterTls, TlsError};
 use beegate_wire::Address;
@@ -185,7 +185,7 @@ pub fn serve(
         properties: properties(config),
         config: swim,
         contact_points: options.contact_points,
-        seed: chance::rng().random(),
+        seed: random::rng().random(),
     };
     let (sender, mut events) = mpsc::channel(EVENTS_MAX);
     let mut snapshots = candidate.membership().snapshots();
@@ -235,7 +235,7 @@ fn properties(config: &Config) -> Properties {
 /// Two gateways of one id would be taken for one, so the default is random.
 fn member_id(configured: &str) -> MemberId {
     if configured.is_empty() {
-        return MemberId::new(format!("gateway-{:08x}", chance::rng().random::<u32>()));
+        return MemberId::new(format!("gateway-{:08x}", random::rng().random::<u32>()));
     }
     MemberId::new(configured)
 }

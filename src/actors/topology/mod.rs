@@ -158,7 +158,7 @@ impl Topology {
         for change in changes {
             let Some(event) = BrokerEvent::of(change) else { continue };
             log::info!("event=broker_seen change=\"{change:?}\"");
-            self.parts.shared.tell_broker(&event);
+            self.parts.shared.publish_broker_event(&event);
         }
         self.learn_groups(event);
         self.arm(context);
@@ -198,7 +198,7 @@ impl Topology {
     }
 
     fn timeout(&mut self, context: &mut Context<Self>) {
-        self.alarm.rang();
+        self.alarm.fired();
         self.end_doubts_in_groups();
         let now = self.now();
         if self.directory.handle_timeout(now) {
@@ -218,7 +218,7 @@ impl Topology {
         };
         let Some(directory) = directory else { return };
         let changed = match &hint.evidence {
-            Evidence::Answered => directory.leader_confirmed(now, partition, broker, term),
+            Evidence::Responded => directory.leader_confirmed(now, partition, broker, term),
             Evidence::Lost(cause) => {
                 let doubted = directory.leader_lost(now, partition, broker, term);
                 if doubted {

@@ -78,7 +78,7 @@ async fn change(
     let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok());
     let media_type = media_type.and_then(|text| text.split(';').next()).map(str::trim);
     if !media_type.is_some_and(|given| TAKES.split(", ").any(|takes| takes == given)) {
-        return Err(Refused::Miss(Miss::MediaType { takes: TAKES }));
+        return Err(Refused::Miss(Miss::MediaType { consumes: TAKES }));
     }
     let text = body(payload).await?;
     let value: Value = serde_json::from_slice(&text).map_err(|e| Refused::bad(e.to_string()))?;

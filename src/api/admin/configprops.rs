@@ -10,7 +10,7 @@ use actix_web::{HttpResponse, http::StatusCode};
 use serde_json::{Map, Value, json};
 
 use super::answers::{actuator, path};
-use beegate_config::{Config, InForce};
+use beegate_config::{Config, LiveConfig};
 use beegate_runtime::clock::iso_duration;
 
 /// An option: its name below the prefix, the key that sets it, if one does, and its value; null is
@@ -267,8 +267,8 @@ fn bean((prefix, _, rows): &Bean, config: &Config, told: &Value) -> Value {
 }
 
 /// The beans whose prefix begins so.
-fn shown(force: &InForce, start: &str) -> Value {
-    let (config, told) = (force.config(), force.shown());
+fn shown(force: &LiveConfig, start: &str) -> Value {
+    let (config, told) = (force.config(), force.snapshot());
     let chosen = BEANS.iter().filter(|(prefix, ..)| prefix.starts_with(start));
     let beans: Map<String, Value> = chosen
         .map(|one| (format!("{}-{}", one.0, one.1), bean(one, &config, &told["keys"])))
@@ -277,7 +277,7 @@ fn shown(force: &InForce, start: &str) -> Value {
 }
 
 /// Answers for `/actuator/configprops` and a prefix below it; `None` for any other path.
-pub(super) fn answer(request: &HttpRequest, force: &InForce) -> Option<HttpResponse> {
+pub(super) fn answer(request: &HttpRequest, force: &LiveConfig) -> Option<HttpResponse> {
     let rest = path(request)?.strip_prefix("/actuator/configprops")?;
     let prefix = match rest {
         "" => "",
@@ -308,7 +308,7 @@ mod tests {
 
     #[test]
     fn values_are_those_in_force_and_say_where_they_are_from() {
-        let force = InForce::new(
+        let force = LiveConfig::new(
             loaded(&[
                 ("ZEEBE_GATEWAY_NETWORK_PORT", "27000"),
                 ("ZEEBE_GATEWAY_CLUSTER_MEMBERSHIP_PROBETIMEOUT", "250ms"),
@@ -340,7 +340,7 @@ mod tests {
 
     #[test]
     fn keys_are_those_of_the_configuration() {
-        let told = InForce::new(loaded(&[]), None).shown();
+        let told = LiveConfig::new(loaded(&[]), None).snapshot();
         for (name, key, _) in BEANS.iter().flat_map(|(_, _, rows)| *rows) {
             let known = key.is_none_or(|key| told["keys"][key].is_object());
             assert!(known, "{name}: {key:?}");

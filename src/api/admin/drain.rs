@@ -50,7 +50,7 @@ pub(super) fn ask(
         return problem(request.path(), StatusCode::FORBIDDEN, "Forbidden", detail);
     }
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
-    if lifecycle.ask_to_leave(&format!("{peer} on the admin port")) {
+    if lifecycle.request_shutdown(&format!("{peer} on the admin port")) {
         log::info!("event=drain_asked by={peer}");
     }
     HttpResponse::Accepted().json(state())

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::leaders;
-use beegate_actors::gateway::{FleetDoor, Gateway, LimitUse};
+use beegate_actors::gateway::{FleetHandle, Gateway, LimitUsage};
 use beegate_fleet::FleetMember;
 use beegate_metrics::{Exposition, Kind};
 use beegate_model::{
@@ -13,13 +13,13 @@ use beegate_model::{
 };
 
 /// Series of the gateways' names do not come with the fleet: each gateway tells of itself.
-fn fleet(door: &FleetDoor, out: &mut Exposition) {
+fn fleet(door: &FleetHandle, out: &mut Exposition) {
     let view = door.view();
     let count = |test: fn(&FleetMember) -> bool| view.members.iter().filter(|m| test(m)).count();
     let states = [
         ("usable", count(FleetMember::is_usable)),
-        ("draining", count(|m| m.told.draining)),
-        ("suspect", count(|m| m.suspect && !m.told.draining)),
+        ("draining", count(|m| m.announcement.draining)),
+        ("suspect", count(|m| m.suspect && !m.announcement.draining)),
     ];
     const MEMBERS: &str = "beegate_fleet_members";
     out.family(MEMBERS, Kind::Gauge, "Gateways of the fleet, this one included, by state.");
@@ -29,7 +29,7 @@ fn fleet(door: &FleetDoor, out: &mut Exposition) {
     const MEAN: &str = "beegate_fleet_connections_mean";
     out.family(MEAN, Kind::Gauge, "Mean of the gRPC connections of the fleet's usable gateways.");
     let usable: Vec<_> = view.members.iter().filter(|m| m.is_usable()).collect();
-    let sum: f64 = usable.iter().map(|m| f64::from(m.told.load.connections)).sum();
+    let sum: f64 = usable.iter().map(|m| f64::from(m.announcement.load.connections)).sum();
     out.sample(MEAN, &[], if usable.is_empty() { 0.0 } else { sum / usable.len() as f64 });
     const IGNORED: &str = "beegate_fleet_ignored";
     out.family(IGNORED, Kind::Gauge, "Members whose announcement is not used, by reason.");
@@ -88,8 +88,8 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
     fleet(gateway.fleet(), out);
 }
 
-fn limits(limits: &[LimitUse], out: &mut Exposition) {
-    let mut family = |name, kind, help, value: fn(&LimitUse) -> u64| {
+fn limits(limits: &[LimitUsage], out: &mut Exposition) {
+    let mut family = |name, kind, help, value: fn(&LimitUsage) -> u64| {
         out.family(name, kind, help);
         for limit in limits {
             out.sample(name, &[("limit", limit.key)], value(limit));

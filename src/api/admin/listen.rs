@@ -14,7 +14,7 @@ use actix_web::web::ServiceConfig;
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
-use crate::handshakes::Secured;
+use crate::handshakes::HttpTls;
 use crate::http::Listening;
 use crate::listeners;
 use crate::pages::Arrived;
@@ -39,7 +39,7 @@ type Io = Either<TcpStream, tokio_rustls::server::TlsStream<TcpStream>>;
 pub(super) fn serve(
     application: Application,
     (host, port): (&str, u16),
-    tls: Option<Secured>,
+    tls: Option<HttpTls>,
     gateway: &Gateway,
 ) -> io::Result<Listening> {
     let listeners = listeners::bind(host, port)?;
@@ -67,7 +67,7 @@ pub(super) fn serve(
 
 async fn open(
     stream: TcpStream,
-    tls: Option<Secured>,
+    tls: Option<HttpTls>,
 ) -> Result<(Io, Protocol, Option<SocketAddr>), ()> {
     let peer = stream.peer_addr().ok();
     let Some(tls) = tls else { return Ok((Either::Left(stream), Protocol::Http1, peer)) };

@@ -41,13 +41,13 @@ use futures::stream::BoxStream;
 use serde::Serialize;
 
 pub use auth_metrics::AuthMetrics;
-pub use monitoring::{serve as serve_monitoring, serve_in_force as serve_monitoring_in_force};
+pub use monitoring::{serve as serve_monitoring, serve_reloadable as serve_monitoring_in_force};
 
 pub use tap::EVENTS;
 pub use testing::{Purge, TestBroker, Time};
 
 use crate::fleet::Fleet;
-use crate::handshakes::Secured;
+use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 pub use crate::lifecycle::{Lifecycle, Phase};
 use answers::{json, problem};
@@ -85,7 +85,7 @@ pub fn serve_admin(
         app.default_service(web::to(guarded));
     });
     let address = (config.admin.host.as_str(), config.admin.port);
-    let tls = Secured::load("admin", "admin.tls", &config.admin.tls, &registry)?;
+    let tls = HttpTls::load("admin", "admin.tls", &config.admin.tls, &registry)?;
     listen::serve(application, address, tls, &gateway)
 }
 

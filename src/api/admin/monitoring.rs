@@ -17,12 +17,12 @@ use super::answers::{actuator, path};
 use super::health::{Facts, Health};
 use super::testing::{self, TestBroker, Time};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
-use crate::handshakes::Secured;
+use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 use crate::lifecycle::Lifecycle;
 use crate::pages::Pages;
 use beegate_actors::gateway::Gateway;
-use beegate_config::{BasePath, Config, InForce};
+use beegate_config::{BasePath, Config, LiveConfig};
 use beegate_metrics::{Created, Exposition, text};
 
 #[derive(Debug)]
@@ -37,7 +37,7 @@ struct Monitoring {
     health: Mutex<Health>,
     started: Instant,
     usage: Mutex<process::Usage>,
-    force: InForce,
+    force: LiveConfig,
     broker: Option<TestBroker>,
     /// Where scrapes tell since when there are series.
     created: Option<Arc<Created>>,
@@ -53,7 +53,7 @@ fn wall_seconds() -> f64 {
 /// # Errors
 /// When an address cannot be bound.
 pub fn serve(config: &Config, gateway: Gateway, lifecycle: Lifecycle) -> io::Result<Listening> {
-    serve_in_force(&InForce::of(config.clone()), gateway, lifecycle, None)
+    serve_reloadable(&LiveConfig::of(config.clone()), gateway, lifecycle, None)
 }
 
 /// The same, with a configuration that may change and tells where its values are from, and with the
@@ -61,8 +61,8 @@ pub fn serve(config: &Config, gateway: Gateway, lifecycle: Lifecycle) -> io::Res
 ///
 /// # Errors
 /// When an address cannot be bound.
-pub fn serve_in_force(
-    force: &InForce,
+pub fn serve_reloadable(
+    force: &LiveConfig,
     gateway: Gateway,
     lifecycle: Lifecycle,
     broker: Option<TestBroker>,
@@ -70,7 +70,7 @@ pub fn serve_in_force(
     let config = force.config();
     let created = config.monitoring.created_series || config.compatibility.exact;
     let table = &config.monitoring.tls;
-    let tls = Secured::load("monitoring", "monitoring.tls", table, gateway.metrics())?;
+    let tls = HttpTls::load("monitoring", "monitoring.tls", table, gateway.metrics())?;
     let monitoring = Arc::new(Monitoring {
         gateway,
         pages: Pages::new(false, &config.rest.allowed_origins),
@@ -94,7 +94,7 @@ pub fn serve_in_force(
     let listening = listen::serve(application, address, tls, &monitoring.gateway)?;
     let watched = Arc::downgrade(&monitoring);
     // The delayed health views must know since when something is lost (monitoring §2).
-    let operators = monitoring.gateway.thread_for_operator().place;
+    let operators = monitoring.gateway.thread_for_operator().executor;
     monitoring.gateway.on_view(move || {
         let watched = Weak::clone(&watched);
         operators.run(move || {
@@ -212,7 +212,7 @@ impl Monitoring {
             view: &view,
             memory_free,
             unanswered: match view.brokers.is_empty() {
-                true => self.gateway.unanswered(),
+                true => self.gateway.unreachable_contact_points(),
                 false => Vec::new(),
             },
         };

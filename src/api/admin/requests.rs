@@ -4,12 +4,12 @@ use actix_web::HttpResponse;
 
 use beegate_actors::gateway::Gateway;
 use beegate_config::SlowLog;
-use beegate_journal::Entry;
+use beegate_request_log::Entry;
 
 /// The slow calls, as `docs/admin.md` describes them.
 pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {
     let (count, slowest, recent) = {
-        let mut slow = gateway.journal().slow();
+        let mut slow = gateway.request_log().slow();
         let recent: Vec<Entry> = slow.recent().cloned().collect();
         (slow.count(), slow.slowest(gateway.now()).to_vec(), recent)
     };

@@ -11,7 +11,7 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 
 use super::answers::problem;
 use beegate_actors::gateway::Gateway;
-use beegate_journal::{Event, Filter, Tapped};
+use beegate_request_log::{Event, Filter, Tapped};
 
 /// Where taps are opened.
 pub(super) const PATH: &str = "/requests/tap";
@@ -53,7 +53,7 @@ pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, may_show: bool) -> H
         return problem(path, StatusCode::FORBIDDEN, "Forbidden", detail);
     }
     let payloads = filter.payloads;
-    let Some(tapped) = gateway.journal().tap(filter) else {
+    let Some(tapped) = gateway.request_log().tap(filter) else {
         let detail = "too many taps are open".to_owned();
         return problem(path, StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable", detail);
     };

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use beegate_auth::Identity;
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
-use beegate_journal as journal;
 use beegate_model::{ANY_TENANT, Authorization, DEFAULT_TENANT, Frontend, Millis, Subject};
+use beegate_request_log as request_log;
 use beegate_wire::record::AuthInfo;
 
 /// Longest tenant identifier, in characters.
@@ -145,7 +145,7 @@ impl Caller {
     ///
     /// # Errors
     /// As [`Caller::tenant`], for the first tenant that offends.
-    pub fn tenants_of_jobs(
+    pub fn job_tenants(
         &self,
         request: &str,
         given: Vec<String>,
@@ -177,18 +177,18 @@ impl Caller {
     /// What its polls for jobs carry. The JVM gateway tells brokers nothing of callers over REST,
     /// who so get jobs of the default tenant only; here that is so for callers nobody knows.
     #[must_use]
-    pub fn authorization_of_jobs(&self) -> Authorization {
+    pub fn job_authorization(&self) -> Authorization {
         let known = self.multi_tenancy && (self.tenants.is_some() || self.any_tenant);
         match self.frontend {
-            Frontend::Rest if !known => self.authorization_of_default_tenant(),
+            Frontend::Rest if !known => self.default_tenant_authorization(),
             _ => self.authorization(),
         }
     }
 
     /// The same of polls whose tenants nobody checked.
     #[must_use]
-    pub fn authorization_of_default_tenant(&self) -> Authorization {
-        self.authorization().with_older(AuthInfo::unknown())
+    pub fn default_tenant_authorization(&self) -> Authorization {
+        self.authorization().with_legacy(AuthInfo::unknown())
     }
 
     /// The checks, in the order their answers are recorded.
@@ -209,7 +209,7 @@ impl Caller {
             return Err(Fault::Illegal);
         }
         if self.any_tenant {
-            journal::tenant(tenant);
+            request_log::tenant(tenant);
             return Ok(());
         }
         // Over REST whom nobody asked has the default tenant, over gRPC none.
@@ -219,7 +219,7 @@ impl Caller {
         if !self.tenants().any(|one| one == tenant) {
             return Err(Fault::NotGranted);
         }
-        journal::tenant(tenant);
+        request_log::tenant(tenant);
         Ok(())
     }
 
@@ -275,7 +275,7 @@ mod tests {
         );
         let jobs = |tenants: &[&str]| {
             let tenants = tenants.iter().map(|&one| one.to_owned()).collect();
-            caller.tenants_of_jobs("ActivateJobs", tenants)
+            caller.job_tenants("ActivateJobs", tenants)
         };
         assert_eq!(jobs(&[]).unwrap(), [DEFAULT_TENANT]);
         assert_eq!(jobs(&[""]).unwrap(), [""]);
@@ -304,12 +304,12 @@ mod tests {
             assert!(matches!(error, GatewayError::TenantNotAuthorized(_)));
         }
         let anonymous = Caller::anonymous(Frontend::Grpc, true);
-        assert!(text(anonymous.tenants_of_jobs("ActivateJobs", vec![])).contains("'[]'"));
+        assert!(text(anonymous.job_tenants("ActivateJobs", vec![])).contains("'[]'"));
     }
 
     #[test]
     fn an_empty_list_of_a_poll_over_rest_needs_the_default_tenant() {
-        let jobs = |caller: Caller| caller.tenants_of_jobs("Activate Jobs", vec![]);
+        let jobs = |caller: Caller| caller.job_tenants("Activate Jobs", vec![]);
         assert_eq!(jobs(granted(Frontend::Rest, true, &["<default>"])), Ok(vec![]));
         assert!(jobs(granted(Frontend::Rest, true, &["a"])).is_err());
         assert_eq!(jobs(Caller::anonymous(Frontend::Rest, true)), Ok(vec![]));
@@ -324,10 +324,7 @@ mod tests {
             assert!(text(caller.tenant("PublishMessage", None)).contains("no tenant identifier"));
             assert_eq!(caller.restriction(), None);
             let all = AuthInfo::of(&Subject::anonymous(), &["*"]);
-            assert_eq!(
-                (caller.authorization(), caller.authorization_of_jobs()),
-                (all.clone(), all)
-            );
+            assert_eq!((caller.authorization(), caller.job_authorization()), (all.clone(), all));
         }
         let both = granted(Frontend::Rest, true, &["a", "b"]);
         assert_eq!(both.restriction().as_deref(), Some("a,b"));
@@ -344,6 +341,6 @@ mod tests {
         assert_eq!(ignored.authorization(), AuthInfo::of(&demo, &[DEFAULT_TENANT]));
         let unknown = Caller::anonymous(Frontend::Rest, true);
         assert_eq!(unknown.authorization(), AuthInfo::anonymous());
-        assert_eq!(unknown.authorization_of_jobs(), AuthInfo::own());
+        assert_eq!(unknown.job_authorization(), AuthInfo::own());
     }
 }

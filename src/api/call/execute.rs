@@ -2,8 +2,8 @@
 
 use beegate_actors::gateway::SessionHandle;
 use beegate_error::GatewayError;
-use beegate_journal::{Payload, note, principal};
 use beegate_model::{Command, CommandKind, Key, Reply};
+use beegate_request_log::{Payload, note, principal};
 use beegate_runtime::clock::instant;
 
 /// Header and metadata that name an idempotency key. Both are known to both frontends.
@@ -57,9 +57,9 @@ pub(crate) async fn execute_as(
         None => session.execute_traced(command, tenant).await,
     };
     note(|note| {
-        note.course = course;
+        note.dispatch = course;
         if let (Some(payload), Ok(reply)) = (&mut note.payload, &answer) {
-            payload.answered(reply.value.clone());
+            payload.with_response(reply.value.clone());
         }
     });
     answer

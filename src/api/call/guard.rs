@@ -7,8 +7,8 @@ use super::Caller;
 use crate::physical_tenant;
 use beegate_actors::gateway::Gateway;
 use beegate_auth::{Authenticator, Refusal};
-use beegate_journal::{Client, note};
 use beegate_model::Frontend;
+use beegate_request_log::{Client, note};
 
 /// Turns what a call shows into its caller.
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ impl Guard {
             note.subject =
                 identity.subject.token.get("sub").and_then(|sub| sub.as_str()).map(Arc::from);
         });
-        client.proved(identity.name.clone());
+        client.set_principal(identity.name.clone());
         if let (Some(there), Some(tenants)) = (there, &identity.tenants) {
             identity.tenants = Some(physical_tenant::granted(there.group(), tenants));
         }

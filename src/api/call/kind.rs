@@ -2,8 +2,8 @@
 //! everything that treats calls differently asks here.
 
 use beegate_actors::gateway::Purpose;
-use beegate_journal::Operation;
 use beegate_model::CommandKind;
+use beegate_request_log::Operation;
 
 /// What a call asks for, whoever carries it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,14 +30,14 @@ impl CallKind {
     pub(crate) fn purpose(self) -> Purpose {
         match self {
             Self::Command(kind) => Purpose::of(kind),
-            Self::Jobs | Self::State | Self::StateChanges => Purpose::Relief,
+            Self::Jobs | Self::State | Self::StateChanges => Purpose::Priority,
             Self::ReadDocument | Self::ChangeDocuments | Self::Forwarded { .. } => {
                 Purpose::Ordinary
             }
         }
     }
 
-    /// As the journal knows it, by the name that its frontend gives it.
+    /// As the request log knows it, by the name that its frontend gives it.
     pub(crate) const fn operation(self, verb: &'static str, name: &'static str) -> Operation {
         let waits = matches!(
             self,
@@ -62,9 +62,9 @@ mod tests {
         for kind in
             [CommandKind::CompleteJob, CommandKind::UpdateJob, CommandKind::UpdateJobTimeout]
         {
-            assert_eq!(CallKind::Command(kind).purpose(), Purpose::Relief, "{kind:?}");
+            assert_eq!(CallKind::Command(kind).purpose(), Purpose::Priority, "{kind:?}");
         }
-        assert_eq!(CallKind::Jobs.purpose(), Purpose::Relief);
+        assert_eq!(CallKind::Jobs.purpose(), Purpose::Priority);
         let creation = CallKind::Command(CommandKind::CreateProcessInstance);
         assert_eq!(creation.purpose(), Purpose::Ordinary);
     }

@@ -5,7 +5,7 @@
 //!
 //! | question | asked by | decided by |
 //! |---|---|---|
-//! | Has its connection room for it? | [`room`] | `limits.calls_per_connection` |
+//! | Has its connection room for it? | [`check_connection_capacity`] | `limits.calls_per_connection` |
 //! | Who makes it? | [`Guard::caller`] | `authentication` |
 //! | Is there memory for the request? | [`RequestBytes`] | `limits.request_bytes` |
 //! | Does it make sense? | `grpc::convert`, `http::v2` | |
@@ -40,7 +40,7 @@ use beegate_error::GatewayError;
 ///
 /// # Errors
 /// [`GatewayError::Overloaded`] when there are `most` already.
-pub(crate) fn room(others: usize, most: usize) -> Result<(), GatewayError> {
+pub(crate) fn check_connection_capacity(others: usize, most: usize) -> Result<(), GatewayError> {
     if others < most {
         return Ok(());
     }

@@ -16,7 +16,7 @@ use tonic::Status;
 use super::framing::framed;
 use super::head::Head;
 use super::jobs::{Form, Jobs};
-use super::request::{self, Rules};
+use super::request::{self, BodyRules};
 use super::response::{Response, Stop};
 use super::rpcs::{Action, Input, Rpc};
 use super::services::{self, Services};
@@ -30,9 +30,9 @@ use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle};
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
-use beegate_journal::{Operation, note};
 use beegate_metrics::grpc::GrpcMetrics;
 use beegate_model::Frontend;
+use beegate_request_log::{Operation, note};
 use beegate_runtime::clock::Clock;
 
 /// What all connections have in common.
@@ -116,19 +116,20 @@ impl Connection {
         }));
     }
 
-    /// Reads the head of a call, and enters it in the journal and the metrics.
+    /// Reads the head of a call, and enters it in the request log and the metrics.
     fn begin<'a>(&self, request: &'a Parts, back: SendResponse<Bytes>) -> (Call<'a>, Response) {
         let Common { gateway, proxies, metrics, .. } = &*self.common;
         let (path, client) = (request.uri.path(), self.scope.session.client());
         let mut head = Head::read(request);
-        head.journal.forwarded_for = proxies.client(client.peer, &request.headers);
+        head.request_log.forwarded_for = proxies.client(client.peer, &request.headers);
         let rpc = Rpc::find(path);
         let known = rpc.map(|rpc| (rpc.name, rpc.kind())).or_else(|| services::operation(path));
         let (operation, purpose) = match known {
             Some((name, kind)) => (kind.operation("", name), kind.purpose()),
             None => (Operation::default(), Purpose::Ordinary),
         };
-        let entry = gateway.journal().begin(client, Frontend::Grpc, operation, head.journal);
+        let entry =
+            gateway.request_log().begin(client, Frontend::Grpc, operation, head.request_log);
         let (open, bytes) = (self.socket.activity().begin(), gateway.request_bytes(purpose));
         let call = Call { request, head, rpc, others: open.others(), bytes };
         (call, Response::new(back, entry, metrics.begin(path), open))
@@ -141,7 +142,8 @@ impl Connection {
         body: RecvStream,
         response: &mut Response,
     ) -> Result<Option<(JobDeliveries, Form)>, Stop> {
-        call::room(call.others, self.common.calls_max).map_err(|full| self.status(&full))?;
+        call::check_connection_capacity(call.others, self.common.calls_max)
+            .map_err(|full| self.status(&full))?;
         call.head.check(&call.request.method)?;
         if let Some(timeout) = call.head.timeout()? {
             response.expire_after(timeout);
@@ -168,7 +170,7 @@ impl Connection {
         };
         let Scope { caller, gateway, session } = &*scope;
         let rules =
-            Rules { gzip: call.head.sends_gzip(), limit, patience: body_timeout, compatibility };
+            BodyRules { gzip: call.head.sends_gzip(), limit, timeout: body_timeout, compatibility };
         let Some(rpc) = call.rpc else {
             let peer = session.client().peer;
             let answer = self.common.services.call(call.request, body, &call.bytes, rules, peer);
@@ -206,7 +208,7 @@ impl Connection {
         let tenant = tenant.map_err(Status::not_found)?;
         if let Some(tenant) = &tenant {
             note(|note| note.physical_tenant = Some(Arc::clone(tenant.group())));
-            (scope.session, scope.gateway) = (scope.session.by_way_of(tenant), tenant.clone());
+            (scope.session, scope.gateway) = (scope.session.via(tenant), tenant.clone());
         }
         if let Some(guard) = &self.common.guard
             && !self.common.services.is_open_for(call.request.uri.path())
@@ -217,7 +219,8 @@ impl Connection {
                 true => Status::unavailable(refusal.grpc_message()),
                 false => Status::unauthenticated(refusal.grpc_message()),
             })?;
-            scope.session = scope.session.called_by(caller.name().cloned()).until(caller.expires());
+            scope.session =
+                scope.session.with_caller(caller.name().cloned()).with_expiry(caller.expires());
             scope.caller = caller;
         }
         Ok(Rc::new(scope))

@@ -11,8 +11,8 @@ use tonic::{Request, Response, Status};
 
 use super::fleet_proto::fleet_server::Fleet as FleetRpcs;
 use super::fleet_proto::{self as pb};
-use crate::fleet::{Fleet, FleetAnswer, Named, Question};
-use beegate_fleet::{FleetView, Stranger};
+use crate::fleet::{Fleet, FleetQuery, FleetResponse, GatewayEntry};
+use beegate_fleet::{FleetView, UnauthenticatedPeer};
 
 /// Where its calls go.
 pub(super) const FLEET: &str = "/beegate.fleet.v1.Fleet/";
@@ -35,9 +35,9 @@ impl FleetService {
         Self { fleet, peer, shutdown }
     }
 
-    fn question(&self, request: pb::GatewaysRequest) -> Result<Question, Status> {
+    fn question(&self, request: pb::GatewaysRequest) -> Result<FleetQuery, Status> {
         let pb::GatewaysRequest { client, rack, strangers: _ } = request;
-        let question = Question { client, rack, format: String::new() };
+        let question = FleetQuery { client, rack, format: String::new() };
         question.check().map_err(Status::invalid_argument)?;
         Ok(question.from(self.peer))
     }
@@ -51,10 +51,10 @@ impl FleetRpcs for FleetService {
     ) -> Result<Response<pb::GatewaysResponse>, Status> {
         let request = request.into_inner();
         let wanted = request.strangers;
-        let mut answer = message(self.fleet.answer(&self.question(request)?));
+        let mut answer = message(self.fleet.respond(&self.question(request)?));
         if wanted {
-            let view = self.fleet.door().view();
-            answer.strangers = view.strangers.iter().map(stranger).collect();
+            let view = self.fleet.handle().view();
+            answer.strangers = view.unauthenticated.iter().map(stranger).collect();
         }
         Ok(Response::new(answer))
     }
@@ -67,7 +67,7 @@ impl FleetRpcs for FleetService {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let watch = Watch {
             question: self.question(request.into_inner())?,
-            changes: self.fleet.door().changes(),
+            changes: self.fleet.handle().changes(),
             fleet: self.fleet.clone(),
             shutdown: self.shutdown.clone(),
             told: None,
@@ -81,11 +81,11 @@ impl FleetRpcs for FleetService {
 }
 
 struct Watch {
-    question: Question,
+    question: FleetQuery,
     changes: watch::Receiver<std::sync::Arc<FleetView>>,
     fleet: Fleet,
     shutdown: CancellationToken,
-    told: Option<FleetAnswer>,
+    told: Option<FleetResponse>,
 }
 
 impl Watch {
@@ -99,7 +99,7 @@ impl Watch {
         }
         loop {
             self.changes.mark_unchanged();
-            let answer = self.fleet.answer(&self.question);
+            let answer = self.fleet.respond(&self.question);
             if self.told.as_ref() != Some(&answer) {
                 self.told = Some(answer.clone());
                 return Some(message(answer));
@@ -113,8 +113,8 @@ impl Watch {
     }
 }
 
-fn message(answer: FleetAnswer) -> pb::GatewaysResponse {
-    let mapped = |one: crate::fleet::Mapped| pb::PartitionMapping {
+fn message(answer: FleetResponse) -> pb::GatewaysResponse {
+    let mapped = |one: crate::fleet::PartitionEntry| pb::PartitionMapping {
         partition: i32::from(one.partition),
         broker: one.broker,
         gateway: one.gateway,
@@ -126,16 +126,16 @@ fn message(answer: FleetAnswer) -> pb::GatewaysResponse {
     }
 }
 
-fn stranger(one: &Stranger) -> pb::Stranger {
+fn stranger(one: &UnauthenticatedPeer) -> pb::Stranger {
     pb::Stranger {
         member_id: one.member_id.clone(),
         gossip_id: one.gossip_id.as_str().to_owned(),
         grpc: one.grpc.clone(),
-        because: one.because.clone(),
+        because: one.reason.clone(),
     }
 }
 
-fn gateway(one: Named) -> pb::Gateway {
+fn gateway(one: GatewayEntry) -> pb::Gateway {
     pb::Gateway {
         member_id: one.member_id,
         rack: one.rack.unwrap_or_default(),

@@ -10,12 +10,12 @@ use tonic::metadata::MetadataValue;
 use super::response::Stop;
 use crate::call::IDEMPOTENCY_HEADERS;
 use crate::physical_tenant;
-use beegate_journal::Headers;
+use beegate_request_log::Headers;
 
 /// The headers that matter, found in one pass.
 #[derive(Debug, Default)]
 pub struct Head<'a> {
-    pub journal: Headers<'a>,
+    pub request_log: Headers<'a>,
     pub authorization: Option<&'a [u8]>,
     pub physical_tenant: Option<&'a [u8]>,
     idempotency_keys: [Option<&'a [u8]>; IDEMPOTENCY_HEADERS.len()],
@@ -33,9 +33,9 @@ impl<'a> Head<'a> {
             let first = |slot: &mut Option<&'a [u8]>| *slot = slot.or(Some(value));
             match name.as_str() {
                 "content-type" => first(&mut head.content_type),
-                "user-agent" => first(&mut head.journal.user_agent),
-                "traceparent" => first(&mut head.journal.traceparent),
-                "tracestate" => first(&mut head.journal.tracestate),
+                "user-agent" => first(&mut head.request_log.user_agent),
+                "traceparent" => first(&mut head.request_log.traceparent),
+                "tracestate" => first(&mut head.request_log.tracestate),
                 "grpc-encoding" => first(&mut head.encoding),
                 "grpc-accept-encoding" => first(&mut head.accepted_encodings),
                 "grpc-timeout" => first(&mut head.timeout),

@@ -18,7 +18,7 @@ pub enum InflateError {
     /// It is larger than the limit.
     TooLarge,
     /// There is no memory for it now.
-    NoRoom(GatewayError),
+    NoCapacity(GatewayError),
     /// It is not what gzip makes.
     Broken(io::Error),
 }
@@ -91,7 +91,7 @@ impl Output<'_> {
         let full = |piece: &Vec<u8>| piece.len() == piece.capacity();
         if self.pieces.last().is_none_or(full) {
             let size = self.length.clamp(PIECE_MIN, PIECE_MAX);
-            self.bytes.hold(self.capacity + size).map_err(InflateError::NoRoom)?;
+            self.bytes.hold(self.capacity + size).map_err(InflateError::NoCapacity)?;
             let piece = Vec::with_capacity(size);
             self.capacity += piece.capacity();
             self.pieces.push(piece);

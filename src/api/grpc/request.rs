@@ -23,13 +23,13 @@ const NOT_ANNOUNCED: &str = "Can't decode compressed gRPC message as compression
 
 /// What holds for the body of a call.
 #[derive(Clone, Copy, Debug)]
-pub struct Rules {
+pub struct BodyRules {
     /// Whether the call says that its messages are compressed with gzip.
     pub gzip: bool,
     /// Largest message, inflated, in bytes.
     pub limit: usize,
     /// How long the client may take to send it.
-    pub patience: Duration,
+    pub timeout: Duration,
     /// How failures look.
     pub compatibility: Compatibility,
 }
@@ -38,7 +38,7 @@ pub struct Rules {
 pub fn read(
     mut body: RecvStream,
     bytes: &RequestBytes,
-    rules: Rules,
+    rules: BodyRules,
 ) -> impl Future<Output = Result<Bytes, Stop>> {
     let mut reader = Reader::new(bytes, rules);
     // Most messages come with their head and need no timer.
@@ -49,12 +49,12 @@ pub fn read(
             body.flow_control().release_capacity(data.len())?;
             reader.take(data)?;
         }
-        let patience = rules.patience;
+        let patience = rules.timeout;
         let start = || Box::pin(tokio::time::sleep(patience));
         if patience.is_zero() || timer.get_or_insert_with(start).as_mut().poll(cx).is_pending() {
             return Poll::Pending;
         }
-        bytes.was_too_slow();
+        bytes.record_body_timeout();
         let text = format!("the request did not arrive within {patience:?}");
         Poll::Ready(Err(Status::deadline_exceeded(text).into()))
     })
@@ -63,7 +63,7 @@ pub fn read(
 /// Puts a message together from pieces of any size.
 struct Reader<'a> {
     bytes: &'a RequestBytes,
-    rules: Rules,
+    rules: BodyRules,
     state: State<'a>,
     /// Bytes of the message that are to come.
     left: usize,
@@ -78,7 +78,7 @@ enum State<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn new(bytes: &'a RequestBytes, rules: Rules) -> Self {
+    fn new(bytes: &'a RequestBytes, rules: BodyRules) -> Self {
         Self { bytes, rules, state: State::Prefix([0; PREFIX], 0), left: 0 }
     }
 
@@ -114,7 +114,7 @@ impl<'a> Reader<'a> {
 
     /// Makes room for the message that the prefix announces.
     fn begin(&self, flag: u8) -> Result<State<'a>, Status> {
-        let Rules { gzip, limit, compatibility, .. } = self.rules;
+        let BodyRules { gzip, limit, compatibility, .. } = self.rules;
         match flag {
             _ if self.left > limit => Err(too_large(limit, Some(self.left), compatibility)),
             0 => match self.bytes.hold(self.left) {
@@ -139,10 +139,10 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn refusal(error: InflateError, rules: Rules) -> Status {
+fn refusal(error: InflateError, rules: BodyRules) -> Status {
     match error {
         InflateError::TooLarge => too_large(rules.limit, None, rules.compatibility),
-        InflateError::NoRoom(error) => status(&error, rules.compatibility),
+        InflateError::NoCapacity(error) => status(&error, rules.compatibility),
         InflateError::Broken(cause) => {
             Status::internal(format!("Can't decompress gRPC message: {cause}"))
         }
@@ -158,9 +158,9 @@ mod tests {
 
     /// The message of a body that comes in pieces of this size, and how much is held for it.
     fn read(body: &[u8], size: usize, room: usize, gzip: bool) -> Result<(Vec<u8>, usize), Status> {
-        let bytes = RequestBytes::of(room, Purpose::Relief);
+        let bytes = RequestBytes::of(room, Purpose::Priority);
         let compatibility = Compatibility { exact: false };
-        let rules = Rules { gzip, limit: 100_000, patience: Duration::ZERO, compatibility };
+        let rules = BodyRules { gzip, limit: 100_000, timeout: Duration::ZERO, compatibility };
         let mut reader = Reader::new(&bytes, rules);
         body.chunks(size).try_for_each(|piece| reader.take(Bytes::copy_from_slice(piece)))?;
         Ok((reader.finish()?.to_vec(), bytes.held()))

@@ -19,8 +19,8 @@ use tonic::{Code, Status};
 use super::framing;
 use super::transport::ClientSocket;
 use crate::limits::activity::OpenCall;
-use beegate_journal::{self as journal, Call, Note};
 use beegate_metrics::grpc::RunningCall;
+use beegate_request_log::{self as request_log, Call, Note};
 
 /// Bytes that one call may have waiting in HTTP/2.
 pub const SEND_BUFFER: usize = 64 * 1024;
@@ -77,7 +77,7 @@ impl Response {
         Self { head, body: None, entry, counted, deadline: None, gzip: false, _open: open }
     }
 
-    /// What the journal will say of the call.
+    /// What the request log will say of the call.
     pub fn note(&mut self) -> &mut Note {
         self.entry.note()
     }
@@ -140,7 +140,7 @@ impl Response {
         if self.gzip {
             messages = framing::gzipped(&messages).into();
         }
-        self.entry.answered(messages.len());
+        self.entry.add_response_bytes(messages.len());
         if let Some(counted) = self.counted.as_ref().filter(|counted| counted.streams()) {
             counted.sent(framing::messages(&messages).count() as u64);
         }
@@ -173,7 +173,7 @@ impl Response {
             if let Some(counted) = self.counted {
                 counted.end(code as u8);
             }
-            self.entry.end(journal::Status::Grpc(code as u8));
+            self.entry.end(request_log::Status::Grpc(code as u8));
         }
     }
 
@@ -219,7 +219,7 @@ impl Response {
         // No text is kept for a client that does not read: the head has it, too.
         body.reserve_capacity(text.len());
         let text = if body.capacity() >= text.len() { text.into() } else { Bytes::new() };
-        self.entry.answered(text.len());
+        self.entry.add_response_bytes(text.len());
         body.send_data(text, true)?;
         Ok(Code::Internal)
     }

@@ -14,8 +14,8 @@ use crate::call::{self, CallKind, Caller, Newer};
 use beegate_actors::gateway::Gateway;
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
-use beegate_journal::{About, about};
 use beegate_model::{ActivateJobs, Command, CommandKind as Kind, Reply, StreamJobs};
+use beegate_request_log::{About, about};
 
 /// What their paths begin with.
 const PATH: &str = "/gateway_protocol.Gateway/";

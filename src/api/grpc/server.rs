@@ -293,7 +293,7 @@ impl Acceptor {
             Err(e) => return log::warn!("event=grpc_not_accepted cause=\"{e}\""),
         };
         let thread = self.common.gateway.thread_for_client(self.config.threads.grpc);
-        let (acceptor, place) = (Arc::clone(self), thread.place.clone());
+        let (acceptor, place) = (Arc::clone(self), thread.executor.clone());
         let tracked = self.tasks.token();
         // Without the thread the gateway has ended, and the connection with it.
         place.spawn(move || async move {

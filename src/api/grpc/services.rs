@@ -22,7 +22,7 @@ use super::fleet_proto::fleet_server::FleetServer;
 use super::framing::prefix;
 use super::health::HealthService;
 use super::reflection::Reflection;
-use super::request::{self, Rules};
+use super::request::{self, BodyRules};
 use super::response::{Response, Stop};
 use super::status::{method_not_found, undecodable};
 use super::xds::{self, Xds};
@@ -72,7 +72,7 @@ impl Services {
         head: &Parts,
         body: RecvStream,
         bytes: &RequestBytes,
-        rules: Rules,
+        rules: BodyRules,
         peer: Option<SocketAddr>,
     ) -> Result<Body, Stop> {
         let path = head.uri.path();
@@ -130,7 +130,11 @@ fn outcome(trailers: &HeaderMap) -> Result<(), Stop> {
 }
 
 /// A request of one message, read within the limits that hold for all calls.
-async fn one_message(body: RecvStream, bytes: &RequestBytes, rules: Rules) -> Result<Body, Stop> {
+async fn one_message(
+    body: RecvStream,
+    bytes: &RequestBytes,
+    rules: BodyRules,
+) -> Result<Body, Stop> {
     let message = request::read(body, bytes, rules).await?;
     let framed = [&prefix(false, message.len()), &*message].concat();
     Ok(Body::new(Full::new(Bytes::from(framed))))

@@ -21,14 +21,14 @@ use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::connection::{Connection, LastWord};
+use super::connection::{Connection, HalfClose};
 use super::socket::{self, ClientIo, Timeouts};
 use super::upgrade::WithoutOffers;
 use crate::addresses::{Addresses, Counted};
-use crate::handshakes::Secured;
+use crate::handshakes::HttpTls;
 use crate::lifecycle::Lifecycle;
 use crate::limits::activity::Activity;
-use crate::limits::farewell::{Farewell, Wish};
+use crate::limits::farewell::{CloseSignal, Farewell};
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::limits::frame_guard::FrameGuard;
 use crate::limits::lifetime::{Lifetime, Stay, Terms, Verdict};
@@ -50,11 +50,11 @@ const ENHANCE_YOUR_CALM: u32 = 11;
 
 /// What all connections of the frontend share.
 #[derive(Clone)]
-pub(super) struct Door {
+pub(super) struct ConnectionContext {
     gateway: Gateway,
     lifecycle: Lifecycle,
     proxies: Proxies,
-    tls: Option<Secured>,
+    tls: Option<HttpTls>,
     limit: usize,
     places: Arc<Semaphore>,
     addresses: Arc<Addresses>,
@@ -73,13 +73,13 @@ struct Opened {
     io: Box<dyn socket::Bytes>,
 }
 
-impl Door {
+impl ConnectionContext {
     /// A door as `[rest]` has it.
     pub(super) fn new(
         config: &Config,
         gateway: Gateway,
         lifecycle: Lifecycle,
-        tls: Option<Secured>,
+        tls: Option<HttpTls>,
     ) -> Self {
         let ended = Arc::new(Connections::new("rest"));
         gateway.metrics().add(ended.clone());
@@ -132,7 +132,7 @@ impl Door {
             (reason, GatewayError::Overloaded { limit: reason.label(), detail })
         };
         if counted.is_none() {
-            let most = self.addresses.most();
+            let most = self.addresses.limit();
             let detail = format!("{most} connections are open from this address");
             return Err(over(Reason::AddressFull, detail));
         }
@@ -160,9 +160,10 @@ impl Door {
             error
         });
         let number = session.as_ref().map_or(0, SessionHandle::id);
-        let last_word = LastWord::new(protocol == Protocol::Http1 && self.tls.is_none());
+        let last_word = HalfClose::new(protocol == Protocol::Http1 && self.tls.is_none());
         let connection = Connection::new(session, client, arrived, last_word, place.zip(counted));
-        let (activity, parting) = (Arc::clone(&connection.activity), connection.parting.clone());
+        let (activity, parting) =
+            (Arc::clone(&connection.activity), connection.close_signal.clone());
         let ended = Arc::clone(&self.ended);
         let io: Box<dyn socket::Bytes> = if protocol == Protocol::Http2 {
             let offence = Box::new(move |reason| ended.ended(reason, client));
@@ -189,12 +190,12 @@ struct Admitted {
     protocol: Protocol,
     lifetime: Lifetime,
     activity: Arc<Activity>,
-    parting: Wish,
+    parting: CloseSignal,
 }
 
 /// TLS, and what ALPN agreed on.
 async fn secure(
-    tls: &Secured,
+    tls: &HttpTls,
     stream: TcpStream,
     early: Bytes,
     client: SocketAddr,
@@ -236,13 +237,13 @@ async fn sniff(
 /// Serves the connections of a data thread.
 pub(super) struct Accepting<S> {
     http: Rc<S>,
-    door: Door,
+    door: ConnectionContext,
     thread: usize,
 }
 
 impl<S> Accepting<S> {
     /// Has `http` serve those that `door` lets in.
-    pub(super) fn new(http: S, door: Door, thread: usize) -> Self {
+    pub(super) fn new(http: S, door: ConnectionContext, thread: usize) -> Self {
         Self { http: Rc::new(http), door, thread }
     }
 }
@@ -271,7 +272,7 @@ where
     }
 }
 
-async fn serve<S>(http: &S, door: &Door, stream: TcpStream, thread: usize)
+async fn serve<S>(http: &S, door: &ConnectionContext, stream: TcpStream, thread: usize)
 where
     S: Service<Incoming, Response = (), Error = DispatchError> + 'static,
 {
@@ -305,13 +306,13 @@ where
             }
             () = drains.as_mut(), if !draining => {
                 draining = true;
-                parting.part();
+                parting.request();
             }
             // Whether HTTP/1.1 is idle actix-http knows.
             verdict = lifetime.verdict(&activity, protocol == Protocol::Http2) => match verdict {
                 Verdict::Leave(reason) => {
                     door.ended.ended(reason, client);
-                    parting.part();
+                    parting.request();
                 }
                 Verdict::Cut(reason) => {
                     door.ended.ended(reason, client);

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use super::connection::Connection;
-use super::endpoint::{Action, OCTETS, Translate, WriteAnswer};
+use super::endpoint::{Action, OCTETS, Translate, WriteResponse};
 use super::frontend::Frontend;
 use super::input::Input;
 use super::jobs_body::JobsBody;
@@ -24,12 +24,12 @@ use super::problem::Problem;
 use super::reads;
 use super::v2;
 use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_as};
-use crate::fleet::Question;
+use crate::fleet::FleetQuery;
 use beegate_actors::gateway::{Gateway, SessionHandle};
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
-use beegate_journal::note;
 use beegate_model::{self as model, Command, CommandKind, Key, Route};
+use beegate_request_log::note;
 use beegate_wire::DecodeError;
 
 static IDEMPOTENCY_KEYS: [HeaderName; 2] = {
@@ -96,19 +96,20 @@ impl Call<'_> {
         let connection = self.request.conn_data::<Connection>();
         let session = connection.map_or(&Err(GatewayError::ShuttingDown), |c| &c.session);
         let session = session.as_ref().map_err(|error| Problem::from(error.clone()))?;
-        let session = session.called_by(self.caller.name().cloned()).until(self.caller.expires());
+        let session =
+            session.with_caller(self.caller.name().cloned()).with_expiry(self.caller.expires());
         Ok(match &self.way {
             None => session,
-            Some(way) => session.by_way_of(way),
+            Some(way) => session.via(way),
         })
     }
 
     pub(super) async fn run(self) -> Result<HttpResponse, Problem> {
         match self.action {
-            Action::Command { kind, translate, answer } => {
+            Action::Command { kind, translate, respond: answer } => {
                 self.command(kind, translate, answer).await
             }
-            Action::CommandOf89 { kind, translate, answer } => {
+            Action::CommandOf89 { kind, translate, respond: answer } => {
                 let newer = self.answered.keys == KeyForm::String;
                 let needed = library::needs_content_of_8_9(self.request.headers(), newer);
                 let wanted = needed && !self.frontend.exact;
@@ -128,7 +129,9 @@ impl Call<'_> {
                 self.json(|members| v2::topology::topology(&view, members))
             }
             Action::License => self.json(v2::topology::license),
-            Action::Myself => self.json(|members| v2::authentication::myself(members, self.caller)),
+            Action::CurrentUser => {
+                self.json(|members| v2::authentication::current_user(members, self.caller))
+            }
             Action::Fleet => self.fleet(),
             Action::OpenApi => {
                 let document = self.frontend.description.clone();
@@ -152,7 +155,7 @@ impl Call<'_> {
     }
 
     fn fleet(&self) -> Result<HttpResponse, Problem> {
-        let question = Question::of_query(self.request.query_string());
+        let question = FleetQuery::parse(self.request.query_string());
         let question = question.map_err(Problem::bad_request)?.from(self.peer());
         let fleet = &self.frontend.fleet;
         let plain = match question.format.as_str() {
@@ -164,7 +167,7 @@ impl Call<'_> {
         response.insert_header((CACHE_CONTROL, "no-store"));
         Ok(match plain {
             true => response.content_type(media::PLAIN).body(fleet.plain(&question)),
-            false => response.json(fleet.answer(&question)),
+            false => response.json(fleet.respond(&question)),
         })
     }
 
@@ -183,7 +186,7 @@ impl Call<'_> {
         &self,
         kind: CommandKind,
         translate: Translate,
-        answer: Option<WriteAnswer>,
+        answer: Option<WriteResponse>,
     ) -> Result<HttpResponse, Problem> {
         let command = self.read(kind, translate)?;
         let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
@@ -197,7 +200,7 @@ impl Call<'_> {
     async fn plain(&self, plain: Plain) -> Result<HttpResponse, Problem> {
         let command = self.read(plain.kind, |input| plain.translate(input))?;
         let reply = execute(&self.session()?, command).await?;
-        let Some((status, members)) = plain.answer else {
+        let Some((status, members)) = plain.response else {
             return Ok(HttpResponse::NoContent().finish());
         };
         let mut response = self.json(|out| Plain::write(members, &reply, out))?;
@@ -249,13 +252,13 @@ impl Call<'_> {
         let poll = self.read(CommandKind::ActivateJobs, v2::jobs::activation)?;
         let mut coming = self.session()?.activate_jobs(poll);
         let (mut deliveries, mut room) = (Vec::new(), self.frontend.jobs_max);
-        let last_word = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.last_word));
+        let last_word = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.half_close));
         let last_word = last_word.unwrap_or_default();
-        let may_wait = last_word.is_heard(self.request.version());
+        let may_wait = last_word.is_supported(self.request.version());
         while room > 0 {
             let delivery = tokio::select! {
                 biased;
-                () = last_word.said(), if !may_wait => break,
+                () = last_word.eof(), if !may_wait => break,
                 delivery = coming.next() => delivery,
             };
             let Some(delivery) = delivery else { break };
@@ -277,7 +280,7 @@ impl Call<'_> {
         }
         drop(coming);
         // Nobody is there any more, or nobody can know it, so no job is risked.
-        if last_word.is_said() && !may_wait {
+        if last_word.is_eof() && !may_wait {
             deliveries.clear();
         }
         let tenant = self.gateway().group();

@@ -55,7 +55,7 @@ pub(super) async fn read(
         return collected.await;
     }
     tokio::time::timeout(patience, collected).await.unwrap_or_else(|_| {
-        bytes.was_too_slow();
+        bytes.record_body_timeout();
         Err(BodyError::TooSlow)
     })
 }

@@ -12,27 +12,27 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 use super::turn::Turn;
 use crate::addresses::Counted;
 use crate::limits::activity::Activity;
-use crate::limits::farewell::Wish;
+use crate::limits::farewell::CloseSignal;
 use crate::pages::Arrived;
 use beegate_actors::gateway::SessionHandle;
 use beegate_error::GatewayError;
-use beegate_journal::Client;
+use beegate_request_log::Client;
 
 /// What is kept with a connection for its requests; it ends with the connection.
 #[derive(Debug)]
 pub(super) struct Connection {
     /// The session, or why there is none: the first request of the connection is answered with that.
     pub(super) session: Result<SessionHandle, GatewayError>,
-    /// As the journal knows it.
+    /// As the request log knows it.
     pub(super) client: Arc<Client>,
     /// What it is doing.
     pub(super) activity: Arc<Activity>,
     /// Whether its client is to go: HTTP/2 is told at once, HTTP/1.1 with the next answer.
-    pub(super) parting: Wish,
+    pub(super) close_signal: CloseSignal,
     /// Answers with status 408 that we gave and that have not left.
     pub(super) timeouts: Rc<Cell<u32>>,
     /// Whether its client can say anything more.
-    pub(super) last_word: Rc<LastWord>,
+    pub(super) half_close: Rc<HalfClose>,
     /// How its requests wait for their bodies.
     pub(super) turn: Rc<Turn>,
     /// How it came.
@@ -44,66 +44,66 @@ pub(super) struct Connection {
 /// what is written to the former their system refuses. So they get an interim answer (RFC 9110, 15.2),
 /// and the connection looks for the refusal.
 #[derive(Debug, Default)]
-pub(super) struct LastWord {
-    said: Cell<bool>,
+pub(super) struct HalfClose {
+    eof: Cell<bool>,
     /// How often something came from the client.
-    words: Cell<u64>,
+    reads: Cell<u64>,
     waiting: Notify,
     /// Whether who said it can still hear. With TLS nobody can, and HTTP/2 has other ways to wait.
     hears: bool,
-    asks: Cell<bool>,
+    should_probe: Cell<bool>,
 }
 
 /// How often a connection looks whether something was refused.
 const LOOK: Duration = Duration::from_millis(100);
 
-impl LastWord {
+impl HalfClose {
     /// Of a client that can hear afterwards, or not.
     pub(super) fn new(hears: bool) -> Self {
         Self { hears, ..Self::default() }
     }
 
     /// Something else was read.
-    pub(super) fn say_more(&self) {
-        self.words.set(self.words.get() + 1);
+    pub(super) fn record_read(&self) {
+        self.reads.set(self.reads.get() + 1);
     }
 
     /// How often something came; it changes with the next request.
-    pub(super) fn words(&self) -> u64 {
-        self.words.get()
+    pub(super) fn reads(&self) -> u64 {
+        self.reads.get()
     }
 
     /// It was read.
-    pub(super) fn say(&self) {
-        if !self.said.replace(true) {
+    pub(super) fn record_eof(&self) {
+        if !self.eof.replace(true) {
             self.waiting.notify_waiters();
         }
     }
 
     /// Whether it was read.
-    pub(super) fn is_said(&self) -> bool {
-        self.said.get()
+    pub(super) fn is_eof(&self) -> bool {
+        self.eof.get()
     }
 
     /// Whether who said it may wait for the answer of a request of this version.
-    pub(super) fn is_heard(&self, version: Version) -> bool {
+    pub(super) fn is_supported(&self, version: Version) -> bool {
         self.hears && version == Version::HTTP_11
     }
 
     /// Resolves when it is read.
-    pub(super) async fn said(&self) {
+    pub(super) async fn eof(&self) {
         // Nothing runs between the look and the wait: both are on the connection's thread.
-        if !self.is_said() {
+        if !self.is_eof() {
             self.waiting.notified().await;
         }
     }
 
     /// What `serving` gives. If the client can say nothing more before that, it is asked whether it is there;
     /// if it is not, the connection ends, and `serving` with it.
-    pub(super) async fn attend<T>(&self, serving: impl Future<Output = T>) -> T {
+    pub(super) async fn watch<T>(&self, serving: impl Future<Output = T>) -> T {
         let asking = async {
-            self.said().await;
-            self.asks.set(true);
+            self.eof().await;
+            self.should_probe.set(true);
             loop {
                 // The connection looks whenever it runs.
                 tokio::time::sleep(LOOK).await;
@@ -114,13 +114,13 @@ impl LastWord {
             served = serving => served,
             never = asking => never,
         };
-        self.asks.set(false);
+        self.should_probe.set(false);
         served
     }
 
     /// Whether the client is to be asked now. It is asked once for each request.
-    pub(super) fn asks(&self) -> bool {
-        self.asks.replace(false)
+    pub(super) fn should_probe(&self) -> bool {
+        self.should_probe.replace(false)
     }
 }
 
@@ -130,21 +130,21 @@ impl Connection {
         session: Result<SessionHandle, GatewayError>,
         peer: SocketAddr,
         arrived: Arrived,
-        last_word: LastWord,
+        last_word: HalfClose,
         place: Option<(OwnedSemaphorePermit, Counted)>,
     ) -> Self {
         let client = match &session {
             Ok(session) => Arc::clone(session.client()),
             Err(_refused) => Client::new(0, Some(peer), None),
         };
-        let (activity, parting) = (Activity::new(), Wish::default());
+        let (activity, parting) = (Activity::new(), CloseSignal::default());
         Self {
             session,
             client,
             activity,
-            parting,
+            close_signal: parting,
             timeouts: Rc::default(),
-            last_word: Rc::new(last_word),
+            half_close: Rc::new(last_word),
             turn: Rc::default(),
             arrived,
             _place: place,

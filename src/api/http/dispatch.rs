@@ -29,13 +29,15 @@ use super::unauthenticated;
 use crate::call::{self, Caller};
 use beegate_actors::gateway::Gateway;
 use beegate_error::GatewayError;
-use beegate_journal::{self as journal, Call as Journaled, Client, Headers, Operation, note};
 use beegate_model::{self as model, Key};
+use beegate_request_log::{
+    self as request_log, Call as Journaled, Client, Headers, Operation, note,
+};
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 
-/// Answers a request, and leaves an entry of it in the journal.
+/// Answers a request, and leaves an entry of it in the request log.
 pub(super) async fn handle(
     request: HttpRequest,
     payload: Payload,
@@ -44,21 +46,23 @@ pub(super) async fn handle(
     let connection = request.conn_data::<Connection>();
     let open = connection.map(|connection| connection.activity.begin());
     let others = open.as_ref().map_or(0, |open| open.others());
-    let room = call::room(others, frontend.calls_max);
+    let room = call::check_connection_capacity(others, frontend.calls_max);
     let mut call = begin(&request, &frontend);
     let serving = pin!(guarded(&request, payload, &frontend, room));
     let serving = call.during(serving);
-    let mut response = match connection.map(|connection| &connection.last_word) {
-        Some(last_word) if last_word.is_heard(request.version()) => last_word.attend(serving).await,
+    let mut response = match connection.map(|connection| &connection.half_close) {
+        Some(last_word) if last_word.is_supported(request.version()) => {
+            last_word.watch(serving).await
+        }
         _ => serving.await,
     };
     frontend.pages.share(&request, &mut response);
     if let BodySize::Sized(bytes) = response.body().size() {
-        call.answered(usize::try_from(bytes).unwrap_or(usize::MAX));
+        call.add_response_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
-    call.end(journal::Status::Http(response.status().as_u16()));
+    call.end(request_log::Status::Http(response.status().as_u16()));
     // Its client's next request goes over a new connection, and to another gateway.
-    let parting = connection.is_some_and(|connection| connection.parting.is_said());
+    let parting = connection.is_some_and(|connection| connection.close_signal.is_requested());
     let http1 = request.version() < Version::HTTP_2;
     // After an offer to speak something else actix-http closes the connection, which has to be said.
     let closes = parting || frontend.lifecycle.is_leaving() || request.head().upgrade();
@@ -73,7 +77,7 @@ pub(super) async fn handle(
     response
 }
 
-/// Who is at the other end, as the journal knows it.
+/// Who is at the other end, as the request log knows it.
 fn client<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> &'a Arc<Client> {
     request.conn_data::<Connection>().map_or(&frontend.nobody, |connection| &connection.client)
 }
@@ -100,7 +104,7 @@ fn begin(request: &HttpRequest, frontend: &Frontend) -> Journaled {
         _ => "other",
     };
     let operation = Operation::unknown(verb);
-    frontend.gateway.journal().begin(client, model::Frontend::Rest, operation, headers)
+    frontend.gateway.request_log().begin(client, model::Frontend::Rest, operation, headers)
 }
 
 /// Answers a request, if its caller may make any.
@@ -197,7 +201,7 @@ async fn serve(
     // A connection whose session failed can do no more; the client's next one gets a new session.
     if let Some(connection) = request.conn_data::<Connection>().filter(|c| c.is_closed()) {
         close_after(&mut response);
-        connection.parting.part();
+        connection.close_signal.request();
     }
     response
 }

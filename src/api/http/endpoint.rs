@@ -8,8 +8,8 @@ use super::media::{self, JSON, PLAIN, PROBLEM};
 use super::plain::Plain;
 use super::problem::Problem;
 use crate::call::CallKind;
-use beegate_journal::Operation;
 use beegate_model::{Command, CommandKind, Reply};
+use beegate_request_log::Operation;
 use beegate_wire::DecodeError;
 
 const MULTIPART: &str = "multipart/form-data";
@@ -54,9 +54,9 @@ pub(super) enum Body {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
     /// Sends a command and answers with its reply; without an answer, with 204.
-    Command { kind: CommandKind, translate: Translate, answer: Option<WriteAnswer> },
+    Command { kind: CommandKind, translate: Translate, respond: Option<WriteResponse> },
     /// The same, but only clients that need the content of 8.9 get it.
-    CommandOf89 { kind: CommandKind, translate: Translate, answer: WriteAnswer },
+    CommandOf89 { kind: CommandKind, translate: Translate, respond: WriteResponse },
     /// Sends a command whose record is the request.
     Plain(Plain),
     /// Reads a deployed resource, which is a script in JSON unless whatever it is is wanted.
@@ -75,7 +75,7 @@ pub(super) enum Action {
     /// Says whether any partition can work.
     Status,
     /// Says who the caller is.
-    Myself,
+    CurrentUser,
     /// Shows the fleet, and which gateway is best for which partition.
     Fleet,
     /// Describes all endpoints.
@@ -105,7 +105,7 @@ pub(super) enum DocumentAction {
 pub(super) type Translate = fn(&Input<'_>) -> Result<Command, Problem>;
 
 /// Writes the answer's members.
-pub(super) type WriteAnswer = fn(&Reply, &mut Object<'_>) -> Result<(), DecodeError>;
+pub(super) type WriteResponse = fn(&Reply, &mut Object<'_>) -> Result<(), DecodeError>;
 
 impl Endpoint {
     /// What it asks for.
@@ -125,7 +125,7 @@ impl Endpoint {
             Action::Topology
             | Action::License
             | Action::Status
-            | Action::Myself
+            | Action::CurrentUser
             | Action::Fleet
             | Action::OpenApi
             | Action::Refuse(_) => CallKind::State,
@@ -133,7 +133,7 @@ impl Endpoint {
     }
 
     /// Whether each physical tenant has it, not the default one alone.
-    pub(super) fn is_of_each_tenant(&self) -> bool {
+    pub(super) fn is_per_physical_tenant(&self) -> bool {
         let of_default = matches!(
             self.action,
             Action::Documents(_) | Action::Status | Action::Fleet | Action::OpenApi
@@ -146,13 +146,13 @@ impl Endpoint {
         matches!(self.action, Action::Forward { .. })
     }
 
-    /// What it is in the journal.
+    /// What it is in the request log.
     pub(super) fn operation(&'static self) -> Operation {
         self.kind().operation(self.method.as_str(), self.path)
     }
 
     /// The media type of its body, if it demands one.
-    pub(super) fn takes(&self) -> Option<&'static str> {
+    pub(super) fn consumes(&self) -> Option<&'static str> {
         match self.body {
             Body::None | Body::Any => None,
             Body::Required | Body::Optional | Body::OptionalSince88 => Some(JSON),
@@ -161,7 +161,7 @@ impl Endpoint {
     }
 
     /// Whether it takes a body of this media type.
-    pub(super) fn takes_type(&self, media_type: &str, exact: bool) -> bool {
+    pub(super) fn accepts_type(&self, media_type: &str, exact: bool) -> bool {
         match self.body {
             Body::None | Body::Any => true,
             Body::Required | Body::Optional | Body::OptionalSince88 => {
@@ -177,7 +177,7 @@ impl Endpoint {
             Action::Topology
             | Action::License
             | Action::Status
-            | Action::Myself
+            | Action::CurrentUser
             | Action::OpenApi => &[JSON],
             Action::Forward { .. } => &[],
             Action::Content { binary: true } => &[OCTETS, PROBLEM],

@@ -20,7 +20,7 @@ pub(crate) enum Miss {
     /// The endpoint does not take this kind of body.
     MediaType {
         /// What it takes.
-        takes: &'static str,
+        consumes: &'static str,
     },
     /// The client does not accept what the endpoint produces.
     NotAcceptable {
@@ -47,7 +47,7 @@ impl Miss {
             Self::Method { allowed } => {
                 response.insert_header((header::ALLOW, join(allowed, ", ")));
             }
-            Self::MediaType { takes } => {
+            Self::MediaType { consumes: takes } => {
                 response.insert_header((header::ACCEPT, *takes));
             }
             Self::NotAcceptable { produces } => {
@@ -71,10 +71,10 @@ fn body(
         ErrorForm::Json(media_type) => {
             let mut body = String::with_capacity(128);
             let written = object(&mut body, Style::PLAIN, |o| {
-                o.text("timestamp", &now);
+                o.string("timestamp", &now);
                 o.int("status", status.as_u16());
-                o.text("error", reason);
-                o.text("path", path);
+                o.string("error", reason);
+                o.string("path", path);
                 Ok(())
             });
             debug_assert_eq!(written, Ok(()), "texts and numbers are always writable");
@@ -98,16 +98,16 @@ fn body(
 pub(super) fn filter_issue(path: &str) -> HttpResponse {
     let mut body = String::with_capacity(256);
     let written = object(&mut body, Style::PLAIN, |o| {
-        o.text("type", "about:blank");
+        o.string("type", "about:blank");
         o.int("status", 500);
-        o.text("title", "Filter issue");
-        o.text(
+        o.string("title", "Filter issue");
+        o.string(
             "detail",
             "Request processing failed: org.springframework.web.multipart.MultipartException: \
              Failed to parse multipart servlet request",
         );
         // The blank is the JVM's.
-        o.text("instance", &format!(" {path}"));
+        o.string("instance", &format!(" {path}"));
         Ok(())
     });
     debug_assert_eq!(written, Ok(()), "texts and numbers are always writable");

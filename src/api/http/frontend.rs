@@ -29,10 +29,10 @@ use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
 use beegate_config::{BasePath, Config, KeyForm, Keys};
-use beegate_journal::Client;
 use beegate_metrics::http::HttpMetrics;
 use beegate_model::ClusterView;
 use beegate_model::Frontend::Rest;
+use beegate_request_log::Client;
 
 /// The frontend as one thread holds it. Each request clones that, so the count of references is the thread's own.
 pub(super) type LocalFrontend = Rc<Arc<Frontend>>;
@@ -72,7 +72,7 @@ pub(super) struct Frontend {
     /// Who answers searches and lookups, if anybody does.
     pub(super) reads: Option<Reads>,
     pub(super) metrics: Arc<HttpMetrics>,
-    /// For the journal: the client of a request whose connection is not known.
+    /// For the request log: the client of a request whose connection is not known.
     pub(super) nobody: Arc<Client>,
 }
 

@@ -11,7 +11,7 @@ use actix_web::http::Version;
 use bytes::Bytes;
 use tokio::time::Sleep;
 
-use super::connection::LastWord;
+use super::connection::HalfClose;
 use beegate_actors::gateway::JobDelivery;
 
 /// Written piece by piece, so that the end is reached only when all but the last piece left for
@@ -34,7 +34,7 @@ pub(super) struct JobsBody {
     rest: Bytes,
     deliveries: Vec<JobDelivery>,
     lingers: Linger,
-    last_word: Rc<LastWord>,
+    last_word: Rc<HalfClose>,
 }
 
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl JobsBody {
         json: String,
         deliveries: Vec<JobDelivery>,
         version: Version,
-        last_word: Rc<LastWord>,
+        last_word: Rc<HalfClose>,
     ) -> Self {
         // HTTP/2 clients wait for the end, and those of HTTP/1.0 may.
         let lingers = if version == Version::HTTP_11 { Linger::Later } else { Linger::Never };
@@ -80,11 +80,11 @@ impl MessageBody for JobsBody {
             Linger::Later => {
                 let mut sleep = Box::pin(tokio::time::sleep(LINGER));
                 if sleep.as_mut().poll(context).is_pending() {
-                    *lingers = Linger::Until(sleep, last_word.words());
+                    *lingers = Linger::Until(sleep, last_word.reads());
                     return Poll::Pending;
                 }
             }
-            Linger::Until(sleep, _) if last_word.is_said() => {
+            Linger::Until(sleep, _) if last_word.is_eof() => {
                 ready!(sleep.as_mut().poll(context));
                 // The connection looks after this poll, and comes back if there was no reset.
                 *lingers = Linger::Never;
@@ -92,7 +92,7 @@ impl MessageBody for JobsBody {
                 return Poll::Pending;
             }
             // Connections also run for nothing.
-            Linger::Until(sleep, words) if *words == last_word.words() => {
+            Linger::Until(sleep, words) if *words == last_word.reads() => {
                 ready!(sleep.as_mut().poll(context));
             }
             Linger::Until(..) => {}
@@ -154,7 +154,7 @@ mod tests {
         let (mut one, outcome) = body("{}", Version::HTTP_11);
         assert_eq!((poll(&mut one), poll(&mut one)), (Poll::Ready(Some(2)), Poll::Pending));
         assert_eq!(poll(&mut one), Poll::Pending, "nothing happened");
-        one.last_word.say_more();
+        one.last_word.record_read();
         assert_eq!(poll(&mut one), Poll::Ready(None), "the next request came");
         assert_eq!(outcome.try_recv(), Ok(Delivered::All));
 
@@ -168,7 +168,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn of_a_client_that_closed_its_half_a_reset_is_waited_for() {
         let (mut one, outcome) = body("{}", Version::HTTP_11);
-        one.last_word.say();
+        one.last_word.record_eof();
         assert_eq!((poll(&mut one), poll(&mut one)), (Poll::Ready(Some(2)), Poll::Pending));
         assert_eq!(poll(&mut one), Poll::Pending, "too early");
         tokio::time::sleep(LINGER).await;

@@ -56,14 +56,14 @@ use actix_web::dev::AppConfig;
 use actix_web::web::{self, ThinData};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
-use accept::{Accepting, Door};
+use accept::{Accepting, ConnectionContext};
 pub(crate) use fallback::Miss;
 use socket::ClientIo;
 
-use crate::handshakes::Secured;
+use crate::handshakes::HttpTls;
 use crate::lifecycle::Lifecycle;
 use crate::listeners;
-use crate::server::{Port, Server, Serves, Threads};
+use crate::server::{Port, Server, ServiceContext, Threads};
 use beegate_actors::gateway::Gateway;
 use beegate_auth::Authenticator;
 use beegate_config::Config;
@@ -112,8 +112,8 @@ pub fn serve_guarded(
     authenticator: Option<Authenticator>,
     lifecycle: Lifecycle,
 ) -> io::Result<Listening> {
-    let tls = Secured::load("rest", "rest.tls", &config.rest.tls, gateway.metrics())?;
-    let door = Door::new(config, gateway.clone(), lifecycle.clone(), tls);
+    let tls = HttpTls::load("rest", "rest.tls", &config.rest.tls, gateway.metrics())?;
+    let door = ConnectionContext::new(config, gateway.clone(), lifecycle.clone(), tls);
     let frontend = Arc::new(frontend::Frontend::new(
         config,
         gateway.clone(),
@@ -135,7 +135,7 @@ pub fn serve_guarded(
         connections: config.limits.connections.saturating_add(WAITING_MAX),
         grace: config.drain.timeout,
     };
-    let server = Server::start(port, &gateway, move |Serves { thread, .. }| {
+    let server = Server::start(port, &gateway, move |ServiceContext { thread, .. }| {
         let app = App::new()
             .app_data(ThinData(frontend::LocalFrontend::new(Arc::clone(&frontend))))
             .default_service(web::to(dispatch::handle))

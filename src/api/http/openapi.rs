@@ -68,7 +68,7 @@ pub(super) mod tests {
                     assert_eq!(body["required"], true, "{id}");
                 }
             }
-            if let Some(takes) = endpoint.takes() {
+            if let Some(takes) = endpoint.consumes() {
                 assert!(body["content"][takes].is_object(), "{id} takes {takes}");
             }
             let variable = endpoint.path.split('{').nth(1).and_then(|rest| rest.split('}').next());
@@ -125,7 +125,7 @@ pub(super) mod tests {
     }
 
     /// Fails unless the answer of an endpoint is described.
-    pub(in crate::http) fn check_answer(endpoint: &Endpoint, status: u64, body: &Value) {
+    pub(in crate::http) fn check_response(endpoint: &Endpoint, status: u64, body: &Value) {
         let document = document();
         let described = operation(&document, endpoint);
         let id = described["operationId"].as_str().expect("an operation");
@@ -177,7 +177,7 @@ pub(super) mod tests {
                 if !(found.endpoint.newer && status == 404) {
                     // Authentication is not part of this gateway.
                     if status != 401 {
-                        check_answer(found.endpoint, status, body);
+                        check_response(found.endpoint, status, body);
                         checked += 1;
                     }
                 }

@@ -5,7 +5,7 @@ use actix_web::http::StatusCode;
 use bytes::Bytes;
 
 use super::input::Input;
-use super::json::{FromJson, Object, Variables, document, members};
+use super::json::{FromJson, Object, Variables, document, for_each_field};
 use super::problem::{Problem, Violations};
 use crate::call::is_blank;
 use beegate_model::{Command, CommandKind, Key, PartitionId, Reply, Route};
@@ -26,7 +26,7 @@ pub(super) struct Plain {
     /// Members of its body. What the path names is a property, too.
     pub(super) members: &'static [Member],
     /// Its answer; 204 if it has none.
-    pub(super) answer: Option<(StatusCode, &'static [Member])>,
+    pub(super) response: Option<(StatusCode, &'static [Member])>,
 }
 
 /// The partition that takes a command.
@@ -112,7 +112,7 @@ impl Plain {
         }
         let mut given = vec![None; self.members.len()];
         if !self.members.is_empty() {
-            members(input.object()?, |name, text| {
+            for_each_field(input.object()?, |name, text| {
                 let place = self.members.iter().position(|member| member.name == name);
                 if let Some(given) = place.and_then(|place| given.get_mut(place)) {
                     *given = (text != "null").then_some(text);
@@ -185,7 +185,7 @@ mod tests {
         to: To::Any,
         fixed: &[("scope", "TENANT")],
         members: MEMBERS,
-        answer: Some((StatusCode::OK, MEMBERS)),
+        response: Some((StatusCode::OK, MEMBERS)),
     };
 
     fn translated(body: &str) -> Result<Command, Problem> {

@@ -68,23 +68,23 @@ impl Problem {
 
     /// Writes what is wrong as members of a larger answer.
     pub(super) fn summary(&self, o: &mut Object<'_>) {
-        o.text("detail", &self.detail);
+        o.string("detail", &self.detail);
         o.int("status", self.status.as_u16());
-        o.text("title", &self.title);
+        o.string("title", &self.title);
     }
 
     /// The response; `path` is the request's path without its query.
     pub(crate) fn response(&self, path: &str) -> HttpResponse {
         let mut body = String::with_capacity(128);
         let written = object(&mut body, Style::PLAIN, |o| {
-            o.text("type", "about:blank");
-            o.text("title", &self.title);
+            o.string("type", "about:blank");
+            o.string("title", &self.title);
             o.int("status", self.status.as_u16());
             // The JVM gateway leaves the detail of some problems out.
             if !self.detail.is_empty() {
-                o.text("detail", &self.detail);
+                o.string("detail", &self.detail);
             }
-            o.text("instance", path);
+            o.string("instance", path);
             Ok(())
         });
         debug_assert_eq!(written, Ok(()), "texts and numbers are always writable");

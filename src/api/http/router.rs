@@ -103,7 +103,7 @@ impl Router {
         let (tenant, path, whole) = self.place(path);
         let rows = self.by_length.get(split(path).count()).map_or(&[][..], Vec::as_slice);
         let default = tenant == DEFAULT_GROUP;
-        let rows = rows.iter().filter(move |row| default || row.endpoint.is_of_each_tenant());
+        let rows = rows.iter().filter(move |row| default || row.endpoint.is_per_physical_tenant());
         rows.filter_map(move |row| {
             let found = row.matches(path)?;
             Some(if default { found } else { Found { path: whole, ..found } })
@@ -140,7 +140,7 @@ impl Router {
             let allowed = self.methods(path);
             return Err(if allowed.is_empty() { Miss::NotFound } else { Miss::Method { allowed } });
         };
-        if let Some(takes) = found.endpoint.takes() {
+        if let Some(takes) = found.endpoint.consumes() {
             let optional = match found.endpoint.body {
                 Body::Optional => true,
                 Body::OptionalSince88 => !self.exact,
@@ -148,7 +148,7 @@ impl Router {
             };
             let without = optional && !media::has_body(headers);
             if !without && !self.takes(found.endpoint, takes, headers) {
-                return Err(Miss::MediaType { takes });
+                return Err(Miss::MediaType { consumes: takes });
             }
         }
         let produced = found.endpoint.produces();
@@ -166,7 +166,7 @@ impl Router {
             return true;
         }
         let given = media::content_type(headers);
-        given.is_some_and(|given| endpoint.takes_type(&given, self.exact))
+        given.is_some_and(|given| endpoint.accepts_type(&given, self.exact))
     }
 }
 

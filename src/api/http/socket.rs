@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::connection::{Connection, LastWord};
+use super::connection::{Connection, HalfClose};
 use super::turn::Turn;
 
 /// Bytes both ways.
@@ -19,7 +19,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Bytes for T {}
 /// A client's connection, with what its requests are to know of it.
 pub(super) struct ClientIo {
     io: Box<dyn Bytes>,
-    last_word: Rc<LastWord>,
+    last_word: Rc<HalfClose>,
     turn: Rc<Turn>,
     /// What is left to write of a question whether the client is there.
     question: &'static [u8],
@@ -32,7 +32,7 @@ const QUESTION: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 impl ClientIo {
     /// See the type.
     pub(super) fn new(io: Box<dyn Bytes>, connection: Connection) -> Self {
-        let (last_word, turn) = (Rc::clone(&connection.last_word), Rc::clone(&connection.turn));
+        let (last_word, turn) = (Rc::clone(&connection.half_close), Rc::clone(&connection.turn));
         Self { io, last_word, turn, question: &[], connection: RefCell::new(Some(connection)) }
     }
 
@@ -62,9 +62,9 @@ impl AsyncRead for ClientIo {
         let room = buffer.remaining();
         ready!(Pin::new(&mut self.io).poll_read(cx, buffer))?;
         match buffer.remaining() {
-            left if left < room => self.last_word.say_more(),
+            left if left < room => self.last_word.record_read(),
             0 => {}
-            _ => self.last_word.say(),
+            _ => self.last_word.record_eof(),
         }
         Poll::Ready(Ok(()))
     }
@@ -98,11 +98,11 @@ impl AsyncWrite for ClientIo {
     /// actix-http calls it whenever it ran and everything before is written.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.turn.end(cx);
-        if self.last_word.asks() {
+        if self.last_word.should_probe() {
             self.question = QUESTION;
         }
         ready!(self.poll_question(cx))?;
-        if self.last_word.is_said() {
+        if self.last_word.is_eof() {
             // Nothing can be written, too, once the client's system has refused something.
             ready!(Pin::new(&mut self.io).poll_write(cx, &[]))?;
         }

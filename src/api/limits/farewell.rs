@@ -27,7 +27,7 @@ const ANSWER: [u8; 17] =
 
 /// Says that the client should go.
 #[derive(Clone, Debug, Default)]
-pub struct Wish(Rc<Said>);
+pub struct CloseSignal(Rc<Said>);
 
 #[derive(Debug, Default)]
 struct Said {
@@ -36,9 +36,9 @@ struct Said {
     reader: RefCell<Option<Waker>>,
 }
 
-impl Wish {
+impl CloseSignal {
     /// See the type.
-    pub fn part(&self) {
+    pub fn request(&self) {
         self.0.said.set(true);
         if let Some(reader) = self.0.reader.take() {
             reader.wake();
@@ -47,7 +47,7 @@ impl Wish {
 
     /// Whether it was said.
     #[must_use]
-    pub fn is_said(&self) -> bool {
+    pub fn is_requested(&self) -> bool {
         self.0.said.get()
     }
 
@@ -77,7 +77,7 @@ enum Phase {
 #[derive(Debug)]
 pub struct Farewell<T> {
     inner: T,
-    wish: Wish,
+    wish: CloseSignal,
     phase: Phase,
     incoming: Scanner,
     outgoing: Scanner,
@@ -108,7 +108,7 @@ fn ping() -> Vec<u8> {
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Farewell<T> {
     /// A connection over `inner` that ends when `wish` says so.
-    pub fn new(inner: T, wish: Wish) -> Self {
+    pub fn new(inner: T, wish: CloseSignal) -> Self {
         Self {
             inner,
             wish,
@@ -129,7 +129,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Farewell<T> {
             return Ok(());
         }
         match self.phase {
-            Phase::Staying if self.wish.is_said() => {
+            Phase::Staying if self.wish.is_requested() => {
                 self.pending = [goaway(NO_STREAM), ping()].concat();
                 self.phase = Phase::Told;
             }
@@ -193,7 +193,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Farewell<T> {
         self.outgoing.feed(bytes, |frame| streams.sent(frame));
         self.greeted |= !bytes.is_empty();
         let due = match self.phase {
-            Phase::Staying => self.wish.is_said(),
+            Phase::Staying => self.wish.is_requested(),
             Phase::Known => self.streams.is_idle(),
             _ => false,
         };
@@ -294,9 +294,9 @@ mod tests {
     const RESPONSE: [u8; 10] = [0, 0, 1, kind::HEADERS, 5, 0, 0, 0, 7, 0x88];
 
     /// A connection after both sides greeted.
-    async fn greeted() -> (Farewell<DuplexStream>, DuplexStream, Wish) {
+    async fn greeted() -> (Farewell<DuplexStream>, DuplexStream, CloseSignal) {
         let (mut client, server) = tokio::io::duplex(4096);
-        let wish = Wish::default();
+        let wish = CloseSignal::default();
         let mut server = Farewell::new(server, wish.clone());
         client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("sends");
         let mut preface = [0; 24];
@@ -328,7 +328,7 @@ mod tests {
     async fn what_was_sent_before_the_client_knew_is_answered() {
         let (mut server, mut client, wish) = greeted().await;
         assert_eq!(reads(&mut server), None);
-        wish.part();
+        wish.request();
         assert_eq!(reads(&mut server), None);
         told(&mut client).await;
         // It had sent a request; then it answers, in the same piece.
@@ -349,7 +349,7 @@ mod tests {
             // Streams of the library have nothing to read for who takes all of a turn.
             tokio::task::yield_now().await;
             let (mut server, mut client, wish) = greeted().await;
-            wish.part();
+            wish.request();
             assert_eq!(reads(&mut server), None);
             told(&mut client).await;
             let (begin, end) = ANSWER.split_at(cut);
@@ -370,9 +370,9 @@ mod tests {
     #[tokio::test]
     async fn nothing_is_said_within_a_frame_or_before_the_greeting() {
         let (client, server) = tokio::io::duplex(4096);
-        let wish = Wish::default();
+        let wish = CloseSignal::default();
         let mut early = Farewell::new(server, wish.clone());
-        wish.part();
+        wish.request();
         assert_eq!(reads(&mut early), None);
         drop(early);
         let mut said = Vec::new();
@@ -380,7 +380,7 @@ mod tests {
         assert_eq!(said, b"");
         let (mut server, mut client, wish) = greeted().await;
         server.write_all(&RESPONSE[..4]).await.expect("writes");
-        wish.part();
+        wish.request();
         assert_eq!(reads(&mut server), None);
         server.write_all(&RESPONSE[4..]).await.expect("writes");
         assert_eq!(reads(&mut server), None);

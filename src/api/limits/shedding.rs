@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::activity::Activity;
-use beegate_actors::gateway::{FleetDoor, Leaving};
+use beegate_actors::gateway::{FleetHandle, Leaving};
 use beegate_config::Config;
 use beegate_fleet::Shedding;
 use beegate_model::Millis;
@@ -21,7 +21,7 @@ const LOOK: Duration = Duration::from_secs(1);
 /// All connections of the frontend.
 #[derive(Debug)]
 pub struct Pool {
-    door: FleetDoor,
+    door: FleetHandle,
     slots: Mutex<BTreeMap<u64, Slot>>,
 }
 
@@ -43,7 +43,7 @@ pub struct Place {
 impl Pool {
     /// Nobody yet.
     #[must_use]
-    pub fn new(door: FleetDoor) -> Arc<Self> {
+    pub fn new(door: FleetHandle) -> Arc<Self> {
         Arc::new(Self { door, slots: Mutex::default() })
     }
 

@@ -50,7 +50,7 @@ use tokio::sync::{Notify, oneshot};
 use super::engine::{ClusterWide, Record};
 use super::store::StoreError;
 use beegate_model::{Key, Millis, PartitionId};
-use beegate_runtime::chance;
+use beegate_runtime::random;
 
 pub use batches::Begun;
 pub use change::{Change, JobChanges};
@@ -306,7 +306,7 @@ impl Drop for Search {
 
 /// Text that nobody guesses.
 fn chance_text() -> String {
-    let bits: u128 = chance::rng().random();
+    let bits: u128 = random::rng().random();
     format!("{bits:032x}")
 }
 

@@ -33,7 +33,7 @@ pub struct PartitionMapping {
 /// are usable. Without a rack, all.
 #[must_use]
 pub fn candidates<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<&'v FleetMember> {
-    let near = |member: &&FleetMember| rack.is_some_and(|rack| member.told.rack == rack);
+    let near = |member: &&FleetMember| rack.is_some_and(|rack| member.announcement.rack == rack);
     let found: Vec<_> = view.members.iter().filter(near).collect();
     if found.iter().any(|member| member.is_usable()) {
         return found;
@@ -119,7 +119,7 @@ struct Place<'a> {
 
 impl<'a> Place<'a> {
     fn of(member: &'a FleetMember) -> Self {
-        Self { id: &member.told.member_id, rack: &member.told.rack }
+        Self { id: &member.announcement.member_id, rack: &member.announcement.rack }
     }
 }
 

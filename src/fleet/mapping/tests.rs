@@ -17,7 +17,7 @@ struct Gateway {
 
 fn view(gateways: &BTreeMap<String, Gateway>) -> FleetView {
     let member = |(id, gateway): (&String, &Gateway)| FleetMember {
-        told: Announcement {
+        announcement: Announcement {
             member_id: id.clone(),
             rack: gateway.rack.clone(),
             grpc: format!("{id}:26500"),
@@ -27,8 +27,8 @@ fn view(gateways: &BTreeMap<String, Gateway>) -> FleetView {
         gossip_id: MemberId::new(id.as_str()),
         own: false,
         suspect: gateway.suspect,
-        proven: true,
-        heard: Millis(0),
+        authenticated: true,
+        updated_at: Millis(0),
     };
     FleetView { members: gateways.iter().map(member).collect(), ..FleetView::default() }
 }

@@ -268,6 +268,7 @@ impl BrokerDirectory {
             replication_factor: numbers.replication_factor,
             correlation_partitions: topology.and_then(|topology| topology.correlation_partitions()),
             active_partitions: configuration.and_then(|known| known.active(announced)),
+            cluster_id: None,
             configured_members: topology.map(|topology| topology.member_ids()).unwrap_or_default(),
             // Of other groups no change is told.
             configuration: configuration

@@ -18,8 +18,8 @@ use crate::sockets::UdpSocket;
 use beegate_gossip::SwimIdentity;
 use beegate_gossip::{Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig};
 use beegate_model::Millis;
-use beegate_runtime::chance::select;
 use beegate_runtime::clock::Clock;
+use beegate_runtime::random::select;
 use beegate_runtime::task;
 use beegate_wire::address::Address;
 use beegate_wire::swim::{

@@ -33,17 +33,18 @@ const TOLERATED: u32 = 20;
 /// Whether only the leader may refuse a command: however much it has to do, it takes completions of jobs,
 /// cancellations and deployments (seen of 8.6.0), and failures of
 /// jobs (Camunda's documentation of back-pressure).
-/// The rest of [`Class::Relief`] it does refuse, but a wrong guess of ours would have work done twice.
+/// The rest of [`Class::Completion`] it does refuse, but a wrong guess of ours would have work done twice.
 fn is_left_to_the_leader(kind: CommandKind) -> bool {
     use CommandKind as Kind;
-    Class::of(kind) == Class::Relief || matches!(kind, Kind::CancelProcessInstance | Kind::Deploy)
+    Class::of(kind) == Class::Completion
+        || matches!(kind, Kind::CancelProcessInstance | Kind::Deploy)
 }
 
 /// What the leader made of a prompt command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
+pub enum Feedback {
     /// It took it.
-    Took,
+    Accepted,
     /// It refused it because it has too much to do.
     Refused,
 }
@@ -75,12 +76,12 @@ impl Concurrency {
 
     /// Takes note of a command that ended while `in_flight` were, itself included. The new limit, if
     /// there is one.
-    pub fn note(&mut self, sign: Sign, in_flight: usize, now: Millis) -> Option<usize> {
+    pub fn record(&mut self, sign: Feedback, in_flight: usize, now: Millis) -> Option<usize> {
         let stretch = &mut self.stretch;
         let began = *stretch.began.get_or_insert(now);
         stretch.peak = stretch.peak.max(in_flight);
         stretch.ended = stretch.ended.saturating_add(1);
-        if sign == Sign::Refused {
+        if sign == Feedback::Refused {
             stretch.refused = stretch.refused.saturating_add(1);
             self.last_refusal = now;
         }
@@ -104,7 +105,7 @@ impl Concurrency {
     }
 
     /// Forgets the limit when the leader has refused nothing for a while. The new one, if there was.
-    pub fn forget(&mut self, now: Millis) -> Option<usize> {
+    pub fn expire_limit(&mut self, now: Millis) -> Option<usize> {
         if !self.limits() || now < self.last_refusal + FORGOTTEN {
             return None;
         }

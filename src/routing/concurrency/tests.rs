@@ -35,8 +35,8 @@ impl World {
         }
     }
 
-    fn note(&mut self, sign: Sign) {
-        if let Some(limit) = self.core.note(sign, self.throttle.in_flight(), self.now) {
+    fn note(&mut self, sign: Feedback) {
+        if let Some(limit) = self.core.record(sign, self.throttle.in_flight(), self.now) {
             self.throttle.set(limit);
         }
     }
@@ -49,7 +49,7 @@ impl World {
         self.sent += 1;
         if self.working.len() >= self.capacity {
             self.refused_by_leader += 1;
-            self.note(Sign::Refused);
+            self.note(Feedback::Refused);
         } else {
             self.working.push_back((self.now + self.takes, entered.expect("a prompt one")));
         }
@@ -60,12 +60,12 @@ impl World {
         while self.now < end {
             self.now = self.now + TICK;
             while self.working.front().is_some_and(|(due, _)| *due <= self.now) {
-                self.note(Sign::Took);
+                self.note(Feedback::Accepted);
                 self.working.pop_front();
             }
             offered(self);
             if self.now.0 % 1_000 == 0
-                && let Some(limit) = self.core.forget(self.now)
+                && let Some(limit) = self.core.expire_limit(self.now)
             {
                 self.throttle.set(limit);
             }
@@ -132,7 +132,7 @@ fn without_bad_signs_nothing_is_limited() {
     assert!(three.iter().all(Result::is_ok));
     let mut core = Concurrency::new(4096);
     for now in 0..100_000 {
-        assert_eq!(core.note(Sign::Took, 4_000, Millis(now)), None);
+        assert_eq!(core.record(Feedback::Accepted, 4_000, Millis(now)), None);
     }
 }
 
@@ -142,8 +142,8 @@ fn one_refusal_among_many_answers_is_no_overload_but_several_are() {
         let mut core = Concurrency::new(100);
         let mut found = None;
         for i in 0..=100 {
-            let sign = if i < refused { Sign::Refused } else { Sign::Took };
-            found = core.note(sign, 64, Millis(i64::from(i))).or(found);
+            let sign = if i < refused { Feedback::Refused } else { Feedback::Accepted };
+            found = core.record(sign, 64, Millis(i64::from(i))).or(found);
         }
         found
     };
@@ -172,9 +172,9 @@ fn a_burst_passes_unless_the_leader_refused_just_now() {
 #[test]
 fn a_limit_keeps_a_rest_and_can_grow_again() {
     let mut core = Concurrency::new(4096);
-    let mut limits = (0..).filter_map(|now| core.note(Sign::Refused, 10, Millis(now)));
+    let mut limits = (0..).filter_map(|now| core.record(Feedback::Refused, 10, Millis(now)));
     assert_eq!(limits.next(), Some(LEAST));
-    let mut limits = (200..).filter_map(|now| core.note(Sign::Took, 1, Millis(now)));
+    let mut limits = (200..).filter_map(|now| core.record(Feedback::Accepted, 1, Millis(now)));
     assert_eq!(limits.next(), Some(LEAST + 1));
 }
 
@@ -195,7 +195,7 @@ fn what_waits_for_the_end_of_a_process_is_not_counted() {
 
 #[test]
 fn shares_grow_with_importance_and_never_vanish() {
-    let classes = [Class::Poll, Class::Creation, Class::Progress, Class::Relief];
+    let classes = [Class::Poll, Class::Creation, Class::Progress, Class::Completion];
     assert_eq!(classes.map(|class| class.share(4096)), [2560, 3072, 3584, 4096]);
     assert_eq!(classes.map(|class| class.share(LEAST)), [5, 6, 7, 8]);
     assert_eq!(classes.map(|class| class.share(1)), [1, 1, 1, 1]);
@@ -209,5 +209,5 @@ fn each_kind_has_its_class() {
     assert_eq!(Class::of(CommandKind::ActivateJobs), Class::Poll);
     assert_eq!(Class::of(CommandKind::CreateProcessInstance), Class::Creation);
     assert_eq!(Class::of(CommandKind::ResolveIncident), Class::Progress);
-    assert_eq!(Class::of(CommandKind::CompleteJob), Class::Relief);
+    assert_eq!(Class::of(CommandKind::CompleteJob), Class::Completion);
 }

@@ -74,11 +74,11 @@ pub fn is_prompt(kind: CommandKind) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// With the broker's answer, whatever it said.
-    Answered,
+    Responded,
     /// At its deadline.
     TimedOut,
     /// Nobody waited for it any more.
-    GivenUp,
+    Abandoned,
 }
 
 /// The state of one connection.
@@ -89,7 +89,7 @@ pub struct FailureDetector {
     /// Since when there was always one of them.
     waiting_since: Millis,
     received: Millis,
-    answered: Millis,
+    responded: Millis,
     timeouts: u32,
     pinged: bool,
     suspected: bool,
@@ -106,7 +106,7 @@ impl FailureDetector {
             waiting: 0,
             waiting_since: now,
             received: now,
-            answered: now,
+            responded: now,
             timeouts: 0,
             pinged: false,
             suspected: false,
@@ -127,20 +127,20 @@ impl FailureDetector {
     pub fn ended(&mut self, now: Millis, end: End) {
         self.waiting = self.waiting.saturating_sub(1);
         match end {
-            End::Answered => self.answered(now),
+            End::Responded => self.responded(now),
             End::TimedOut => {
                 self.timeouts = self.timeouts.saturating_add(1);
                 if self.timeouts >= TIMEOUTS {
                     self.fault.get_or_insert(Fault::TimingOut);
                 }
             }
-            End::GivenUp => {}
+            End::Abandoned => {}
         }
     }
 
     /// A command was answered, perhaps too late for whoever waited.
-    pub fn answered(&mut self, now: Millis) {
-        self.answered = now;
+    pub fn responded(&mut self, now: Millis) {
+        self.responded = now;
         self.timeouts = 0;
         self.fault = None;
     }
@@ -225,7 +225,7 @@ impl FailureDetector {
     }
 
     fn unanswered_since(&self) -> Millis {
-        self.answered.max(self.waiting_since)
+        self.responded.max(self.waiting_since)
     }
 }
 
@@ -314,7 +314,7 @@ impl HealthLog {
     }
 
     /// Looks at a partition. True when its state is worth a line now.
-    pub fn look(&mut self, breaker: &CircuitBreaker, now: Millis) -> bool {
+    pub fn should_log(&mut self, breaker: &CircuitBreaker, now: Millis) -> bool {
         let (ejected, times) = (!breaker.is_healthy(), breaker.counts().0);
         if ejected == self.told {
             self.since = None;

@@ -47,7 +47,7 @@ fn a_broker_that_answers_heartbeats_but_no_command_is_stuck() {
     assert_eq!(detector.fault(), Some(Fault::Stuck));
     detector.received(at(5_001));
     assert_eq!(detector.fault(), Some(Fault::Stuck), "only an answer proves the contrary");
-    detector.ended(at(5_002), End::Answered);
+    detector.ended(at(5_002), End::Responded);
     assert_eq!(detector.fault(), None);
 }
 
@@ -59,9 +59,9 @@ fn timeouts_in_a_row_eject_and_an_answer_between_them_does_not_count_them() {
         detector.ended(at(100), end);
         detector.fault()
     };
-    let ends = [End::TimedOut, End::TimedOut, End::Answered, End::TimedOut, End::TimedOut];
+    let ends = [End::TimedOut, End::TimedOut, End::Responded, End::TimedOut, End::TimedOut];
     assert!(ends.into_iter().all(|each| end(each).is_none()));
-    assert_eq!(end(End::GivenUp), None, "a client that leaves accuses nobody");
+    assert_eq!(end(End::Abandoned), None, "a client that leaves accuses nobody");
     assert_eq!(end(End::TimedOut), Some(Fault::TimingOut));
 }
 
@@ -113,7 +113,7 @@ enum Step {
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let end = prop_oneof![Just(End::Answered), Just(End::TimedOut), Just(End::GivenUp)];
+    let end = prop_oneof![Just(End::Responded), Just(End::TimedOut), Just(End::Abandoned)];
     let step = prop_oneof![
         3 => Just(Step::Send),
         2 => end.prop_map(Step::End),
@@ -143,12 +143,12 @@ proptest! {
                 }
                 Step::End(end) if waiting > 0 => {
                     waiting -= 1;
-                    if end == End::Answered {
+                    if end == End::Responded {
                         last_byte = now;
                         detector.received(at(now));
                     }
                     detector.ended(at(now), end);
-                    if end == End::Answered {
+                    if end == End::Responded {
                         prop_assert_eq!(detector.fault(), None);
                     }
                 }
@@ -195,7 +195,7 @@ proptest! {
             prop_assert_eq!(detector.fault(), None);
             now += answer_after;
             detector.received(at(now));
-            detector.ended(at(now), End::Answered);
+            detector.ended(at(now), End::Responded);
         }
     }
 
@@ -244,7 +244,7 @@ fn only_changes_that_last_are_worth_a_line() {
             _ => false,
         };
         breaker.set(now, ejected.then_some(Fault::Silent), false);
-        if report.look(&breaker, now) {
+        if report.should_log(&breaker, now) {
             lines.push((second, breaker.is_healthy()));
         }
     }

@@ -24,7 +24,7 @@ use std::sync::atomic::AtomicUsize;
 use uuid::Uuid;
 
 pub use state::{ClientId, Effect, JobStreams, PushId, Routed, Window};
-pub use windows::ANSWER_AFTER;
+pub use windows::PUSH_RESPONSE_TIMEOUT;
 
 use beegate_model::{Millis, StreamJobs};
 use state::{Client, Registration, Stream};
@@ -128,7 +128,7 @@ impl JobStreams {
         }
     }
 
-    /// When [`JobStreams::on_time`] is due next.
+    /// When [`JobStreams::handle_timeout`] is due next.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let answer = self.answers.front().map(|(at, _)| *at);
@@ -137,7 +137,7 @@ impl JobStreams {
     }
 
     /// Time passed.
-    pub fn on_time(&mut self, now: Millis, out: &mut Vec<Effect>) {
+    pub fn handle_timeout(&mut self, now: Millis, out: &mut Vec<Effect>) {
         self.answer_pushes(now, out);
         self.try_again(now, out);
     }

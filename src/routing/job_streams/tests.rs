@@ -83,10 +83,10 @@ fn a_failed_add_is_repeated_and_a_good_one_verified() {
     out.clear();
     streams.added(id(1), &broker("0"), false, Millis(0), &mut out);
     assert_eq!(streams.next_deadline(), Some(RETRY));
-    assert_eq!(effects(|out| streams.on_time(RETRY, out)), [add(1, "0")]);
+    assert_eq!(effects(|out| streams.handle_timeout(RETRY, out)), [add(1, "0")]);
     streams.added(id(1), &broker("0"), true, Millis(2_000), &mut out);
     assert_eq!(streams.next_deadline(), Some(Millis(32_000)));
-    assert_eq!(effects(|out| streams.on_time(Millis(32_000), out)), [add(1, "0")]);
+    assert_eq!(effects(|out| streams.handle_timeout(Millis(32_000), out)), [add(1, "0")]);
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn a_client_that_does_not_read_holds_its_window_and_the_next_one_gets_the_others
         assert_eq!(to, slow);
         held.push(push);
     }
-    assert_eq!(streams.push(id(1), 10, ANSWER_AFTER), Routed::Blocked(1));
+    assert_eq!(streams.push(id(1), 10, PUSH_RESPONSE_TIMEOUT), Routed::Blocked(1));
     let quick = streams.open(shape("w"), id(2), WINDOW, Millis(300), &mut out);
     out.clear();
     for _ in 0..10 {
@@ -126,7 +126,7 @@ fn a_client_that_does_not_read_holds_its_window_and_the_next_one_gets_the_others
         assert_eq!(std::mem::take(&mut out), [Effect::Accept { push }]);
     }
     // The held jobs are accepted before the broker gives up, and then are ours.
-    let accepted = effects(|out| streams.on_time(ANSWER_AFTER, out));
+    let accepted = effects(|out| streams.handle_timeout(PUSH_RESPONSE_TIMEOUT, out));
     let expected: Vec<_> = held.iter().map(|push| Effect::Accept { push: *push }).collect();
     assert_eq!(accepted, expected);
     assert!(streams.is_accepted(held[0]));
@@ -179,7 +179,7 @@ fn jobs_wait_as_long_as_some_client_reads() {
     for _ in 0..10 {
         now = now + Millis(200);
         out.clear();
-        streams.on_time(now, &mut out);
+        streams.handle_timeout(now, &mut out);
         assert_eq!(out, []);
         let push = sent.pop_front().unwrap();
         streams.settled(push, true, now, &mut out);
@@ -188,15 +188,15 @@ fn jobs_wait_as_long_as_some_client_reads() {
         sent.push_back(next);
     }
     // It stops reading: the others are refused before the broker gives up.
-    let refused = effects(|out| streams.on_time(ANSWER_AFTER, out));
+    let refused = effects(|out| streams.handle_timeout(PUSH_RESPONSE_TIMEOUT, out));
     let refused = refused.iter().filter(|effect| matches!(effect, Effect::Refuse { .. })).count();
     assert_eq!(refused, waits.len());
-    let Routed::Waits(_) = streams.push(id(1), 10, ANSWER_AFTER) else {
+    let Routed::Waits(_) = streams.push(id(1), 10, PUSH_RESPONSE_TIMEOUT) else {
         panic!("it read just now")
     };
-    let long_after = now + ANSWER_AFTER;
+    let long_after = now + PUSH_RESPONSE_TIMEOUT;
     assert_eq!(streams.push(id(1), 10, long_after), Routed::Blocked(1));
-    streams.on_time(long_after + ANSWER_AFTER, &mut out);
+    streams.handle_timeout(long_after + PUSH_RESPONSE_TIMEOUT, &mut out);
     assert_eq!(streams.room.held, 0);
 }
 
@@ -213,8 +213,8 @@ fn a_client_that_hardly_reads_gets_what_the_others_do_not_take() {
     }
     let Routed::Waits(push) = streams.push(id(1), 10, Millis(500)) else { panic!("no") };
     // The quick one has stopped, too.
-    let at = Millis(500) + ANSWER_AFTER;
-    let late = effects(|out| streams.on_time(at, out));
+    let at = Millis(500) + PUSH_RESPONSE_TIMEOUT;
+    let late = effects(|out| streams.handle_timeout(at, out));
     let [.., sent, accepted] = &late[..] else { panic!("{late:?}") };
     assert_eq!(*sent, Effect::Send { push, client: slow });
     assert_eq!(*accepted, Effect::Accept { push });
@@ -255,12 +255,12 @@ fn jobs_that_wait_are_bounded_and_answered_before_the_broker_gives_up() {
     for at in (200..=5_000).step_by(200) {
         out.clear();
         streams.settled(on_the_way, true, Millis(at), &mut out);
-        streams.on_time(Millis(at), &mut out);
+        streams.handle_timeout(Millis(at), &mut out);
         for effect in &out {
             match effect {
                 Effect::Send { push, .. } => on_the_way = *push,
                 Effect::Refuse { .. } => {
-                    assert!(at >= ANSWER_AFTER.0);
+                    assert!(at >= PUSH_RESPONSE_TIMEOUT.0);
                     refused += 1;
                 }
                 _ => {}

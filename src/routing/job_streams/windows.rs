@@ -6,7 +6,7 @@ use super::state::{ClientId, Effect, JobStreams, Push, PushId, Routed};
 use beegate_model::Millis;
 
 /// When a push must be answered: brokers wait 5 s (cluster-protocol §8.5).
-pub const ANSWER_AFTER: Millis = Millis(4_000);
+pub const PUSH_RESPONSE_TIMEOUT: Millis = Millis(4_000);
 /// How many clients are looked at to find one that reads.
 const LOOKED_AT: usize = 8;
 
@@ -17,7 +17,7 @@ impl JobStreams {
         let Some(known) = self.streams.get(&stream).filter(|known| known.clients > 0) else {
             return Routed::Unknown;
         };
-        let (clients, is_moving) = (known.clients, now < known.moved + ANSWER_AFTER);
+        let (clients, is_moving) = (known.clients, now < known.moved + PUSH_RESPONSE_TIMEOUT);
         let first = known.turns.values().next().copied();
         let reader = self.next_reader(stream, now);
         // One that does not read gets a job only when no other will take it soon.
@@ -26,7 +26,7 @@ impl JobStreams {
             return Routed::Blocked(clients);
         }
         self.pushes.insert(push, Push { stream, client: None, bytes, accepted: false });
-        self.answers.push_back((now + ANSWER_AFTER, push));
+        self.answers.push_back((now + PUSH_RESPONSE_TIMEOUT, push));
         if let Some(client) = client {
             self.assign(push, client, now);
             return Routed::To(client, push);

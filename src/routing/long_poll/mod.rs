@@ -44,7 +44,7 @@ pub struct PollId(pub u64);
 
 /// A question sent to a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct AskId(pub u64);
+pub struct ActivationId(pub u64);
 
 /// The numbers the scheduler works by.
 #[derive(Clone, Copy, Debug)]
@@ -84,7 +84,7 @@ pub struct NewPoll {
 
 /// What a partition answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PartitionAnswer {
+pub enum PartitionResponse {
     /// It activated this many jobs.
     Jobs {
         /// How many.
@@ -100,7 +100,7 @@ pub enum PartitionAnswer {
         exhausted: bool,
     },
     /// The question was not sent, because the poll's client is gone.
-    NotAsked,
+    NotSent,
 }
 
 /// Who gets the next of the activated jobs.
@@ -116,9 +116,9 @@ pub struct Share {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Ask the partition for at most `max_jobs` jobs on this poll's terms, and report with `ask`.
-    Ask {
+    Activate {
         /// Names the question.
-        ask: AskId,
+        activation: ActivationId,
         /// The poll it is asked for.
         poll: PollId,
         /// Whom to ask.

@@ -3,7 +3,7 @@
 use super::poll::{Ask, Poll};
 use super::queue::{Clock, Queue};
 use super::scheduler::{LongPolls, PATIENCE};
-use super::{AskId, Output, PollId, QueueKey, Wait};
+use super::{ActivationId, Output, PollId, QueueKey, Wait};
 use beegate_model::{Millis, PartitionId};
 
 /// Queues without polls that are kept for what they know.
@@ -69,10 +69,10 @@ impl LongPolls {
             at: now,
             overdue: false,
         };
-        let ask_id = AskId(self.next());
+        let ask_id = ActivationId(self.next());
         self.asks.insert(ask_id, ask);
         self.patience.insert((now + PATIENCE, ask_id));
-        out.push(Output::Ask { ask: ask_id, poll: id, partition, max_jobs });
+        out.push(Output::Activate { activation: ask_id, poll: id, partition, max_jobs });
         true
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::poll::{Ask, Poll};
 use super::queue::{Clock, Emptiness, Knowledge, Queue};
-use super::{AskId, NewPoll, Output, PartitionAnswer, PollId, QueueKey, Settings, Share};
+use super::{ActivationId, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share};
 use beegate_model::{Millis, PartitionId};
 
 /// How much longer a poll whose time is up waits for an answer that is under way.
@@ -32,10 +32,10 @@ pub struct LongPolls {
     pub(super) queues: BTreeMap<QueueKey, Queue>,
     /// Boxed: ids only grow, which leaves the nodes of a tree half empty.
     pub(super) polls: BTreeMap<PollId, Box<Poll>>,
-    pub(super) asks: BTreeMap<AskId, Ask>,
+    pub(super) asks: BTreeMap<ActivationId, Ask>,
     pub(super) timers: BTreeSet<(Millis, PollId)>,
     /// When questions become overdue.
-    pub(super) patience: BTreeSet<(Millis, AskId)>,
+    pub(super) patience: BTreeSet<(Millis, ActivationId)>,
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
     next_id: u64,
@@ -84,7 +84,7 @@ impl LongPolls {
 
     /// Questions under way.
     #[must_use]
-    pub fn asking(&self) -> usize {
+    pub fn activations_in_flight(&self) -> usize {
         self.asks.len()
     }
 
@@ -112,7 +112,7 @@ impl LongPolls {
                 .all(|partition| queue.partitions.get(partition).is_some_and(is_full))
     }
 
-    /// When [`LongPolls::on_time`] is due next.
+    /// When [`LongPolls::handle_timeout`] is due next.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
@@ -139,7 +139,7 @@ impl LongPolls {
 
     /// A defect for the simulation to find: the answer will count for the present epoch.
     #[cfg(test)]
-    pub(super) fn forget_epoch_of(&mut self, ask: AskId) {
+    pub(super) fn forget_epoch_of(&mut self, ask: ActivationId) {
         let Some(ask) = self.asks.get_mut(&ask) else { return };
         if let Some(queue) = self.queues.get(&ask.queue) {
             ask.epoch = queue.epoch_of(ask.partition);
@@ -221,10 +221,10 @@ impl LongPolls {
 
     /// A partition answered. Says who gets its jobs, in order; the rest goes back to the broker.
     /// Report what was taken of each share with [`LongPolls::taken`].
-    pub fn answered(
+    pub fn responded(
         &mut self,
-        ask: AskId,
-        answer: PartitionAnswer,
+        ask: ActivationId,
+        answer: PartitionResponse,
         now: Millis,
         out: &mut Vec<Output>,
     ) -> Vec<Share> {
@@ -232,10 +232,10 @@ impl LongPolls {
         self.learn(&ask, answer, now);
         let alive = self.polls.contains_key(&ask.poll);
         let shares = match answer {
-            PartitionAnswer::Jobs { count, truncated } if count > 0 => {
+            PartitionResponse::Jobs { count, truncated } if count > 0 => {
                 self.assign(&ask, count, truncated)
             }
-            PartitionAnswer::Rejected if alive => {
+            PartitionResponse::Rejected if alive => {
                 self.remove(ask.poll, now);
                 Vec::new()
             }
@@ -250,7 +250,7 @@ impl LongPolls {
     }
 
     /// The question is answered: nobody waits for it any more.
-    fn take_ask(&mut self, id: AskId) -> Option<Ask> {
+    fn take_ask(&mut self, id: ActivationId) -> Option<Ask> {
         let ask = self.asks.remove(&id)?;
         if !ask.overdue {
             self.patience.remove(&(ask.at + PATIENCE, id));
@@ -274,13 +274,13 @@ impl LongPolls {
     }
 
     /// What the answer says about the partition.
-    fn learn(&mut self, ask: &Ask, answer: PartitionAnswer, now: Millis) {
+    fn learn(&mut self, ask: &Ask, answer: PartitionResponse, now: Millis) {
         let repeated = self.polls.get(&ask.poll).map_or(0, |poll| poll.empty_truncations);
         let Some(queue) = self.queues.get_mut(&ask.queue) else { return };
         queue.asks = queue.asks.saturating_sub(1);
         let known = queue.knowledge(ask.partition);
         match answer {
-            PartitionAnswer::Jobs { count, truncated } => {
+            PartitionResponse::Jobs { count, truncated } => {
                 let unannounced = count > 0 && known.empty.is_some_and(|e| e.epoch == ask.epoch);
                 known.answered();
                 let asked = usize::try_from(ask.max_jobs).unwrap_or(0);
@@ -295,17 +295,17 @@ impl LongPolls {
                     queue.unannounced_until = now + UNANNOUNCED;
                 }
             }
-            PartitionAnswer::Rejected | PartitionAnswer::NotAsked => {}
-            PartitionAnswer::Failed { exhausted } => known.failed(exhausted, now),
+            PartitionResponse::Rejected | PartitionResponse::NotSent => {}
+            PartitionResponse::Failed { exhausted } => known.failed(exhausted, now),
         }
     }
 
     /// The poll goes on after an answer without jobs.
-    fn go_on(&mut self, ask: &Ask, answer: PartitionAnswer, now: Millis, out: &mut Vec<Output>) {
+    fn go_on(&mut self, ask: &Ask, answer: PartitionResponse, now: Millis, out: &mut Vec<Output>) {
         let Some(poll) = self.polls.get_mut(&ask.poll) else { return };
         match answer {
-            PartitionAnswer::Failed { exhausted } => poll.exhausted = exhausted,
-            PartitionAnswer::Jobs { truncated: true, .. }
+            PartitionResponse::Failed { exhausted } => poll.exhausted = exhausted,
+            PartitionResponse::Jobs { truncated: true, .. }
                 if poll.empty_truncations < MAX_EMPTY_TRUNCATIONS =>
             {
                 poll.empty_truncations += 1;
@@ -428,7 +428,7 @@ impl LongPolls {
     }
 
     /// Time passed.
-    pub fn on_time(&mut self, now: Millis, out: &mut Vec<Output>) {
+    pub fn handle_timeout(&mut self, now: Millis, out: &mut Vec<Output>) {
         while let Some((at, id)) = self.timers.first().copied().filter(|(at, _)| *at <= now) {
             self.timers.remove(&(at, id));
             self.time_is_up(id, now, out);
@@ -447,7 +447,7 @@ impl LongPolls {
     }
 
     /// The poll goes on without this answer, so that one slow partition holds up nobody.
-    fn overdue(&mut self, id: AskId, now: Millis, out: &mut Vec<Output>) {
+    fn overdue(&mut self, id: ActivationId, now: Millis, out: &mut Vec<Output>) {
         let Some(mut ask) = self.asks.remove(&id) else { return };
         self.release(&ask);
         if let Some(queue) = self.queues.get_mut(&ask.queue) {

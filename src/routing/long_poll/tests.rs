@@ -33,7 +33,7 @@ fn scheduler(count: u16) -> LongPolls {
     polls
 }
 
-const NO_JOBS: PartitionAnswer = PartitionAnswer::Jobs { count: 0, truncated: false };
+const NO_JOBS: PartitionResponse = PartitionResponse::Jobs { count: 0, truncated: false };
 
 fn arrive(polls: &mut LongPolls, max_jobs: i32, wait: Wait, now: i64) -> (PollId, Vec<Output>) {
     let mut out = Vec::new();
@@ -43,7 +43,7 @@ fn arrive(polls: &mut LongPolls, max_jobs: i32, wait: Wait, now: i64) -> (PollId
 
 fn asked_for(output: &Output) -> i32 {
     match output {
-        Output::Ask { max_jobs, .. } => *max_jobs,
+        Output::Activate { max_jobs, .. } => *max_jobs,
         other => panic!("{other:?}"),
     }
 }
@@ -51,9 +51,9 @@ fn asked_for(output: &Output) -> i32 {
 /// Answers every question with "no jobs" until no more is asked; returns how many there were.
 fn answer_all_empty(polls: &mut LongPolls, mut out: Vec<Output>, now: i64) -> usize {
     let mut asked = 0;
-    while let Some(Output::Ask { ask, .. }) = out.pop() {
+    while let Some(Output::Activate { activation: ask, .. }) = out.pop() {
         asked += 1;
-        polls.answered(ask, NO_JOBS, Millis(now), &mut out);
+        polls.responded(ask, NO_JOBS, Millis(now), &mut out);
     }
     asked
 }
@@ -63,8 +63,15 @@ fn a_backlog_takes_many_full_answers_of_each_partition_and_ends_with_one_that_is
     let mut polls = scheduler(2);
     let mut answer = |count| {
         let (id, mut out) = arrive(&mut polls, 5, Wait::Never, 0);
-        let Some(Output::Ask { ask, .. }) = out.pop() else { panic!("no question") };
-        polls.answered(ask, PartitionAnswer::Jobs { count, truncated: false }, Millis(0), &mut out);
+        let Some(Output::Activate { activation: ask, .. }) = out.pop() else {
+            panic!("no question")
+        };
+        polls.responded(
+            ask,
+            PartitionResponse::Jobs { count, truncated: false },
+            Millis(0),
+            &mut out,
+        );
         polls.cancel(id, Millis(0), &mut out);
         assert!(!polls.has_backlog(&queue("other")));
         polls.has_backlog(&queue("t"))
@@ -77,13 +84,15 @@ fn a_backlog_takes_many_full_answers_of_each_partition_and_ends_with_one_that_is
 fn a_pass_asks_every_partition_once_and_then_the_clock_starts() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 5, Wait::For(Millis(700)), 0);
-    let [Output::Ask { ask, max_jobs: 5, .. }] = out[..] else { panic!("{out:?}") };
-    let out = outputs(|out| _ = polls.answered(ask, NO_JOBS, Millis(20), out));
+    let [Output::Activate { activation: ask, max_jobs: 5, .. }] = out[..] else {
+        panic!("{out:?}")
+    };
+    let out = outputs(|out| _ = polls.responded(ask, NO_JOBS, Millis(20), out));
     let shares: Vec<i32> = out.iter().map(asked_for).collect();
     assert_eq!(shares, [3, 2], "the others at the same time, each for its share");
     assert_eq!(answer_all_empty(&mut polls, out, 40), 2);
     assert_eq!(polls.next_deadline(), Some(Millis(740)));
-    let end = outputs(|out| polls.on_time(Millis(740), out));
+    let end = outputs(|out| polls.handle_timeout(Millis(740), out));
     assert_eq!(end, [Output::Complete { poll: id }]);
     assert!(polls.is_empty());
 }
@@ -92,9 +101,9 @@ fn a_pass_asks_every_partition_once_and_then_the_clock_starts() {
 fn without_waiting_one_pass_is_all() {
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 5, Wait::Never, 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
     let end = outputs(|out| {
-        polls.answered(ask, NO_JOBS, Millis(1), out);
+        polls.responded(ask, NO_JOBS, Millis(1), out);
     });
     assert_eq!(end, [Output::Complete { poll: id }]);
 }
@@ -107,7 +116,7 @@ fn a_poll_for_no_jobs_never_asks() {
     let (id, out) = arrive(&mut polls, -1, Wait::For(Millis(600)), 0);
     assert_eq!(out, []);
     assert_eq!(outputs(|out| polls.notified("t", &[], Millis(1), out)), []);
-    let end = outputs(|out| polls.on_time(Millis(600), out));
+    let end = outputs(|out| polls.handle_timeout(Millis(600), out));
     assert_eq!(end, [Output::Complete { poll: id }]);
 }
 
@@ -124,7 +133,7 @@ fn waiting_polls_share_what_one_of_them_learns() {
     assert_eq!(out.len(), 3);
     assert_eq!(answer_all_empty(&mut polls, out, 4), 3);
     // So does the probe interval.
-    let out = outputs(|out| polls.on_time(Millis(10_003), out));
+    let out = outputs(|out| polls.handle_timeout(Millis(10_003), out));
     assert_eq!(answer_all_empty(&mut polls, out, 10_004), 3);
 }
 
@@ -149,7 +158,7 @@ fn ten_thousand_idle_polls_cost_one_question_per_type_partition_and_interval() {
         let mut asked = 0;
         let end = Millis(interval * probe.0);
         while let Some(at) = polls.next_deadline().filter(|at| *at <= end) {
-            let out = outputs(|out| polls.on_time(at, out));
+            let out = outputs(|out| polls.handle_timeout(at, out));
             asked += answer_all_empty(&mut polls, out, at.0);
         }
         assert!((1..=TYPES * 3).contains(&asked), "{asked} questions in an interval");
@@ -163,11 +172,13 @@ fn the_oldest_waiting_poll_gets_the_first_job() {
     answer_all_empty(&mut polls, out, 0);
     let (next, _) = arrive(&mut polls, 1, Wait::For(NEVER), 1);
     let out = outputs(|out| polls.notified("t", &[], Millis(2), out));
-    let [Output::Ask { ask, poll, max_jobs: 2, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation: ask, poll, max_jobs: 2, .. }] = out[..] else {
+        panic!("{out:?}")
+    };
     assert_eq!(poll, oldest);
     let mut out = Vec::new();
-    let jobs = PartitionAnswer::Jobs { count: 1, truncated: false };
-    let shares = polls.answered(ask, jobs, Millis(3), &mut out);
+    let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
+    let shares = polls.responded(ask, jobs, Millis(3), &mut out);
     assert_eq!(shares, [Share { poll: oldest, count: 1 }]);
     assert_eq!(out, [], "there is no second one for the next poll");
     let end = outputs(|out| polls.taken(oldest, 1, 1, Millis(4), out));
@@ -175,9 +186,11 @@ fn the_oldest_waiting_poll_gets_the_first_job() {
     // With two jobs, one question would have served both.
     arrive(&mut polls, 1, Wait::For(NEVER), 5);
     let out = outputs(|out| polls.notified("t", &[], Millis(6), out));
-    let [Output::Ask { ask, max_jobs: 2, .. }] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionAnswer::Jobs { count: 2, truncated: false };
-    let shares = polls.answered(ask, jobs, Millis(7), &mut Vec::new());
+    let [Output::Activate { activation: ask, max_jobs: 2, .. }] = out[..] else {
+        panic!("{out:?}")
+    };
+    let jobs = PartitionResponse::Jobs { count: 2, truncated: false };
+    let shares = polls.responded(ask, jobs, Millis(7), &mut Vec::new());
     assert_eq!(shares.iter().map(|share| share.count).collect::<Vec<_>>(), [1, 1]);
     assert_eq!(shares[0].poll, next);
 }
@@ -195,11 +208,11 @@ fn one_job_is_one_question_to_each_partition() {
         let mut out = outputs(|out| polls.notified("t", &[], Millis(1), out));
         let (mut asked, mut served) = (Vec::new(), 0);
         while let Some(output) = out.pop() {
-            let Output::Ask { ask, partition, .. } = output else { continue };
+            let Output::Activate { activation: ask, partition, .. } = output else { continue };
             asked.push(partition);
             let count = usize::from(partition == PartitionId(1));
-            let answer = PartitionAnswer::Jobs { count, truncated: false };
-            for Share { poll, count } in polls.answered(ask, answer, Millis(2), &mut out) {
+            let answer = PartitionResponse::Jobs { count, truncated: false };
+            for Share { poll, count } in polls.responded(ask, answer, Millis(2), &mut out) {
                 served += count;
                 polls.taken(poll, count, count, Millis(2), &mut out);
             }
@@ -217,11 +230,13 @@ fn only_partitions_that_the_notification_may_come_from_are_asked() {
     answer_all_empty(&mut polls, out, 0);
     let at = [PartitionId(2)];
     let out = outputs(|out| polls.notified("t", &at, Millis(1), out));
-    let [Output::Ask { partition: PartitionId(2), .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { partition: PartitionId(2), .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(answer_all_empty(&mut polls, out, 2), 1);
     // Who leads a partition now may have sent a notification that seemed to be for others.
     let out = outputs(|out| polls.leaders_changed(&[PartitionId(3)], Millis(3), out));
-    let [Output::Ask { partition: PartitionId(3), poll, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { partition: PartitionId(3), poll, .. }] = out[..] else {
+        panic!("{out:?}")
+    };
     assert_eq!(poll, id);
 }
 
@@ -237,13 +252,13 @@ fn a_partition_that_keeps_having_jobs_is_asked_by_more_and_more() {
         answer_all_empty(&mut polls, out, 0);
     }
     let mut out = outputs(|out| polls.notified("t", &[], Millis(1), out));
-    let full = PartitionAnswer::Jobs { count: 1, truncated: false };
+    let full = PartitionResponse::Jobs { count: 1, truncated: false };
     let mut widths = Vec::new();
     for _ in 0..5 {
         widths.push(out.len());
         for output in std::mem::take(&mut out) {
-            let Output::Ask { ask, .. } = output else { panic!("{output:?}") };
-            polls.answered(ask, full, Millis(2), &mut out);
+            let Output::Activate { activation: ask, .. } = output else { panic!("{output:?}") };
+            polls.responded(ask, full, Millis(2), &mut out);
         }
     }
     assert_eq!(widths[..3], [1, 1, 2]);
@@ -254,45 +269,45 @@ fn a_partition_that_keeps_having_jobs_is_asked_by_more_and_more() {
 fn a_notification_during_the_question_outlives_its_empty_answer() {
     let mut polls = scheduler(1);
     let (_, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(outputs(|out| polls.notified("t", &[], Millis(1), out)), []);
     let out = outputs(|out| {
-        polls.answered(ask, NO_JOBS, Millis(2), out);
+        polls.responded(ask, NO_JOBS, Millis(2), out);
     });
-    assert!(matches!(out[..], [Output::Ask { .. }]), "{out:?}");
+    assert!(matches!(out[..], [Output::Activate { .. }]), "{out:?}");
 }
 
 #[test]
 fn overload_fails_a_poll_that_does_not_wait_and_pauses_one_that_does() {
-    let exhausted = PartitionAnswer::Failed { exhausted: true };
+    let exhausted = PartitionResponse::Failed { exhausted: true };
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::Never, 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
     let end = outputs(|out| {
-        polls.answered(ask, exhausted, Millis(0), out);
+        polls.responded(ask, exhausted, Millis(0), out);
     });
     assert_eq!(end, [Output::Exhausted { poll: id }]);
 
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::For(Millis(150)), 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(
         outputs(|out| {
-            polls.answered(ask, exhausted, Millis(0), out);
+            polls.responded(ask, exhausted, Millis(0), out);
         }),
         []
     );
     assert_eq!(polls.next_deadline(), Some(Millis(100)));
-    let out = outputs(|out| polls.on_time(Millis(100), out));
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
+    let out = outputs(|out| polls.handle_timeout(Millis(100), out));
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(
         outputs(|out| {
-            polls.answered(ask, exhausted, Millis(101), out);
+            polls.responded(ask, exhausted, Millis(101), out);
         }),
         []
     );
     // Its time is up and the partition still overloaded: "no jobs" would be a guess.
-    let end = outputs(|out| polls.on_time(Millis(150), out));
+    let end = outputs(|out| polls.handle_timeout(Millis(150), out));
     assert_eq!(end, [Output::Exhausted { poll: id }]);
 }
 
@@ -302,9 +317,9 @@ fn where_the_jvm_gateway_is_the_measure_overload_fails_a_poll_that_waits() {
     let mut polls = LongPolls::new(settings);
     polls.set_partitions(partitions(1), Millis(0), &mut Vec::new());
     let (id, out) = arrive(&mut polls, 1, Wait::For(Millis(60_000)), 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
-    let exhausted = PartitionAnswer::Failed { exhausted: true };
-    let end = outputs(|out| _ = polls.answered(ask, exhausted, Millis(1), out));
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let exhausted = PartitionResponse::Failed { exhausted: true };
+    let end = outputs(|out| _ = polls.responded(ask, exhausted, Millis(1), out));
     assert_eq!(end, [Output::Exhausted { poll: id }]);
 }
 
@@ -312,10 +327,10 @@ fn where_the_jvm_gateway_is_the_measure_overload_fails_a_poll_that_waits() {
 fn a_failure_other_than_overload_is_not_told() {
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::Never, 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
-    let failed = PartitionAnswer::Failed { exhausted: false };
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let failed = PartitionResponse::Failed { exhausted: false };
     let end = outputs(|out| {
-        polls.answered(ask, failed, Millis(0), out);
+        polls.responded(ask, failed, Millis(0), out);
     });
     assert_eq!(end, [Output::Complete { poll: id }]);
 }
@@ -324,14 +339,14 @@ fn a_failure_other_than_overload_is_not_told() {
 fn late_jobs_go_to_a_poll_on_equal_terms_or_back() {
     let mut polls = scheduler(1);
     let (first, out) = arrive(&mut polls, 2, Wait::For(NEVER), 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
     let mut other = poll(1, Wait::For(NEVER));
     other.terms = 7;
     polls.arrive(other, Millis(1), &mut Vec::new()).unwrap();
     let (heir, _) = arrive(&mut polls, 1, Wait::For(NEVER), 1);
     polls.cancel(first, Millis(2), &mut Vec::new());
-    let jobs = PartitionAnswer::Jobs { count: 2, truncated: false };
-    let shares = polls.answered(ask, jobs, Millis(3), &mut Vec::new());
+    let jobs = PartitionResponse::Jobs { count: 2, truncated: false };
+    let shares = polls.responded(ask, jobs, Millis(3), &mut Vec::new());
     assert_eq!(shares, [Share { poll: heir, count: 1 }]);
 }
 
@@ -341,10 +356,10 @@ fn a_poll_whose_time_is_up_waits_a_moment_for_its_answer() {
     let (id, out) = arrive(&mut polls, 1, Wait::For(Millis(100)), 0);
     answer_all_empty(&mut polls, out, 0);
     let out = outputs(|out| polls.notified("t", &[], Millis(90), out));
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
-    assert_eq!(outputs(|out| polls.on_time(Millis(100), out)), []);
-    let jobs = PartitionAnswer::Jobs { count: 1, truncated: false };
-    let shares = polls.answered(ask, jobs, Millis(120), &mut Vec::new());
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    assert_eq!(outputs(|out| polls.handle_timeout(Millis(100), out)), []);
+    let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
+    let shares = polls.responded(ask, jobs, Millis(120), &mut Vec::new());
     assert_eq!(shares, [Share { poll: id, count: 1 }]);
     let end = outputs(|out| polls.taken(id, 1, 1, Millis(121), out));
     assert_eq!(end, [Output::Complete { poll: id }]);
@@ -354,12 +369,14 @@ fn a_poll_whose_time_is_up_waits_a_moment_for_its_answer() {
 fn truncated_answers_are_followed_up_at_the_same_partition() {
     let mut polls = scheduler(2);
     let (id, out) = arrive(&mut polls, 10, Wait::Never, 0);
-    let [Output::Ask { ask, partition, max_jobs: 10, .. }] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionAnswer::Jobs { count: 4, truncated: true };
-    polls.answered(ask, jobs, Millis(1), &mut Vec::new());
+    let [Output::Activate { activation: ask, partition, max_jobs: 10, .. }] = out[..] else {
+        panic!("{out:?}")
+    };
+    let jobs = PartitionResponse::Jobs { count: 4, truncated: true };
+    polls.responded(ask, jobs, Millis(1), &mut Vec::new());
     let out = outputs(|out| polls.taken(id, 4, 4, Millis(2), out));
     assert!(
-        matches!(out[..], [Output::Ask { partition: p, max_jobs: 6, .. }] if p == partition),
+        matches!(out[..], [Output::Activate { partition: p, max_jobs: 6, .. }] if p == partition),
         "it has more: {out:?}"
     );
 }
@@ -368,9 +385,11 @@ fn truncated_answers_are_followed_up_at_the_same_partition() {
 fn other_partitions_are_asked_for_what_the_first_did_not_have() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 10, Wait::Never, 0);
-    let [Output::Ask { ask, partition: PartitionId(1), .. }] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionAnswer::Jobs { count: 4, truncated: false };
-    polls.answered(ask, jobs, Millis(1), &mut Vec::new());
+    let [Output::Activate { activation: ask, partition: PartitionId(1), .. }] = out[..] else {
+        panic!("{out:?}")
+    };
+    let jobs = PartitionResponse::Jobs { count: 4, truncated: false };
+    polls.responded(ask, jobs, Millis(1), &mut Vec::new());
     let out = outputs(|out| polls.taken(id, 4, 4, Millis(2), out));
     assert_eq!(out.iter().map(asked_for).collect::<Vec<_>>(), [3, 3]);
 }
@@ -379,20 +398,24 @@ fn other_partitions_are_asked_for_what_the_first_did_not_have() {
 fn a_partition_that_gave_its_share_is_asked_for_what_others_did_not_have() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 6, Wait::Never, 0);
-    let [Output::Ask { ask: first, .. }] = out[..] else { panic!("{out:?}") };
-    let out = outputs(|out| _ = polls.answered(first, NO_JOBS, Millis(1), out));
-    let [Output::Ask { ask: second, .. }, Output::Ask { ask: third, .. }] = out[..] else {
+    let [Output::Activate { activation: first, .. }] = out[..] else { panic!("{out:?}") };
+    let out = outputs(|out| _ = polls.responded(first, NO_JOBS, Millis(1), out));
+    let [Output::Activate { activation: second, .. }, Output::Activate { activation: third, .. }] =
+        out[..]
+    else {
         panic!("{out:?}")
     };
-    let jobs = PartitionAnswer::Jobs { count: 3, truncated: false };
-    polls.answered(second, jobs, Millis(1), &mut Vec::new());
-    assert_eq!(outputs(|out| _ = polls.answered(third, NO_JOBS, Millis(1), out)), []);
+    let jobs = PartitionResponse::Jobs { count: 3, truncated: false };
+    polls.responded(second, jobs, Millis(1), &mut Vec::new());
+    assert_eq!(outputs(|out| _ = polls.responded(third, NO_JOBS, Millis(1), out)), []);
     let out = outputs(|out| polls.taken(id, 3, 3, Millis(2), out));
-    let [Output::Ask { ask, partition: PartitionId(2), max_jobs: 3, .. }] = out[..] else {
+    let [Output::Activate { activation: ask, partition: PartitionId(2), max_jobs: 3, .. }] =
+        out[..]
+    else {
         panic!("{out:?}")
     };
-    let jobs = PartitionAnswer::Jobs { count: 2, truncated: false };
-    polls.answered(ask, jobs, Millis(3), &mut Vec::new());
+    let jobs = PartitionResponse::Jobs { count: 2, truncated: false };
+    polls.responded(ask, jobs, Millis(3), &mut Vec::new());
     let end = outputs(|out| polls.taken(id, 2, 2, Millis(4), out));
     assert_eq!(end, [Output::Complete { poll: id }], "fewer than asked for: there are no more");
 }
@@ -401,33 +424,35 @@ fn a_partition_that_gave_its_share_is_asked_for_what_others_did_not_have() {
 fn nothing_more_is_asked_until_the_client_took_what_it_got() {
     let mut polls = scheduler(5);
     let (id, out) = arrive(&mut polls, 30, Wait::Never, 0);
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
-    let out = outputs(|out| _ = polls.answered(ask, NO_JOBS, Millis(1), out));
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let out = outputs(|out| _ = polls.responded(ask, NO_JOBS, Millis(1), out));
     assert_eq!(out.len(), 3, "the fan-out");
-    let [Output::Ask { ask, .. }, ..] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionAnswer::Jobs { count: 4, truncated: false };
-    assert_eq!(outputs(|out| _ = polls.answered(ask, jobs, Millis(1), out)), []);
+    let [Output::Activate { activation: ask, .. }, ..] = out[..] else { panic!("{out:?}") };
+    let jobs = PartitionResponse::Jobs { count: 4, truncated: false };
+    assert_eq!(outputs(|out| _ = polls.responded(ask, jobs, Millis(1), out)), []);
     let out = outputs(|out| polls.taken(id, 1, 4, Millis(2), out));
     // Three came back from the client: they may be asked for again, here or elsewhere.
-    assert!(matches!(out[..], [Output::Ask { max_jobs: 9, .. }]), "{out:?}");
+    assert!(matches!(out[..], [Output::Activate { max_jobs: 9, .. }]), "{out:?}");
 }
 
 #[test]
 fn a_slow_partition_holds_up_nobody_and_its_jobs_are_welcome() {
     let mut polls = scheduler(2);
     let (id, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    let [Output::Ask { ask: slow, partition: PartitionId(1), .. }] = out[..] else {
+    let [Output::Activate { activation: slow, partition: PartitionId(1), .. }] = out[..] else {
         panic!("{out:?}")
     };
     assert_eq!(polls.next_deadline(), Some(Millis(1_000)));
-    let out = outputs(|out| polls.on_time(Millis(1_000), out));
-    let [Output::Ask { ask, partition: PartitionId(2), max_jobs: 1, .. }] = out[..] else {
+    let out = outputs(|out| polls.handle_timeout(Millis(1_000), out));
+    let [Output::Activate { activation: ask, partition: PartitionId(2), max_jobs: 1, .. }] =
+        out[..]
+    else {
         panic!("{out:?}")
     };
-    assert_eq!(outputs(|out| _ = polls.answered(ask, NO_JOBS, Millis(1_010), out)), []);
+    assert_eq!(outputs(|out| _ = polls.responded(ask, NO_JOBS, Millis(1_010), out)), []);
     assert_eq!(polls.parked(), 1);
-    let jobs = PartitionAnswer::Jobs { count: 1, truncated: false };
-    let shares = polls.answered(slow, jobs, Millis(5_000), &mut Vec::new());
+    let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
+    let shares = polls.responded(slow, jobs, Millis(5_000), &mut Vec::new());
     assert_eq!(shares, [Share { poll: id, count: 1 }]);
     let end = outputs(|out| polls.taken(id, 1, 1, Millis(5_001), out));
     assert_eq!(end, [Output::Complete { poll: id }]);
@@ -437,20 +462,20 @@ fn a_slow_partition_holds_up_nobody_and_its_jobs_are_welcome() {
 fn late_jobs_beyond_what_the_poll_takes_go_to_the_next_one() {
     let mut polls = scheduler(2);
     let (first, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    let [Output::Ask { ask: slow, .. }] = out[..] else { panic!("{out:?}") };
-    let out = outputs(|out| polls.on_time(Millis(1_000), out));
-    let [Output::Ask { ask, .. }] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionAnswer::Jobs { count: 1, truncated: false };
-    let shares = polls.answered(ask, jobs, Millis(1_001), &mut Vec::new());
+    let [Output::Activate { activation: slow, .. }] = out[..] else { panic!("{out:?}") };
+    let out = outputs(|out| polls.handle_timeout(Millis(1_000), out));
+    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
+    let shares = polls.responded(ask, jobs, Millis(1_001), &mut Vec::new());
     assert_eq!(shares, [Share { poll: first, count: 1 }]);
     let mut other = Vec::new();
     let second = polls.arrive(poll(1, Wait::For(NEVER)), Millis(1_002), &mut other).unwrap();
     for output in other {
-        if let Output::Ask { ask, .. } = output {
-            polls.answered(ask, NO_JOBS, Millis(1_003), &mut Vec::new());
+        if let Output::Activate { activation: ask, .. } = output {
+            polls.responded(ask, NO_JOBS, Millis(1_003), &mut Vec::new());
         }
     }
-    let shares = polls.answered(slow, jobs, Millis(1_004), &mut Vec::new());
+    let shares = polls.responded(slow, jobs, Millis(1_004), &mut Vec::new());
     assert_eq!(shares, [Share { poll: second, count: 1 }], "the first has all it wanted");
 }
 
@@ -459,10 +484,10 @@ fn endless_truncation_without_jobs_comes_to_rest() {
     let mut polls = scheduler(1);
     let (_, mut out) = arrive(&mut polls, 10, Wait::For(NEVER), 0);
     let mut asked = 0;
-    while let Some(Output::Ask { ask, .. }) = out.pop() {
+    while let Some(Output::Activate { activation: ask, .. }) = out.pop() {
         asked += 1;
-        let answer = PartitionAnswer::Jobs { count: 0, truncated: true };
-        polls.answered(ask, answer, Millis(0), &mut out);
+        let answer = PartitionResponse::Jobs { count: 0, truncated: true };
+        polls.responded(ask, answer, Millis(0), &mut out);
         assert!(asked < 10);
     }
 }
@@ -473,7 +498,7 @@ fn a_partition_that_gets_a_leader_is_asked() {
     let (_, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
     assert_eq!(out, []);
     let out = outputs(|out| polls.set_partitions(partitions(1), Millis(5), out));
-    assert!(matches!(out[..], [Output::Ask { .. }]), "{out:?}");
+    assert!(matches!(out[..], [Output::Activate { .. }]), "{out:?}");
 }
 
 #[test]
@@ -481,10 +506,10 @@ fn jobs_found_without_notification_make_new_polls_ask_for_themselves() {
     let mut polls = scheduler(1);
     let (_, out) = arrive(&mut polls, 1, Wait::For(Millis(20_000)), 0);
     answer_all_empty(&mut polls, out, 0);
-    let out = outputs(|out| polls.on_time(Millis(10_000), out));
-    let [Output::Ask { ask, poll, .. }] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionAnswer::Jobs { count: 1, truncated: false };
-    polls.answered(ask, jobs, Millis(10_001), &mut Vec::new());
+    let out = outputs(|out| polls.handle_timeout(Millis(10_000), out));
+    let [Output::Activate { activation: ask, poll, .. }] = out[..] else { panic!("{out:?}") };
+    let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
+    polls.responded(ask, jobs, Millis(10_001), &mut Vec::new());
     polls.taken(poll, 1, 1, Millis(10_001), &mut Vec::new());
     let (_, out) = arrive(&mut polls, 1, Wait::For(Millis(20_000)), 10_002);
     assert_eq!(answer_all_empty(&mut polls, out, 10_002), 1);
@@ -501,7 +526,7 @@ fn queues_are_bounded_and_forgotten() {
     let full = polls.arrive(poll(1, Wait::Never), Millis(0), &mut Vec::new());
     assert_eq!(full, Err(TooManyPolls(3)));
     // The first has its question under way; the others wait for what it learns.
-    let ends = outputs(|out| polls.on_time(Millis(10), out));
+    let ends = outputs(|out| polls.handle_timeout(Millis(10), out));
     assert_eq!(ends.len(), 2, "{ends:?}");
     assert_eq!(polls.queues(), 1);
 
@@ -510,6 +535,6 @@ fn queues_are_bounded_and_forgotten() {
     answer_all_empty(&mut polls, out, 5);
     assert_eq!(polls.queues(), 1, "kept for what it knows");
     assert_eq!(polls.next_deadline(), Some(Millis(10_005)));
-    assert_eq!(outputs(|out| polls.on_time(Millis(10_005), out)), []);
+    assert_eq!(outputs(|out| polls.handle_timeout(Millis(10_005), out)), []);
     assert_eq!(polls.queues(), 0);
 }

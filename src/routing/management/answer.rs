@@ -26,7 +26,7 @@ impl std::fmt::Display for Target {
 
 /// What one target answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BrokerAnswer {
+pub enum BrokerResponse {
     /// It did it.
     Done,
     /// Its limits, as JSON.

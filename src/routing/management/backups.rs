@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{BrokerAnswer, ManagementError, Target};
+use super::{BrokerResponse, ManagementError, Target};
 use beegate_model::management::{Backup, BackupState, ManagementOutcome, PartitionBackup};
 use beegate_model::{BackupStatusCode, PartitionId};
 
@@ -10,12 +10,12 @@ use beegate_model::{BackupStatusCode, PartitionId};
 /// checkpoint before it was asked, because of another's, tells that it did not.
 pub(super) fn taken(
     requested: i64,
-    answers: &[(Target, BrokerAnswer)],
+    answers: &[(Target, BrokerResponse)],
 ) -> Result<ManagementOutcome, ManagementError> {
     let mut any_created = false;
     let mut newest = i64::MIN;
     for (_, answer) in answers {
-        let BrokerAnswer::Checkpoint { created, id } = answer else { continue };
+        let BrokerResponse::Checkpoint { created, id } = answer else { continue };
         any_created |= created;
         newest = newest.max(*id);
     }
@@ -28,7 +28,7 @@ pub(super) fn taken(
 /// One backup; it must exist on some partition.
 pub(super) fn status(
     id: i64,
-    answers: Vec<(Target, BrokerAnswer)>,
+    answers: Vec<(Target, BrokerResponse)>,
 ) -> Result<ManagementOutcome, ManagementError> {
     let details = known(answers).map(|(_, detail)| detail).collect();
     let backup = whole(id, details);
@@ -39,7 +39,7 @@ pub(super) fn status(
 }
 
 /// All backups, by id; a partition that does not name one does not have it.
-pub(super) fn list(answers: Vec<(Target, BrokerAnswer)>) -> ManagementOutcome {
+pub(super) fn list(answers: Vec<(Target, BrokerResponse)>) -> ManagementOutcome {
     let asked: Vec<PartitionId> = answers
         .iter()
         .filter_map(|(target, _)| match target {
@@ -65,9 +65,9 @@ pub(super) fn list(answers: Vec<(Target, BrokerAnswer)>) -> ManagementOutcome {
     ManagementOutcome::Backups(backups.collect())
 }
 
-fn known(answers: Vec<(Target, BrokerAnswer)>) -> impl Iterator<Item = (i64, PartitionBackup)> {
+fn known(answers: Vec<(Target, BrokerResponse)>) -> impl Iterator<Item = (i64, PartitionBackup)> {
     answers.into_iter().flat_map(|(_, answer)| match answer {
-        BrokerAnswer::Backups(backups) => backups,
+        BrokerResponse::Backups(backups) => backups,
         _ => Vec::new(),
     })
 }

@@ -12,7 +12,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-pub use answer::{BrokerAnswer, Target};
+pub use answer::{BrokerResponse, Target};
 pub use error::{ManagementError, Refusal};
 
 use beegate_model::management::{ConfigurationRequest, ManagementOperation, ManagementOutcome};
@@ -105,7 +105,7 @@ pub fn locate(target: &Target, view: &ClusterView) -> Result<Destination, Manage
 /// Whether the target is asked again after this failure, because it provably did nothing and may
 /// be elsewhere soon. The JVM gateway asks again for backups only (command-api §3.6).
 #[must_use]
-pub fn again(operation: &ManagementOperation, failure: &ManagementError) -> bool {
+pub fn should_retry(operation: &ManagementOperation, failure: &ManagementError) -> bool {
     let mismatch = ErrorCode::PartitionLeaderMismatch;
     let repeats = matches!(
         operation,
@@ -130,7 +130,7 @@ pub fn again(operation: &ManagementOperation, failure: &ManagementError) -> bool
 /// The first failure, or what is wrong with the answers as a whole.
 pub fn fold(
     operation: &ManagementOperation,
-    answers: Vec<(Target, Result<BrokerAnswer, ManagementError>)>,
+    answers: Vec<(Target, Result<BrokerResponse, ManagementError>)>,
 ) -> Result<ManagementOutcome, ManagementError> {
     let mut confirmed = Vec::with_capacity(answers.len());
     for (target, answer) in answers {
@@ -143,7 +143,7 @@ pub fn fold(
         ManagementOperation::FlowControl => Ok(flow_control(confirmed)),
         ManagementOperation::Configuration(_) => {
             let outcome = confirmed.into_iter().find_map(|(_, answer)| match answer {
-                BrokerAnswer::Outcome(outcome) => Some(*outcome),
+                BrokerResponse::Outcome(outcome) => Some(*outcome),
                 _ => None,
             });
             outcome.ok_or_else(|| ManagementError::Unreadable("nothing was answered".to_owned()))
@@ -156,9 +156,9 @@ pub fn fold(
     }
 }
 
-fn flow_control(answers: Vec<(Target, BrokerAnswer)>) -> ManagementOutcome {
+fn flow_control(answers: Vec<(Target, BrokerResponse)>) -> ManagementOutcome {
     let limits = answers.into_iter().filter_map(|(target, answer)| match (target, answer) {
-        (Target::Leader(partition), BrokerAnswer::FlowControl(json)) => Some((partition, json)),
+        (Target::Leader(partition), BrokerResponse::FlowControl(json)) => Some((partition, json)),
         _ => None,
     });
     ManagementOutcome::FlowControl(limits.collect::<BTreeMap<_, _>>())

@@ -169,15 +169,15 @@ fn only_backups_are_asked_for_again_and_only_of_who_did_nothing() {
         ManagementError::Unreachable(String::new()),
         mismatch.clone(),
     ] {
-        assert!(again(&list, &nothing_done), "{nothing_done:?}");
-        assert!(!again(&PAUSE, &nothing_done), "{nothing_done:?}");
+        assert!(should_retry(&list, &nothing_done), "{nothing_done:?}");
+        assert!(!should_retry(&PAUSE, &nothing_done), "{nothing_done:?}");
     }
     for final_one in [
         ManagementError::Timeout(String::new()),
         ManagementError::Failed(String::new()),
         ManagementError::Broker { code: ErrorCode::ResourceExhausted, message: String::new() },
     ] {
-        assert!(!again(&list, &final_one), "{final_one:?}");
+        assert!(!should_retry(&list, &final_one), "{final_one:?}");
     }
 }
 
@@ -185,12 +185,12 @@ fn only_backups_are_asked_for_again_and_only_of_who_did_nothing() {
 fn one_failure_is_the_result_of_all() {
     let failure = ManagementError::Unreachable("broker 2".to_owned());
     let answers = vec![
-        (replica(1, 0), Ok(BrokerAnswer::Done)),
+        (replica(1, 0), Ok(BrokerResponse::Done)),
         (replica(1, 2), Err(failure.clone())),
         (replica(2, 0), Err(ManagementError::Timeout("later".to_owned()))),
     ];
     assert_eq!(fold(&PAUSE, answers), Err(failure));
-    let done = vec![(replica(1, 0), Ok(BrokerAnswer::Done))];
+    let done = vec![(replica(1, 0), Ok(BrokerResponse::Done))];
     assert_eq!(fold(&PAUSE, done), Ok(ManagementOutcome::Done));
 }
 
@@ -199,11 +199,11 @@ fn configurations_and_limits_are_passed_on() {
     let query = ManagementOperation::Configuration(ConfigurationRequest::Query);
     let configuration = ManagementOutcome::Configuration(ClusterConfiguration::default());
     let coordinator = Target::Coordinator(MemberId::new("0"));
-    let answers = vec![(coordinator, Ok(BrokerAnswer::Outcome(Box::new(configuration.clone()))))];
+    let answers = vec![(coordinator, Ok(BrokerResponse::Outcome(Box::new(configuration.clone()))))];
     assert_eq!(fold(&query, answers), Ok(configuration));
     assert!(matches!(fold(&query, Vec::new()), Err(ManagementError::Unreadable(_))));
 
-    let limits = |json: &str| Ok(BrokerAnswer::FlowControl(json.to_owned()));
+    let limits = |json: &str| Ok(BrokerResponse::FlowControl(json.to_owned()));
     let answers = vec![(leader(2), limits("2")), (leader(1), limits("1"))];
     let by_partition = [(PartitionId(1), "1".to_owned()), (PartitionId(2), "2".to_owned())];
     let expected = ManagementOutcome::FlowControl(by_partition.into());
@@ -214,7 +214,7 @@ fn configurations_and_limits_are_passed_on() {
 fn a_backup_is_taken_when_one_partition_began_it_and_none_has_a_newer() {
     let take = |answers: &[(bool, i64)]| {
         let answer = |(n, &(created, id)): (usize, &(bool, i64))| {
-            (leader(n as u16 + 1), Ok(BrokerAnswer::Checkpoint { created, id }))
+            (leader(n as u16 + 1), Ok(BrokerResponse::Checkpoint { created, id }))
         };
         let answers = answers.iter().enumerate().map(answer).collect();
         fold(&ManagementOperation::TakeBackup(5), answers)
@@ -247,7 +247,7 @@ fn the_state_of_a_backup_is_that_of_its_worst_partition() {
     let state = |states: &[BackupStatusCode]| {
         let answer = |(n, state): (usize, &BackupStatusCode)| {
             let partition = n as u16 + 1;
-            (leader(partition), Ok(BrokerAnswer::Backups(vec![(5, on(partition, *state))])))
+            (leader(partition), Ok(BrokerResponse::Backups(vec![(5, on(partition, *state))])))
         };
         let answers = states.iter().enumerate().map(answer).collect();
         match fold(&ManagementOperation::BackupStatus(5), answers) {
@@ -270,8 +270,8 @@ fn the_state_of_a_backup_is_that_of_its_worst_partition() {
 fn backups_are_listed_with_the_best_of_each_partition() {
     use BackupStatusCode::{Completed, Failed};
     let answers = vec![
-        (leader(1), Ok(BrokerAnswer::Backups(vec![(7, on(1, Completed)), (5, on(1, Failed))]))),
-        (leader(2), Ok(BrokerAnswer::Backups(vec![(7, on(2, Failed)), (7, on(2, Completed))]))),
+        (leader(1), Ok(BrokerResponse::Backups(vec![(7, on(1, Completed)), (5, on(1, Failed))]))),
+        (leader(2), Ok(BrokerResponse::Backups(vec![(7, on(2, Failed)), (7, on(2, Completed))]))),
     ];
     let Ok(ManagementOutcome::Backups(backups)) = fold(&ManagementOperation::ListBackups, answers)
     else {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use super::bucket::Bucket;
-use super::{Measure, Source, Terms};
+use super::{Measure, QuotaLimits, Source};
 
 /// What somebody wants to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum Use {
 
 /// Why it would be too much.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Over {
+pub struct Exceeded {
     /// What is exceeded.
     pub measure: Measure,
     /// What it is limited to.
@@ -47,9 +47,9 @@ pub struct Account {
 
 /// An account in numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Figures {
+pub struct AccountStats {
     /// What it may use.
-    pub terms: Terms,
+    pub terms: QuotaLimits,
     /// Open calls.
     pub open_calls: u32,
     /// Open job streams.
@@ -63,7 +63,7 @@ pub struct Figures {
 }
 
 impl Account {
-    pub(super) fn new(source: Source, name: &str, terms: &Terms) -> Arc<Self> {
+    pub(super) fn new(source: Source, name: &str, terms: &QuotaLimits) -> Arc<Self> {
         let account = Self {
             source,
             name: name.into(),
@@ -100,7 +100,7 @@ impl Account {
         self.source == source && &*self.name == name
     }
 
-    pub(super) fn set_terms(&self, terms: &Terms) {
+    pub(super) fn set_terms(&self, terms: &QuotaLimits) {
         let (rate, burst) =
             (self.rate.swap(terms.rate, Relaxed), self.burst.swap(terms.burst, Relaxed));
         if (rate, burst) != (terms.rate, terms.burst) {
@@ -110,8 +110,8 @@ impl Account {
         self.streams.store(terms.streams, Relaxed);
     }
 
-    fn terms(&self) -> Terms {
-        Terms {
+    fn terms(&self) -> QuotaLimits {
+        QuotaLimits {
             rate: self.rate.load(Relaxed),
             burst: self.burst.load(Relaxed),
             concurrency: self.concurrency.load(Relaxed),
@@ -123,7 +123,7 @@ impl Account {
     ///
     /// # Errors
     /// What would be too much; it is counted, and nothing is used up.
-    pub fn enter(self: &Arc<Self>, what: Use, now: Duration) -> Result<Entered, Over> {
+    pub fn enter(self: &Arc<Self>, what: Use, now: Duration) -> Result<Entered, Exceeded> {
         let terms = self.terms();
         let (limit, measure) = match what {
             Use::Call => (terms.concurrency, Measure::Concurrency),
@@ -131,13 +131,13 @@ impl Account {
         };
         let fits = |open: u32| (limit == 0 || open < limit).then(|| open.saturating_add(1));
         if self.open(what).fetch_update(Relaxed, Relaxed, fits).is_err() {
-            return Err(self.over(Over { measure, limit, wait: None }));
+            return Err(self.over(Exceeded { measure, limit, wait: None }));
         }
         let entered = Entered { account: Arc::clone(self), what };
         if terms.rate > 0
             && let Err(wait) = self.bucket.take(&terms, now)
         {
-            let over = Over { measure: Measure::Rate, limit: terms.rate, wait: Some(wait) };
+            let over = Exceeded { measure: Measure::Rate, limit: terms.rate, wait: Some(wait) };
             return Err(self.over(over));
         }
         self.admitted.fetch_add(1, Relaxed);
@@ -159,8 +159,8 @@ impl Account {
 
     /// The numbers now.
     #[must_use]
-    pub fn figures(&self) -> Figures {
-        Figures {
+    pub fn stats(&self) -> AccountStats {
+        AccountStats {
             terms: self.terms(),
             open_calls: self.open_calls.load(Relaxed),
             open_streams: self.open_streams.load(Relaxed),
@@ -185,7 +185,7 @@ impl Account {
         }
     }
 
-    fn over(&self, over: Over) -> Over {
+    fn over(&self, over: Exceeded) -> Exceeded {
         if let Some(count) = self.refused.get(over.measure as usize) {
             count.fetch_add(1, Relaxed);
         }

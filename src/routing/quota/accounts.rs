@@ -1,14 +1,14 @@
-//! Accounts by name. Clients choose names, so there are at most [`MOST`]; who comes when there are as
+//! Accounts by name. Clients choose names, so there are at most [`ACCOUNTS_MAX`]; who comes when there are as
 //! many shares one account with all others of that kind.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Account, Source, Terms};
+use super::{Account, QuotaLimits, Source};
 
 /// Most accounts, beside those that the configuration names.
-pub const MOST: usize = 10_000;
+pub const ACCOUNTS_MAX: usize = 10_000;
 /// Name of the account of all who have none of their own.
 pub const OTHER: &str = "other";
 /// How often a full table is searched for accounts that nobody needs any more.
@@ -17,9 +17,9 @@ const SWEEP: Duration = Duration::from_secs(1);
 /// See the module.
 #[derive(Debug)]
 pub struct Accounts {
-    terms: Terms,
+    limits: QuotaLimits,
     /// Terms of those who have other ones.
-    named: BTreeMap<Box<str>, Terms>,
+    named: BTreeMap<Box<str>, QuotaLimits>,
     by_source: BTreeMap<Source, BTreeMap<Box<str>, Arc<Account>>>,
     count: usize,
     other: Arc<Account>,
@@ -31,9 +31,9 @@ impl Accounts {
     /// None yet, of at most `most`.
     #[must_use]
     pub fn new(most: usize) -> Self {
-        let terms = Terms::default();
+        let terms = QuotaLimits::default();
         Self {
-            terms,
+            limits: terms,
             named: BTreeMap::new(),
             by_source: BTreeMap::new(),
             count: 0,
@@ -44,8 +44,8 @@ impl Accounts {
     }
 
     /// Puts other terms in force, for all accounts: `named` for these names, `terms` for others.
-    pub fn set_terms(&mut self, terms: Terms, named: Vec<(String, Terms)>) {
-        self.terms = terms;
+    pub fn set_limits(&mut self, terms: QuotaLimits, named: Vec<(String, QuotaLimits)>) {
+        self.limits = terms;
         self.named = named.into_iter().map(|(name, terms)| (name.into(), terms)).collect();
         for account in self.by_source.values().flat_map(BTreeMap::values) {
             account.set_terms(self.terms_of(account.name()));
@@ -56,7 +56,7 @@ impl Accounts {
     /// Whether anything is limited for anybody.
     #[must_use]
     pub fn limits_anything(&self) -> bool {
-        !self.terms.is_off() || self.named.values().any(|terms| !terms.is_off())
+        !self.limits.is_off() || self.named.values().any(|terms| !terms.is_off())
     }
 
     /// The account of this name.
@@ -84,8 +84,8 @@ impl Accounts {
 
     /// What holds for names without terms of their own.
     #[must_use]
-    pub fn terms(&self) -> Terms {
-        self.terms
+    pub fn limits(&self) -> QuotaLimits {
+        self.limits
     }
 
     /// All of them, and that of all others.
@@ -93,8 +93,8 @@ impl Accounts {
         self.by_source.values().flat_map(BTreeMap::values).chain([&self.other])
     }
 
-    fn terms_of(&self, name: &str) -> &Terms {
-        self.named.get(name).unwrap_or(&self.terms)
+    fn terms_of(&self, name: &str) -> &QuotaLimits {
+        self.named.get(name).unwrap_or(&self.limits)
     }
 
     /// Forgets those that nobody needs. Not often: whoever invents names must not cause a search each

@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::Terms;
+use super::QuotaLimits;
 
 /// See the module. Times are since any fixed moment.
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ fn nanos(time: Duration) -> u64 {
 }
 
 /// Nanoseconds that one call costs, and calls that fit into the bucket.
-fn shape(terms: &Terms) -> (u64, u64) {
+fn shape(terms: &QuotaLimits) -> (u64, u64) {
     // Rounded up: never more than the rate.
     let cost = 1_000_000_000_u64.div_ceil(u64::from(terms.rate.max(1)));
     let burst = if terms.burst == 0 { terms.rate } else { terms.burst };
@@ -30,7 +30,7 @@ impl Bucket {
     ///
     /// # Errors
     /// How long it takes until there is one; nothing was taken.
-    pub(super) fn take(&self, terms: &Terms, now: Duration) -> Result<(), Duration> {
+    pub(super) fn take(&self, terms: &QuotaLimits, now: Duration) -> Result<(), Duration> {
         let (cost, burst) = shape(terms);
         let now = nanos(now);
         let mut wait = 0;
@@ -46,7 +46,7 @@ impl Bucket {
     }
 
     /// Puts a call back that was taken in vain.
-    pub(super) fn put_back(&self, terms: &Terms) {
+    pub(super) fn put_back(&self, terms: &QuotaLimits) {
         let (cost, _) = shape(terms);
         let back = |full_at: u64| Some(full_at.saturating_sub(cost));
         let _always = self.full_at.fetch_update(Relaxed, Relaxed, back);

@@ -13,12 +13,12 @@ mod account;
 mod accounts;
 mod bucket;
 
-pub use account::{Account, Entered, Figures, Over, Use};
-pub use accounts::{Accounts, MOST, OTHER};
+pub use account::{Account, AccountStats, Entered, Exceeded, Use};
+pub use accounts::{ACCOUNTS_MAX, Accounts, OTHER};
 
 /// What one name may use. 0 is no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Terms {
+pub struct QuotaLimits {
     /// Calls per second.
     pub rate: u32,
     /// Calls at once, after a pause; 0 for as many as the rate gives in a second.
@@ -29,7 +29,7 @@ pub struct Terms {
     pub streams: u32,
 }
 
-impl Terms {
+impl QuotaLimits {
     /// Whether nothing is limited.
     #[must_use]
     pub fn is_off(&self) -> bool {
@@ -37,7 +37,7 @@ impl Terms {
     }
 }
 
-/// What of the [`Terms`] is exceeded.
+/// What of the [`QuotaLimits`] is exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Measure {
     /// Calls per second.

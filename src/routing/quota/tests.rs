@@ -8,18 +8,18 @@ use super::*;
 
 const NOW: Duration = Duration::from_secs(5);
 
-fn terms(rate: u32, burst: u32, concurrency: u32, streams: u32) -> Terms {
-    Terms { rate, burst, concurrency, streams }
+fn terms(rate: u32, burst: u32, concurrency: u32, streams: u32) -> QuotaLimits {
+    QuotaLimits { rate, burst, concurrency, streams }
 }
 
-fn accounts(terms: Terms) -> Accounts {
-    let mut accounts = Accounts::new(MOST);
-    accounts.set_terms(terms, Vec::new());
+fn accounts(terms: QuotaLimits) -> Accounts {
+    let mut accounts = Accounts::new(ACCOUNTS_MAX);
+    accounts.set_limits(terms, Vec::new());
     accounts
 }
 
 /// The measure that refuses it.
-fn refused(entered: Result<Entered, Over>) -> Measure {
+fn refused(entered: Result<Entered, Exceeded>) -> Measure {
     entered.expect_err("over the quota").measure
 }
 
@@ -85,7 +85,7 @@ proptest! {
         const FEW: usize = 20;
         let mut accounts = Accounts::new(FEW);
         let special = terms(0, 0, 9, 0);
-        accounts.set_terms(terms(1, 1, 0, 0), vec![("zz".to_owned(), special)]);
+        accounts.set_limits(terms(1, 1, 0, 0), vec![("zz".to_owned(), special)]);
         let (mut now, mut held) = (NOW, Vec::new());
         for (source, name, keep, pause) in names {
             now += Duration::from_millis(pause);
@@ -93,7 +93,7 @@ proptest! {
             let account = accounts.of(source, &name, now);
             let shared = account.source() == Source::Shared;
             prop_assert!(shared || account.belongs_to(source, &name));
-            prop_assert_eq!(account.figures().terms == special, name == "zz");
+            prop_assert_eq!(account.stats().terms == special, name == "zz");
             prop_assert!(accounts.count() <= FEW + 3, "three kinds of the one that is named");
             prop_assert_eq!(accounts.iter().count(), accounts.count() + 1);
             if keep {
@@ -115,13 +115,13 @@ fn open_calls_and_streams_are_counted_until_they_end() {
     let first = account.enter(Use::Call, NOW).expect("room");
     let _second = account.enter(Use::Call, NOW).expect("room");
     let over = account.enter(Use::Call, NOW).expect_err("over");
-    assert_eq!(over, Over { measure: Measure::Concurrency, limit: 2, wait: None });
+    assert_eq!(over, Exceeded { measure: Measure::Concurrency, limit: 2, wait: None });
     let stream = account.enter(Use::Stream, NOW).expect("streams are no calls");
     assert_eq!(refused(account.enter(Use::Stream, NOW)), Measure::Streams);
     drop((first, stream));
     let _third = account.enter(Use::Call, NOW).expect("room again");
     let _stream = account.enter(Use::Stream, NOW).expect("room again");
-    let figures = account.figures();
+    let figures = account.stats();
     assert_eq!((figures.open_calls, figures.open_streams), (2, 1));
     assert_eq!((figures.admitted, figures.over), (5, [0, 1, 1]));
 }
@@ -134,10 +134,10 @@ fn what_is_refused_or_undone_uses_nothing_up() {
     assert_eq!(refused(account.enter(Use::Call, NOW)), Measure::Concurrency);
     drop(held);
     assert_eq!(refused(account.enter(Use::Call, NOW)), Measure::Rate);
-    assert_eq!(account.figures().open_calls, 0, "what the rate refuses is not open");
+    assert_eq!(account.stats().open_calls, 0, "what the rate refuses is not open");
     let second = Duration::from_secs(1);
     assert!(account.enter(Use::Call, NOW + second).is_ok());
-    assert_eq!(account.figures().admitted, 2);
+    assert_eq!(account.stats().admitted, 2);
 }
 
 #[test]
@@ -145,18 +145,18 @@ fn terms_change_for_accounts_that_exist() {
     let mut accounts = accounts(terms(1, 10, 0, 0));
     let account = accounts.of(Source::Token, "a", NOW);
     (0..10).for_each(|_| drop(account.enter(Use::Call, NOW).expect("within the burst")));
-    accounts.set_terms(terms(1, 10, 7, 7), Vec::new());
+    accounts.set_limits(terms(1, 10, 7, 7), Vec::new());
     assert!(account.enter(Use::Call, NOW).is_err(), "nothing that concerns the rate changed");
     // Ten seconds' worth were taken, but other terms begin with a full bucket.
-    accounts.set_terms(terms(100, 1, 0, 0), Vec::new());
+    accounts.set_limits(terms(100, 1, 0, 0), Vec::new());
     assert!(account.enter(Use::Call, NOW).is_ok());
     assert!(account.enter(Use::Call, NOW).is_err());
     assert!(account.enter(Use::Call, NOW + Duration::from_millis(11)).is_ok());
-    accounts.set_terms(Terms::default(), vec![("a".to_owned(), terms(0, 0, 1, 0))]);
+    accounts.set_limits(QuotaLimits::default(), vec![("a".to_owned(), terms(0, 0, 1, 0))]);
     assert!(accounts.limits_anything());
     let _held = account.enter(Use::Call, NOW).expect("room");
     assert_eq!(refused(account.enter(Use::Call, NOW)), Measure::Concurrency);
-    accounts.set_terms(Terms::default(), Vec::new());
+    accounts.set_limits(QuotaLimits::default(), Vec::new());
     assert!(!accounts.limits_anything());
     assert!(account.enter(Use::Call, NOW).is_ok());
 }
@@ -164,7 +164,7 @@ fn terms_change_for_accounts_that_exist() {
 #[test]
 fn who_comes_too_late_shares_an_account_until_there_is_room() {
     let mut accounts = Accounts::new(2);
-    accounts.set_terms(terms(1, 1, 0, 0), vec![("vip".to_owned(), terms(9, 9, 0, 0))]);
+    accounts.set_limits(terms(1, 1, 0, 0), vec![("vip".to_owned(), terms(9, 9, 0, 0))]);
     let kept = accounts.of(Source::Address, "1", NOW);
     drop(accounts.of(Source::Address, "2", NOW).enter(Use::Call, NOW));
     let third = accounts.of(Source::Address, "3", NOW);

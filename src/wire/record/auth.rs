@@ -63,7 +63,7 @@ impl AuthInfo {
     /// The gateway's own.
     #[must_use]
     pub fn own() -> Authorization {
-        Self::anonymous().with_older(Self::unknown())
+        Self::anonymous().with_legacy(Self::unknown())
     }
 
     /// Authorization of a command that another gateway passes on, as brokers from 8.8 on read it.
@@ -190,7 +190,7 @@ mod tests {
         use serde_json::json;
 
         let claims = |authorization: &Authorization| {
-            let newer = AuthInfo::parse(authorization.fitting(Release::V8_8)).unwrap();
+            let newer = AuthInfo::parse(authorization.for_release(Release::V8_8)).unwrap();
             serde_json::from_slice::<serde_json::Value>(&newer.claims().unwrap()).unwrap()
         };
         let told = |more: serde_json::Value| {
@@ -222,11 +222,11 @@ mod tests {
         ] {
             let authorization = AuthInfo::of(&subject, &["a"]);
             assert_eq!(claims(&authorization), told(expected));
-            assert_eq!(authorization.fitting(Release::V8_7), &AuthInfo::for_tenants(&["a"]));
+            assert_eq!(authorization.for_release(Release::V8_7), &AuthInfo::for_tenants(&["a"]));
         }
         let sent = AuthInfo::of(&Subject::user("demo"), &["a", "b"]);
-        assert_eq!(AuthInfo::relayed(sent.fitting(Release::NEWEST).clone()), sent);
-        assert_eq!(AuthInfo::own().fitting(Release::V8_6), &AuthInfo::unknown());
+        assert_eq!(AuthInfo::relayed(sent.for_release(Release::NEWEST).clone()), sent);
+        assert_eq!(AuthInfo::own().for_release(Release::V8_6), &AuthInfo::unknown());
         assert_eq!(claims(&AuthInfo::own())["authorized_anonymous_user"], true);
     }
 

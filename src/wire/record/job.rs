@@ -85,7 +85,7 @@ impl JobStreamMetadata {
     ///
     /// # Errors
     /// The authorization holds no claims.
-    pub fn fitting(
+    pub fn for_release(
         self,
         authorization: &Authorization,
         release: Release,
@@ -94,7 +94,7 @@ impl JobStreamMetadata {
             return Ok(self.to_bytes());
         }
         let Self { worker, timeout, variables, tenant_ids } = self;
-        let claims = AuthInfo::parse(authorization.fitting(release))?.claims()?;
+        let claims = AuthInfo::parse(authorization.for_release(release))?.claims()?;
         let unreadable = |_| DecodeError::Invalid { offset: 0, what: "claims are no JSON" };
         let claims = std::str::from_utf8(&claims).map_err(|_| unreadable(()))?;
         let claims = document_from_json(claims, JsonDialect::Strict).map_err(|_| unreadable(()))?;

@@ -76,7 +76,7 @@ async fn respond(
     if let Some(takes) = endpoint.takes(method)
         && !media_type.is_some_and(|given| endpoint.accepts(given))
     {
-        return Err(Refused::Miss(Miss::MediaType { takes }));
+        return Err(Refused::Miss(Miss::MediaType { consumes: takes }));
     }
     let body = body(payload).await?;
     let Asked { operation, shown_as } = endpoint.asked(method, request.query_string(), &body)?;

@@ -5,8 +5,8 @@ use super::{read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
-use beegate_journal::{About, about};
 use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::record::{
     ConditionalEvaluationRecord, DecisionEvaluationRecord, EvaluatedDecision, EvaluatedInput,
     EvaluatedOutput, MatchedRule,

@@ -6,8 +6,8 @@ use super::{DEPLOYMENT, keyed, read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
-use beegate_journal::{About, about};
 use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Reply};
+use beegate_request_log::{About, about};
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
     FormMetadata, ProcessMetadata, ResourceDeletionRecord,

@@ -146,7 +146,7 @@ fn recorded_requests_are_reproduced() {
             assert_eq!(command.value, value, "{name}: value");
         }
         assert_eq!(
-            command.authorization.fitting(Release::V8_6),
+            command.authorization.for_release(Release::V8_6),
             authorization,
             "{name}: authorization"
         );

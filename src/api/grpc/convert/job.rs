@@ -33,7 +33,7 @@ pub fn activate(
         max_jobs: request.max_jobs_to_activate,
         fetch_variables: request.fetch_variable,
         request_timeout_ms: request.request_timeout,
-        authorization: caller.authorization_of_jobs(),
+        authorization: caller.job_authorization(),
         max_response_bytes: Some(max_message_size),
     })
 }
@@ -49,7 +49,7 @@ fn tenants(
     // Exactly as 8.6 nothing is newer.
     match filter {
         pb::TenantFilter::Assigned if !newer.is_empty() => Ok(Vec::new()),
-        _ => caller.tenants_of_jobs(rpc, given),
+        _ => caller.job_tenants(rpc, given),
     }
 }
 

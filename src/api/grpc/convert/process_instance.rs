@@ -7,8 +7,8 @@ use super::{keyed, read, unkeyed};
 use crate::call::Caller;
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
-use beegate_journal::{About, about};
 use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::record::{
     ActivateInstruction, CreatedNames, MappingInstruction, ProcessInstanceCreationRecord,
     ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,

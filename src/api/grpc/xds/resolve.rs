@@ -142,7 +142,7 @@ mod tests {
 
     fn view(listeners: &[&str]) -> Arc<FleetView> {
         let member = |(place, grpc): (usize, &&str)| FleetMember {
-            told: Announcement {
+            announcement: Announcement {
                 member_id: place.to_string(),
                 grpc: (*grpc).to_owned(),
                 ..Announcement::default()
@@ -150,8 +150,8 @@ mod tests {
             gossip_id: MemberId::new(place.to_string()),
             own: place == 0,
             suspect: false,
-            proven: true,
-            heard: Millis(0),
+            authenticated: true,
+            updated_at: Millis(0),
         };
         let members = listeners.iter().enumerate().map(member).collect();
         Arc::new(FleetView { members, ..FleetView::default() })

@@ -114,7 +114,7 @@ impl server::AggregatedDiscoveryService for Xds {
         request: Request<Streaming<DiscoveryRequest>>,
     ) -> Result<Response<Self::StreamAggregatedResourcesStream>, Status> {
         let place = Arc::clone(&self.0.places).try_acquire_owned().map_err(|_| self.full())?;
-        let gateway = self.0.views.borrow().own().map(|own| own.told.member_id.clone());
+        let gateway = self.0.views.borrow().own().map(|own| own.announcement.member_id.clone());
         let (fleet, gateway) = (self.0.fleet.clone(), gateway.unwrap_or_default());
         let conversation = Conversation {
             inner: Arc::clone(&self.0),

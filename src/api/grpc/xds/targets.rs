@@ -38,9 +38,9 @@ pub fn wanted(view: &FleetView, internal: bool) -> Vec<Target> {
 
 impl Target {
     fn of(member: &FleetMember) -> Option<Self> {
-        let (host, port) = member.told.grpc.rsplit_once(':')?;
+        let (host, port) = member.announcement.grpc.rsplit_once(':')?;
         let host = host.trim_matches(['[', ']']).to_owned();
-        Some(Self { host, port: port.parse().ok()?, rack: member.told.rack.clone() })
+        Some(Self { host, port: port.parse().ok()?, rack: member.announcement.rack.clone() })
     }
 }
 
@@ -86,7 +86,14 @@ mod tests {
             ..Announcement::default()
         };
         let (gossip_id, heard) = (MemberId::new(grpc), Millis(0));
-        FleetMember { told, gossip_id, own, suspect, proven: true, heard }
+        FleetMember {
+            announcement: told,
+            gossip_id,
+            own,
+            suspect,
+            authenticated: true,
+            updated_at: heard,
+        }
     }
 
     fn hosts(members: Vec<FleetMember>, internal: bool) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::super::json::{FromJson, Object, Unreadable, members};
+use super::super::json::{FromJson, Object, Unreadable, for_each_field};
 use super::super::problem::{Problem, Violations};
 use beegate_model::Millis;
 
@@ -34,7 +34,7 @@ pub(super) struct Given {
 impl<'a> FromJson<'a> for Given {
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
         let mut given = Self::default();
-        members(text.as_bytes(), |name, value| {
+        for_each_field(text.as_bytes(), |name, value| {
             match name {
                 "contentType" => given.metadata.content_type = FromJson::from_json(value)?,
                 "fileName" => given.metadata.file_name = FromJson::from_json(value)?,
@@ -98,13 +98,13 @@ impl Metadata {
     /// Writes the members, `size` among them.
     pub(super) fn write(&self, o: &mut Object<'_>, size: u64) {
         if let Some(text) = &self.content_type {
-            o.text("contentType", text);
+            o.string("contentType", text);
         }
         if let Some(text) = &self.file_name {
-            o.text("fileName", text);
+            o.string("fileName", text);
         }
         if let Some(expiry) = &self.expires_at {
-            o.text("expiresAt", &expiry.text);
+            o.string("expiresAt", &expiry.text);
         }
         o.int("size", i64::try_from(size).unwrap_or(i64::MAX));
         for (name, value) in &self.more {

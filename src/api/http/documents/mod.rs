@@ -205,7 +205,7 @@ impl Call<'_> {
             o.array("failedDocuments", |items| {
                 failed.iter().try_for_each(|(name, problem)| {
                     items.object(|o| {
-                        o.text("fileName", name);
+                        o.string("fileName", name);
                         problem.summary(o);
                         Ok(())
                     })
@@ -222,14 +222,14 @@ impl Call<'_> {
         o: &mut Object<'_>,
         stored: &Identity,
     ) -> Result<(), beegate_wire::DecodeError> {
-        o.text("documentType", "camunda");
+        o.string("documentType", "camunda");
         if !o.exact() {
-            o.text("camunda.document.type", "camunda");
+            o.string("camunda.document.type", "camunda");
         }
-        o.text("storeId", self.store.name().unwrap_or_default());
-        o.text("documentId", &stored.place.id);
+        o.string("storeId", self.store.name().unwrap_or_default());
+        o.string("documentId", &stored.place.id);
         if !o.exact() {
-            o.text("contentHash", &stored.hash);
+            o.string("contentHash", &stored.hash);
         }
         o.object("metadata", |o| {
             stored.metadata.write(o, stored.size);

@@ -67,7 +67,7 @@ macro_rules! request {
 pub(in crate::http) use request;
 
 /// Calls `member` with the name and the text of each member of the object that `text` begins with.
-pub(in crate::http) fn members<'a>(
+pub(in crate::http) fn for_each_field<'a>(
     text: &'a [u8],
     mut member: impl FnMut(&str, &'a str) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
@@ -308,7 +308,7 @@ mod tests {
             assert_eq!(read(text).map(|_| ()), Err(Unreadable), "{text}");
         }
         let invalid = b"{\"text\":\"\xff\"}";
-        assert_eq!(members(invalid, |_, _| Ok(())), Err(Unreadable));
+        assert_eq!(for_each_field(invalid, |_, _| Ok(())), Err(Unreadable));
     }
 
     #[test]

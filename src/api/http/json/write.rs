@@ -101,7 +101,7 @@ impl Object<'_> {
     }
 
     /// Text.
-    pub(in crate::http) fn text(&mut self, name: &'static str, value: &str) {
+    pub(in crate::http) fn string(&mut self, name: &'static str, value: &str) {
         self.name(name);
         text(self.out, value);
     }
@@ -129,18 +129,18 @@ impl Object<'_> {
     }
 
     /// Text, or `null` where it is empty.
-    pub(in crate::http) fn text_or_null(&mut self, name: &'static str, value: &str) {
+    pub(in crate::http) fn string_or_null(&mut self, name: &'static str, value: &str) {
         match value {
             "" => self.raw(name, "null"),
-            value => self.text(name, value),
+            value => self.string(name, value),
         }
     }
 
     /// Text that 8.6 leaves empty where later versions have `null`; those write keys as strings.
-    pub(in crate::http) fn text_or_nothing(&mut self, name: &'static str, value: &str) {
+    pub(in crate::http) fn string_or_empty(&mut self, name: &'static str, value: &str) {
         match self.style.keys {
-            KeyForm::Number => self.text(name, value),
-            KeyForm::String => self.text_or_null(name, value),
+            KeyForm::Number => self.string(name, value),
+            KeyForm::String => self.string_or_null(name, value),
         }
     }
 
@@ -156,7 +156,7 @@ impl Object<'_> {
     pub(in crate::http) fn key(&mut self, name: &'static str, value: i64) {
         match self.style.keys {
             KeyForm::Number => self.int(name, value),
-            KeyForm::String => self.text(name, itoa::Buffer::new().format(value)),
+            KeyForm::String => self.string(name, itoa::Buffer::new().format(value)),
         }
     }
 
@@ -180,12 +180,12 @@ impl Object<'_> {
     /// Text that newer versions have and clients of 8.6 ignore.
     pub(in crate::http) fn newer_text(&mut self, name: &'static str, value: &str) {
         if !self.exact() {
-            self.text(name, value);
+            self.string(name, value);
         }
     }
 
     /// Texts.
-    pub(in crate::http) fn texts(&mut self, name: &'static str, values: &[String]) {
+    pub(in crate::http) fn strings(&mut self, name: &'static str, values: &[String]) {
         self.name(name);
         self.out.push('[');
         let mut empty = true;
@@ -227,14 +227,14 @@ impl Object<'_> {
     }
 
     /// A MsgPack value as text that holds its JSON.
-    pub(in crate::http) fn msgpack_text(
+    pub(in crate::http) fn msgpack_string(
         &mut self,
         name: &'static str,
         value: &Bytes,
     ) -> Result<(), DecodeError> {
         let mut json = String::new();
         append_json(value, &mut json)?;
-        self.text(name, &json);
+        self.string(name, &json);
         Ok(())
     }
 
@@ -281,7 +281,7 @@ mod tests {
     fn nests_and_separates() {
         let mut out = String::new();
         object(&mut out, Style::PLAIN, |o| {
-            o.text("a", "x\"\u{1}");
+            o.string("a", "x\"\u{1}");
             o.int("b", -5);
             o.bool("c", true);
             o.array("d", |items| {
@@ -289,7 +289,7 @@ mod tests {
                 items.object(|o| o.object("e", |_| Ok(())))
             })?;
             o.msgpack("f", &Bytes::from_static(&[0x81, 0xa1, b'k', 0x92, 0x01, 0xc0]))?;
-            o.msgpack_text("g", &Bytes::from_static(&[0xa1, b'v']))
+            o.msgpack_string("g", &Bytes::from_static(&[0xa1, b'v']))
         })
         .expect("well-formed");
         let expected = r#"{"a":"x\"\u0001","b":-5,"c":true,"d":[{},{"e":{}}],"#;

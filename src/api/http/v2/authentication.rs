@@ -7,17 +7,20 @@ use beegate_wire::DecodeError;
 
 /// Who the caller is, as far as the token says: groups and roles are unknown here. Where nobody is
 /// asked who they are, everybody is the same (rest-v2 §4).
-pub(in crate::http) fn myself(answer: &mut Object<'_>, caller: &Caller) -> Result<(), DecodeError> {
+pub(in crate::http) fn current_user(
+    answer: &mut Object<'_>,
+    caller: &Caller,
+) -> Result<(), DecodeError> {
     let name = caller.name().map(|name| &**name);
-    answer.text("username", name.unwrap_or("anonymous"));
-    answer.text("displayName", name.unwrap_or("Anonymous"));
+    answer.string("username", name.unwrap_or("anonymous"));
+    answer.string("displayName", name.unwrap_or("Anonymous"));
     answer.raw("email", "null");
     answer.array("authorizedComponents", |_| Ok(()))?;
     answer.array("tenants", |tenants| {
         caller.tenants().try_for_each(|id| {
             tenants.object(|tenant| {
-                tenant.text("tenantId", id);
-                tenant.text("name", if id == DEFAULT_TENANT { "Default" } else { id });
+                tenant.string("tenantId", id);
+                tenant.string("name", if id == DEFAULT_TENANT { "Default" } else { id });
                 tenant.raw("description", "null");
                 Ok(())
             })

@@ -29,7 +29,7 @@ pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
 pub(super) fn evaluated(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = ConditionalEvaluationRecord::from_bytes(&reply.value)?;
     answer.key("conditionalEvaluationKey", reply.key.0);
-    answer.text("tenantId", &record.tenant_id);
+    answer.string("tenantId", &record.tenant_id);
     answer.array("processInstances", |started| {
         record.started_process_instances.iter().try_for_each(|instance| {
             started.object(|one| {

@@ -39,15 +39,15 @@ pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
 pub(super) fn evaluated(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = DecisionEvaluationRecord::from_bytes(&reply.value)?;
     answer.key("decisionDefinitionKey", record.decision_key);
-    answer.text("decisionDefinitionId", &record.decision_id);
-    answer.text("decisionDefinitionName", &record.decision_name);
+    answer.string("decisionDefinitionId", &record.decision_id);
+    answer.string("decisionDefinitionName", &record.decision_name);
     answer.int("decisionDefinitionVersion", record.decision_version);
-    answer.text("decisionRequirementsId", &record.decision_requirements_id);
+    answer.string("decisionRequirementsId", &record.decision_requirements_id);
     answer.key("decisionRequirementsKey", record.decision_requirements_key);
-    answer.msgpack_text("output", &record.decision_output.0)?;
-    answer.text_or_nothing("failedDecisionDefinitionId", &record.failed_decision_id);
-    answer.text_or_nothing("failureMessage", &record.evaluation_failure_message);
-    answer.text("tenantId", &record.tenant_id);
+    answer.msgpack_string("output", &record.decision_output.0)?;
+    answer.string_or_empty("failedDecisionDefinitionId", &record.failed_decision_id);
+    answer.string_or_empty("failureMessage", &record.evaluation_failure_message);
+    answer.string("tenantId", &record.tenant_id);
     answer.key("decisionInstanceKey", reply.key.0);
     answer.newer_key("decisionEvaluationKey", reply.key.0);
     answer.array("evaluatedDecisions", |decisions| {
@@ -68,38 +68,38 @@ fn evaluated_decision(
     key: &str,
 ) -> Result<(), DecodeError> {
     if o.all() {
-        o.text("decisionEvaluationInstanceKey", key);
-        o.text("decisionDefinitionType", &decision.decision_type);
+        o.string("decisionEvaluationInstanceKey", key);
+        o.string("decisionDefinitionType", &decision.decision_type);
     }
     o.key("decisionDefinitionKey", decision.decision_key);
-    o.text("decisionDefinitionId", &decision.decision_id);
-    o.text("decisionDefinitionName", &decision.decision_name);
+    o.string("decisionDefinitionId", &decision.decision_id);
+    o.string("decisionDefinitionName", &decision.decision_name);
     o.int("decisionDefinitionVersion", decision.decision_version);
-    o.msgpack_text("output", &decision.decision_output.0)?;
-    o.text("tenantId", &decision.tenant_id);
+    o.msgpack_string("output", &decision.decision_output.0)?;
+    o.string("tenantId", &decision.tenant_id);
     o.array("matchedRules", |rules| {
         decision.matched_rules.iter().try_for_each(|r| rules.object(|o| matched_rule(o, r)))
     })?;
     o.array("evaluatedInputs", |inputs| {
         decision.evaluated_inputs.iter().try_for_each(|evaluated| {
             inputs.object(|o| {
-                o.text("inputId", &evaluated.input_id);
-                o.text("inputName", &evaluated.input_name);
-                o.msgpack_text("inputValue", &evaluated.input_value.0)
+                o.string("inputId", &evaluated.input_id);
+                o.string("inputName", &evaluated.input_name);
+                o.msgpack_string("inputValue", &evaluated.input_value.0)
             })
         })
     })
 }
 
 fn matched_rule(o: &mut Object<'_>, rule: &MatchedRule) -> Result<(), DecodeError> {
-    o.text("ruleId", &rule.rule_id);
+    o.string("ruleId", &rule.rule_id);
     o.int("ruleIndex", rule.rule_index);
     o.array("evaluatedOutputs", |outputs| {
         rule.evaluated_outputs.iter().try_for_each(|evaluated| {
             outputs.object(|o| {
-                o.text("outputId", &evaluated.output_id);
-                o.text("outputName", &evaluated.output_name);
-                o.msgpack_text("outputValue", &evaluated.output_value.0)
+                o.string("outputId", &evaluated.output_id);
+                o.string("outputName", &evaluated.output_name);
+                o.msgpack_string("outputValue", &evaluated.output_value.0)
             })
         })
     })

@@ -47,7 +47,7 @@ pub(super) fn deployed(reply: &Reply, answer: &mut Object<'_>) -> Result<(), Dec
         record.form_metadata.iter().try_for_each(|m| form(items, m))?;
         record.resource_metadata.iter().try_for_each(|m| resource(items, m))
     })?;
-    answer.text("tenantId", &record.tenant_id);
+    answer.string("tenantId", &record.tenant_id);
     Ok(())
 }
 
@@ -74,22 +74,22 @@ fn item(
 
 fn process(items: &mut Array<'_>, metadata: &ProcessMetadata) -> Result<(), DecodeError> {
     item(items, "processDefinition", |o| {
-        o.text("processDefinitionId", &metadata.bpmn_process_id);
+        o.string("processDefinitionId", &metadata.bpmn_process_id);
         o.int("processDefinitionVersion", metadata.version);
         o.key("processDefinitionKey", metadata.process_definition_key);
-        o.text("resourceName", &metadata.resource_name);
-        o.text("tenantId", &metadata.tenant_id);
+        o.string("resourceName", &metadata.resource_name);
+        o.string("tenantId", &metadata.tenant_id);
     })
 }
 
 fn decision(items: &mut Array<'_>, metadata: &DecisionMetadata) -> Result<(), DecodeError> {
     item(items, "decisionDefinition", |o| {
-        o.text("decisionDefinitionId", &metadata.decision_id);
+        o.string("decisionDefinitionId", &metadata.decision_id);
         o.int("version", metadata.version);
         o.key("decisionDefinitionKey", metadata.decision_key);
-        o.text("name", &metadata.decision_name);
-        o.text("tenantId", &metadata.tenant_id);
-        o.text("decisionRequirementsId", &metadata.decision_requirements_id);
+        o.string("name", &metadata.decision_name);
+        o.string("tenantId", &metadata.tenant_id);
+        o.string("decisionRequirementsId", &metadata.decision_requirements_id);
         o.key("decisionRequirementsKey", metadata.decision_requirements_key);
     })
 }
@@ -99,31 +99,31 @@ fn requirements(
     metadata: &DecisionRequirementsMetadata,
 ) -> Result<(), DecodeError> {
     item(items, "decisionRequirements", |o| {
-        o.text("decisionRequirementsId", &metadata.decision_requirements_id);
+        o.string("decisionRequirementsId", &metadata.decision_requirements_id);
         o.int("version", metadata.decision_requirements_version);
-        o.text("decisionRequirementsName", &metadata.decision_requirements_name);
-        o.text("tenantId", &metadata.tenant_id);
+        o.string("decisionRequirementsName", &metadata.decision_requirements_name);
+        o.string("tenantId", &metadata.tenant_id);
         o.key("decisionRequirementsKey", metadata.decision_requirements_key);
-        o.text("resourceName", &metadata.resource_name);
+        o.string("resourceName", &metadata.resource_name);
     })
 }
 
 fn form(items: &mut Array<'_>, metadata: &FormMetadata) -> Result<(), DecodeError> {
     item(items, "form", |o| {
-        o.text("formId", &metadata.form_id);
+        o.string("formId", &metadata.form_id);
         o.int("version", metadata.version);
         o.key("formKey", metadata.form_key);
-        o.text("resourceName", &metadata.resource_name);
-        o.text("tenantId", &metadata.tenant_id);
+        o.string("resourceName", &metadata.resource_name);
+        o.string("tenantId", &metadata.tenant_id);
     })
 }
 
 fn resource(items: &mut Array<'_>, metadata: &ResourceMetadata) -> Result<(), DecodeError> {
     item(items, "resource", |o| {
-        o.text("resourceId", &metadata.resource_id);
+        o.string("resourceId", &metadata.resource_id);
         o.int("version", metadata.version);
         o.key("resourceKey", metadata.resource_key);
-        o.text("resourceName", &metadata.resource_name);
-        o.text("tenantId", &metadata.tenant_id);
+        o.string("resourceName", &metadata.resource_name);
+        o.string("tenantId", &metadata.tenant_id);
     })
 }

@@ -5,8 +5,8 @@ use super::super::json::{Array, Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use crate::call::{Newer, UserTask};
 use beegate_actors::gateway::ActivatedJob;
-use beegate_journal::{About, about};
 use beegate_model::{ActivateJobs, Command, Frontend, Release};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{ActivateElement, JobRecord, JobResult, JobResultCorrections};
 
@@ -124,12 +124,12 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     let tenant_ids = request.tenant_ids.unwrap_or_default();
     about(About::JobType, &job_type);
     let (tenant_ids, authorization) = if input.exact {
-        (tenant_ids, input.caller.authorization_of_default_tenant())
+        (tenant_ids, input.caller.default_tenant_authorization())
     } else if assigned {
-        (tenant_ids, input.caller.authorization_of_jobs())
+        (tenant_ids, input.caller.job_authorization())
     } else {
-        let tenant_ids = input.caller.tenants_of_jobs("Activate Jobs", tenant_ids)?;
-        (tenant_ids, input.caller.authorization_of_jobs())
+        let tenant_ids = input.caller.job_tenants("Activate Jobs", tenant_ids)?;
+        (tenant_ids, input.caller.job_authorization())
     };
     Ok(ActivateJobs {
         frontend: Frontend::Rest,
@@ -156,19 +156,19 @@ pub(in crate::http) fn activated(
     let record = &job.record;
     jobs.object(|o| {
         o.job_key(job.key.0);
-        o.text("type", &record.job_type);
+        o.string("type", &record.job_type);
         o.key("processInstanceKey", record.process_instance_key);
-        o.text("processDefinitionId", &record.bpmn_process_id);
+        o.string("processDefinitionId", &record.bpmn_process_id);
         o.int("processDefinitionVersion", record.process_definition_version);
         o.key("processDefinitionKey", record.process_definition_key);
-        o.text("elementId", &record.element_id);
+        o.string("elementId", &record.element_id);
         o.key("elementInstanceKey", record.element_instance_key);
         o.msgpack("customHeaders", &record.custom_headers.0)?;
-        o.text("worker", &record.worker);
+        o.string("worker", &record.worker);
         o.int("retries", record.retries);
         o.int("deadline", record.deadline);
         o.msgpack("variables", record.variables.as_msgpack())?;
-        o.text("tenantId", &record.tenant_id);
+        o.string("tenantId", &record.tenant_id);
         o.newer_text("kind", &record.job_kind);
         o.newer_text("listenerEventType", &record.job_listener_event_type);
         if !o.all() {
@@ -178,13 +178,13 @@ pub(in crate::http) fn activated(
             Some(task) => o.object("userTask", |o| user_task(o, &task))?,
             None => o.raw("userTask", "null"),
         }
-        o.texts("tags", &record.tags);
+        o.strings("tags", &record.tags);
         o.key_or_null("rootProcessInstanceKey", Some(record.root_process_instance_key));
-        o.text_or_null("businessId", &record.business_id);
+        o.string_or_null("businessId", &record.business_id);
         o.int("priority", record.priority);
-        o.text("physicalTenantId", physical_tenant);
+        o.string("physicalTenantId", physical_tenant);
         if !record.job_lease_token.is_empty() {
-            o.text("jobLeaseToken", &record.job_lease_token);
+            o.string("jobLeaseToken", &record.job_lease_token);
         }
         Ok(())
     })
@@ -192,13 +192,13 @@ pub(in crate::http) fn activated(
 
 fn user_task(o: &mut Object<'_>, task: &UserTask) -> Result<(), DecodeError> {
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    o.text("action", &text(&task.action));
-    o.text_or_null("assignee", &text(&task.assignee));
-    o.texts("candidateGroups", &task.candidate_groups);
-    o.texts("candidateUsers", &task.candidate_users);
-    o.texts("changedAttributes", &task.changed_attributes);
-    o.text_or_null("dueDate", &text(&task.due_date));
-    o.text_or_null("followUpDate", &text(&task.follow_up_date));
+    o.string("action", &text(&task.action));
+    o.string_or_null("assignee", &text(&task.assignee));
+    o.strings("candidateGroups", &task.candidate_groups);
+    o.strings("candidateUsers", &task.candidate_users);
+    o.strings("changedAttributes", &task.changed_attributes);
+    o.string_or_null("dueDate", &text(&task.due_date));
+    o.string_or_null("followUpDate", &text(&task.follow_up_date));
     o.key_or_null("formKey", task.form_key);
     match task.priority {
         Some(priority) => o.int("priority", priority),

@@ -6,8 +6,8 @@ use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use crate::call::Newer;
-use beegate_journal::{About, about};
 use beegate_model::{Command, Release, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, Record};
 
@@ -66,7 +66,7 @@ pub(super) fn publish(input: &Input<'_>) -> Result<Command, Problem> {
 pub(super) fn published(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = MessageRecord::from_bytes(&reply.value)?;
     answer.key("messageKey", reply.key.0);
-    answer.text("tenantId", &record.tenant_id);
+    answer.string("tenantId", &record.tenant_id);
     Ok(())
 }
 
@@ -91,7 +91,7 @@ pub(super) fn correlate(input: &Input<'_>) -> Result<Command, Problem> {
 pub(super) fn correlated(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = MessageCorrelationRecord::from_bytes(&reply.value)?;
     answer.key("messageKey", record.message_key);
-    answer.text("tenantId", &record.tenant_id);
+    answer.string("tenantId", &record.tenant_id);
     answer.key("processInstanceKey", record.process_instance_key);
     Ok(())
 }

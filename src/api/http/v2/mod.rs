@@ -2,7 +2,7 @@
 
 use actix_web::http::{Method, StatusCode};
 
-use super::endpoint::{Action, Body, DocumentAction, Endpoint, Translate, WriteAnswer};
+use super::endpoint::{Action, Body, DocumentAction, Endpoint, Translate, WriteResponse};
 use super::plain::Type::{self, Flag, Number, Text, Texts, Value, Variables};
 use super::plain::{Member, Plain, To};
 use beegate_model::CommandKind::{self, self as Kind};
@@ -49,16 +49,16 @@ const fn documents(action: DocumentAction) -> Action {
 }
 
 const fn no_content(kind: CommandKind, translate: Translate) -> Action {
-    Action::Command { kind, translate, answer: None }
+    Action::Command { kind, translate, respond: None }
 }
 
-const fn content(kind: CommandKind, translate: Translate, answer: WriteAnswer) -> Action {
-    Action::Command { kind, translate, answer: Some(answer) }
+const fn content(kind: CommandKind, translate: Translate, answer: WriteResponse) -> Action {
+    Action::Command { kind, translate, respond: Some(answer) }
 }
 
 /// A command that is newer than 8.6, for which the request is the record.
 const fn plain(kind: CommandKind, to: To, members: &'static [Member]) -> Plain {
-    Plain { kind, to, members, fixed: &[], answer: None }
+    Plain { kind, to, members, fixed: &[], response: None }
 }
 
 /// Its answer is 200 with these members.
@@ -68,13 +68,13 @@ const fn asks(
     members: &'static [Member],
     all: &'static [Member],
 ) -> Action {
-    Action::Plain(Plain { answer: Some((StatusCode::OK, all)), ..plain(kind, to, members) })
+    Action::Plain(Plain { response: Some((StatusCode::OK, all)), ..plain(kind, to, members) })
 }
 
 /// Its answer is 201 and what was created.
 const fn creates(kind: CommandKind, members: &'static [Member]) -> Action {
     let answer = Some((StatusCode::CREATED, members));
-    Action::Plain(Plain { answer, ..plain(kind, To::First, members) })
+    Action::Plain(Plain { response: answer, ..plain(kind, To::First, members) })
 }
 
 /// Its answer is 200 and what it became.
@@ -160,13 +160,13 @@ const fn variable(
     members: &'static [Member],
 ) -> Action {
     let answer = Some((StatusCode::OK, A_VARIABLE));
-    Action::Plain(Plain { fixed: scope, answer, ..plain(kind, To::Any, members) })
+    Action::Plain(Plain { fixed: scope, response: answer, ..plain(kind, To::Any, members) })
 }
 
 /// A listener's answer has all that is known of it.
 const fn listener(kind: CommandKind, members: &'static [Member], status: StatusCode) -> Action {
     let answer = Some((status, A_LISTENER));
-    Action::Plain(Plain { fixed: OF_API, answer, ..plain(kind, To::First, members) })
+    Action::Plain(Plain { fixed: OF_API, response: answer, ..plain(kind, To::First, members) })
 }
 
 const GLOBAL: &[(&str, &str)] = &[("scope", "GLOBAL")];
@@ -181,7 +181,7 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
     row(Method::GET, "/v2/license", Body::None, Action::License),
     newer(Method::GET, "/v2/status", Body::None, Action::Status),
     newer(Method::GET, "/cluster/gateways", Body::None, Action::Fleet),
-    newer(Method::GET, "/v2/authentication/me", Body::None, Action::Myself),
+    newer(Method::GET, "/v2/authentication/me", Body::None, Action::CurrentUser),
     newer(Method::GET, "/v2/openapi.json", Body::None, Action::OpenApi),
     row(Method::POST, "/v2/process-instances", Body::Required,
         content(Kind::CreateProcessInstance, process_instances::create,
@@ -198,7 +198,7 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         Action::CommandOf89 {
             kind: Kind::DeleteResource,
             translate: resources::delete,
-            answer: resources::deleted,
+            respond: resources::deleted,
         }),
     row(Method::POST, "/v2/jobs/activation", Body::Required, Action::ActivateJobs),
     row(Method::POST, "/v2/jobs/{jobKey}/completion", Body::Optional,

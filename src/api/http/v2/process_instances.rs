@@ -6,8 +6,8 @@ use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use crate::call::{Newer, created as created_instance};
-use beegate_journal::{About, about};
 use beegate_model::{Command, CommandKind, Release, Reply, Route, ValueType};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
     ActivateInstruction, CreatedNames, MappingInstruction, MoveInstruction,
@@ -177,15 +177,15 @@ pub(super) fn created(reply: &Reply, answer: &mut Object<'_>) -> Result<(), Deco
     };
     created_instance(result.process_instance_key);
     answer.key("processDefinitionKey", result.process_definition_key);
-    answer.text("processDefinitionId", &result.bpmn_process_id);
+    answer.string("processDefinitionId", &result.bpmn_process_id);
     answer.int("processDefinitionVersion", result.version);
     answer.key("processInstanceKey", result.process_instance_key);
-    answer.text("tenantId", &result.tenant_id);
+    answer.string("tenantId", &result.tenant_id);
     answer.msgpack("variables", result.variables.as_msgpack())?;
     let CreatedNames { tags, business_id } = CreatedNames::from_bytes(&reply.value)?;
     if answer.all() {
-        answer.texts("tags", &tags);
-        answer.text_or_null("businessId", &business_id);
+        answer.strings("tags", &tags);
+        answer.string_or_null("businessId", &business_id);
     }
     Ok(())
 }

@@ -42,7 +42,7 @@ pub(super) fn deleted(reply: &Reply, answer: &mut Object<'_>) -> Result<(), Deco
     }
     answer.object("batchOperation", |o| {
         o.key("batchOperationKey", record.batch_operation_key);
-        o.text("batchOperationType", &record.batch_operation_type);
+        o.string("batchOperationType", &record.batch_operation_type);
         Ok(())
     })
 }

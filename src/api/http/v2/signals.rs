@@ -3,8 +3,8 @@
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use beegate_journal::{About, about};
 use beegate_model::{Command, Reply, Route};
+use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{Record, SignalRecord};
 
@@ -36,6 +36,6 @@ pub(super) fn broadcast(input: &Input<'_>) -> Result<Command, Problem> {
 pub(super) fn broadcasted(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = SignalRecord::from_bytes(&reply.value)?;
     answer.key("signalKey", reply.key.0);
-    answer.text("tenantId", &record.tenant_id);
+    answer.string("tenantId", &record.tenant_id);
     Ok(())
 }

@@ -12,7 +12,7 @@ use super::super::endpoint::Action;
 use super::super::input::Input;
 use super::super::json::{Style, object};
 use super::super::multipart::Part;
-use super::super::openapi::tests::check_answer;
+use super::super::openapi::tests::check_response;
 use super::super::router::Router;
 use super::{ENDPOINTS, jobs};
 use crate::call::{CallKind, Caller};
@@ -166,7 +166,11 @@ fn commands_are_byte_identical_to_the_captured_ones() {
             | Action::CommandOf89 { translate, .. }
             | Action::EveryPartition { translate, .. } => {
                 let command = translate(&input).unwrap_or_else(|p| panic!("{name}: {p:?}"));
-                assert_eq!(command.authorization.fitting(Release::V8_6), authorization, "{name}");
+                assert_eq!(
+                    command.authorization.for_release(Release::V8_6),
+                    authorization,
+                    "{name}"
+                );
                 assert_eq!(command.key.0, request["key"].as_i64().expect("a key"), "{name}");
                 let reference = request["operationReference"].as_i64();
                 assert_eq!(command.operation_reference.unwrap_or(-1), reference.unwrap_or(-1));
@@ -186,8 +190,8 @@ fn commands_are_byte_identical_to_the_captured_ones() {
             }
             Action::ActivateJobs => {
                 let poll = jobs::activation(&input).unwrap_or_else(|p| panic!("{name}: {p:?}"));
-                assert_eq!(poll.authorization.fitting(Release::V8_6), authorization, "{name}");
-                assert_eq!(poll.authorization.fitting(Release::V8_6), &AuthInfo::unknown());
+                assert_eq!(poll.authorization.for_release(Release::V8_6), authorization, "{name}");
+                assert_eq!(poll.authorization.for_release(Release::V8_6), &AuthInfo::unknown());
                 let record = &request["value"];
                 assert_eq!(poll.job_type, record["type"], "{name}");
                 assert_eq!(poll.worker, record["worker"], "{name}");
@@ -254,9 +258,9 @@ fn answers_have_the_captured_members() {
             value: variable_parts(&message, REPLY_FIXED)[0].clone(),
         };
         with_input(&exchange, |action, _| {
-            let Action::Command { answer: Some(answer), .. } = action else { return };
+            let Action::Command { respond: Some(answer), .. } = action else { return };
             let endpoint = ENDPOINTS.iter().find(|e| match e.action {
-                Action::Command { answer: Some(of), .. } => std::ptr::fn_addr_eq(of, answer),
+                Action::Command { respond: Some(of), .. } => std::ptr::fn_addr_eq(of, answer),
                 _ => false,
             });
             let mut out = String::new();
@@ -265,7 +269,7 @@ fn answers_have_the_captured_members() {
             let mut ours: serde_json::Map<String, Value> =
                 serde_json::from_str(&out).expect("JSON");
             let described = Value::Object(ours.clone());
-            check_answer(endpoint.expect("a row"), 200, &described);
+            check_response(endpoint.expect("a row"), 200, &described);
             ADDED.iter().for_each(|added| drop(ours.remove(*added)));
             for decision in ours
                 .get_mut("evaluatedDecisions")

@@ -18,12 +18,12 @@ pub(in crate::http) fn topology(
     answer.int("clusterSize", view.cluster_size);
     answer.int("partitionsCount", view.partitions_count);
     answer.int("replicationFactor", view.replication_factor);
-    answer.text("gatewayVersion", crate::GATEWAY_VERSION);
+    answer.string("gatewayVersion", crate::GATEWAY_VERSION);
     if answer.all() {
         // Brokers do not tell it to gateways.
         answer.raw("clusterId", "null");
         let change = view.configuration.map_or(0, |configuration| configuration.last_change);
-        answer.text("lastCompletedChangeId", &change.to_string());
+        answer.string("lastCompletedChangeId", &change.to_string());
     }
     Ok(())
 }
@@ -31,7 +31,7 @@ pub(in crate::http) fn topology(
 /// Writes that there is no licence, as an unlicensed JVM gateway does; 8.8 adds what it is for.
 pub(in crate::http) fn license(answer: &mut Object<'_>) -> Result<(), DecodeError> {
     answer.bool("validLicense", false);
-    answer.text("licenseType", "unknown");
+    answer.string("licenseType", "unknown");
     if !answer.exact() {
         answer.bool("isCommercial", false);
     }
@@ -46,24 +46,24 @@ fn broker(o: &mut Object<'_>, broker: &BrokerView) -> Result<(), DecodeError> {
     let (host, port) = address.unwrap_or((broker.command_address.as_str(), "0"));
     o.int("nodeId", broker.id.node());
     if o.all() {
-        o.text("brokerId", &broker.id.to_string());
+        o.string("brokerId", &broker.id.to_string());
     }
-    o.text("host", host);
+    o.string("host", host);
     o.int("port", port.parse::<u16>().unwrap_or_default());
     o.array("partitions", |partitions| {
         broker.replicas.iter().try_for_each(|replica| {
             partitions.object(|o| {
                 o.int("partitionId", replica.partition.0);
-                o.text("role", role(replica.role));
-                o.text("health", health(replica.health));
+                o.string("role", role(replica.role));
+                o.string("health", health(replica.health));
                 if o.all() {
-                    o.text("state", state(replica.role));
+                    o.string("state", state(replica.role));
                 }
                 Ok(())
             })
         })
     })?;
-    o.text("version", &broker.version);
+    o.string("version", &broker.version);
     Ok(())
 }
 

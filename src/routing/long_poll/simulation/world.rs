@@ -23,11 +23,11 @@ type Kind = (usize, usize);
 
 /// A question on its way, and its answer once the broker gave it.
 struct Question {
-    ask: AskId,
+    ask: ActivationId,
     queue: QueueKey,
     partition: PartitionId,
     max_jobs: i32,
-    answer: Option<(PartitionAnswer, Vec<Kind>)>,
+    answer: Option<(PartitionResponse, Vec<Kind>)>,
 }
 
 /// A poll that has not ended.
@@ -101,7 +101,7 @@ impl World {
         let result = run(&mut self.polls, self.now, &mut out);
         for output in out {
             match output {
-                Output::Ask { ask, poll, partition, max_jobs } => {
+                Output::Activate { activation: ask, poll, partition, max_jobs } => {
                     let queue = self.waiting.get(&poll).expect("asks for a living poll");
                     let queue = queue.queue.clone();
                     assert!(max_jobs > 0 && self.led.contains(&partition));
@@ -185,14 +185,14 @@ impl World {
             }
             !take
         });
-        question.answer = Some((PartitionAnswer::Jobs { count: taken.len(), truncated }, taken));
+        question.answer = Some((PartitionResponse::Jobs { count: taken.len(), truncated }, taken));
     }
 
     /// The question fails, before or after the broker worked on it.
     fn fail(&mut self, index: usize, exhausted: bool) {
         let question = &mut self.questions[index];
         let activated = question.answer.take().map(|(_, jobs)| jobs).unwrap_or_default();
-        question.answer = Some((PartitionAnswer::Failed { exhausted }, Vec::new()));
+        question.answer = Some((PartitionResponse::Failed { exhausted }, Vec::new()));
         let partition = question.partition;
         self.locked.extend(activated.into_iter().map(|kind| (partition, kind)));
         self.answer(index);
@@ -205,12 +205,12 @@ impl World {
         let (mut answer, mut jobs) = answer.unwrap();
         match self.flaw {
             Flaw::NoEpoch => self.polls.forget_epoch_of(ask),
-            Flaw::OverloadIsEmpty if answer == (PartitionAnswer::Failed { exhausted: true }) => {
-                answer = PartitionAnswer::Jobs { count: 0, truncated: false };
+            Flaw::OverloadIsEmpty if answer == (PartitionResponse::Failed { exhausted: true }) => {
+                answer = PartitionResponse::Jobs { count: 0, truncated: false };
             }
             _ => {}
         }
-        let shares = self.input(|polls, now, out| polls.answered(ask, answer, now, out));
+        let shares = self.input(|polls, now, out| polls.responded(ask, answer, now, out));
         for Share { poll, count } in shares {
             assert_eq!(self.waiting[&poll].queue, queue, "jobs of another queue");
             assert!((1..=jobs.len()).contains(&count), "{count} of {}", jobs.len());
@@ -272,7 +272,7 @@ impl World {
 
     fn advance(&mut self, by: Millis) {
         self.now = self.now + by;
-        self.input(|polls, now, out| polls.on_time(now, out));
+        self.input(|polls, now, out| polls.handle_timeout(now, out));
     }
 
     pub(super) fn random_step(&mut self, rng: &mut StdRng) {
@@ -357,7 +357,7 @@ impl World {
             self.arrive_all();
         }
         self.assert_served(end);
-        assert_eq!(self.polls.asking(), 0);
+        assert_eq!(self.polls.activations_in_flight(), 0);
         let left: usize = self.jobs.values().map(Vec::len).sum();
         assert_eq!(self.created, self.received + left, "jobs got lost, or came twice");
         self.one_more_job();

@@ -27,7 +27,7 @@ impl Payload {
     }
 
     /// The same, answered with this record.
-    pub fn answered(&mut self, reply: Bytes) {
+    pub fn with_response(&mut self, reply: Bytes) {
         self.reply = Some(reply);
     }
 
@@ -114,7 +114,7 @@ mod tests {
         let mut broken = Payload::new(Bytes::from_static(b"\x81"));
         assert!(broken.request().starts_with("(1 bytes, not readable"));
         assert_eq!(broken.reply(), None);
-        broken.answered(Bytes::from_static(b"\x80"));
+        broken.with_response(Bytes::from_static(b"\x80"));
         assert_eq!(broken.reply().as_deref(), Some("{}"));
     }
 }

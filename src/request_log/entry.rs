@@ -1,4 +1,4 @@
-//! One entry of the journal: what is known of a call when it ended. Plain data.
+//! One entry of the request log: what is known of a call when it ended. Plain data.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -8,7 +8,7 @@ use super::payload::Payload;
 use super::text::Short;
 use super::trace::Trace;
 use beegate_metrics::grpc::CODES;
-use beegate_model::{Course, Frontend, Key, Millis, PartitionId, Principal};
+use beegate_model::{DispatchInfo, Frontend, Key, Millis, PartitionId, Principal};
 
 /// Longest part of a user agent that is kept, in bytes.
 const AGENT_MAX: usize = 200;
@@ -128,7 +128,7 @@ impl Client {
     }
 
     /// Keeps who makes the call that is being served, unless somebody called before.
-    pub fn proved(&self, principal: Option<Arc<str>>) {
+    pub fn set_principal(&self, principal: Option<Arc<str>>) {
         if let Some(name) = principal {
             // Set already: balancers put calls of several callers on one connection.
             let _ = self.principal.set(name);
@@ -193,7 +193,7 @@ pub struct Note {
     /// The same by what a caller cannot change (`sub` of a token); the principal is for reading.
     pub subject: Option<Arc<str>>,
     /// How its command fared.
-    pub course: Course,
+    pub dispatch: DispatchInfo,
     /// Bytes of its message.
     pub request_bytes: u64,
     /// Whether it waits for a process to end, which its operation alone does not tell.
@@ -249,7 +249,7 @@ impl Entry {
             let number = u16::try_from(self.note.key?.partition_number()).ok()?;
             (number > 0).then_some(PartitionId(number))
         };
-        self.note.course.partition.or_else(of_key)
+        self.note.dispatch.partition.or_else(of_key)
     }
 
     /// Whether its time says nothing of how fast anything is.
@@ -270,7 +270,7 @@ pub(super) mod tests {
         let certificate = Principal { name: "spiffe://a/b".into(), source };
         let client = Client::new(7, Some(([10, 0, 0, 9], 40_001).into()), Some(certificate));
         assert_eq!(client.other_agent(Some(b"zbctl/8.6")), None);
-        let course = Course {
+        let course = DispatchInfo {
             partition: Some(PartitionId(2)),
             broker: Some(BrokerId(1)),
             attempts: 1,
@@ -297,7 +297,7 @@ pub(super) mod tests {
                 more_tenants: 2,
                 principal: Some("demo".into()),
                 subject: Some("f81d4fae".into()),
-                course,
+                dispatch: course,
                 request_bytes: 100,
                 ..Note::default()
             },
@@ -318,7 +318,7 @@ pub(super) mod tests {
         assert_eq!(client.other_agent(Some(b"b/2")).as_deref(), Some("b/2"));
         assert_eq!((client.user_agent(), client.principal()), (Some("a/1"), None));
         for name in [None, Some("demo"), Some("other")] {
-            client.proved(name.map(Arc::from));
+            client.set_principal(name.map(Arc::from));
         }
         assert_eq!(client.principal(), Some("demo"));
         let strange = [0xff; 400];
@@ -335,7 +335,7 @@ pub(super) mod tests {
     fn the_partition_of_a_call_that_nobody_waited_for_is_in_its_key() {
         let mut entry = full();
         assert_eq!(entry.partition(), Some(PartitionId(2)));
-        entry.note.course = Course::default();
+        entry.note.dispatch = DispatchInfo::default();
         entry.note.key = Some(Key::new(PartitionId(3), 1));
         assert_eq!(entry.partition(), Some(PartitionId(3)));
         for key in [Key::NONE, Key(1), Key(i64::MAX)] {

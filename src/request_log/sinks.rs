@@ -14,8 +14,8 @@ use super::slow::SlowCalls;
 use super::tap::Taps;
 use super::trace::{Trace, TraceId};
 use beegate_config::{Config, LogFormat, Tracing};
-use beegate_runtime::chance;
 use beegate_runtime::clock::Clock;
+use beegate_runtime::random;
 
 /// See the module.
 pub(super) struct Sinks {
@@ -117,7 +117,7 @@ impl Sinks {
             Some(given) if *parent_based => Some(given),
             Some(given) => Some(Trace { sampled: Trace::is_in_share(given.id, *share), ..given }),
             None => {
-                let id = TraceId(chance::rng().random_range(1..=u128::MAX));
+                let id = TraceId(random::rng().random_range(1..=u128::MAX));
                 let sampled = Trace::is_in_share(id, *share);
                 sampled.then_some(Trace { id, parent: None, sampled })
             }

@@ -1,7 +1,7 @@
-//! The journal of calls: each call, on either frontend and however it ends, becomes one entry, and
+//! The request log of calls: each call, on either frontend and however it ends, becomes one entry, and
 //! whoever wants to know of it is told: the list of slow calls, the logs, those who tap.
 //!
-//! Frontend → **journal** → lists, logs, admin. An entry is filled on the way, from what those who
+//! Frontend → **request log** → lists, logs, admin. An entry is filled on the way, from what those who
 //! serve the call know anyway; while nobody looks, an ended call costs a few comparisons and no
 //! allocation. Invariant: one entry per call, whatever happens to it.
 
@@ -40,13 +40,13 @@ use beegate_runtime::clock::Clock;
 
 /// See the module.
 #[derive(Debug)]
-pub struct Journal {
+pub struct RequestLog {
     sinks: Arc<Sinks>,
     writers: PerThread<Writer>,
 }
 
-impl Journal {
-    /// The journal of a gateway with this clock.
+impl RequestLog {
+    /// The request log of a gateway with this clock.
     #[must_use]
     pub fn new(config: &Config, clock: Clock) -> Arc<Self> {
         Arc::new(Self { sinks: Arc::new(Sinks::new(config, clock)), writers: PerThread::default() })
@@ -108,7 +108,7 @@ impl Journal {
     }
 }
 
-impl Source for Journal {
+impl Source for RequestLog {
     fn expose(&self, out: &mut Exposition) {
         const SLOW: &str = "beegate_slow_requests_total";
         out.family(SLOW, Kind::Counter, "Requests that took slow_log.threshold or longer.");

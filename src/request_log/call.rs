@@ -23,7 +23,7 @@ use beegate_runtime::clock::instant;
 /// Longest `tracestate` that is passed on, in bytes.
 const STATE_MAX: usize = 512;
 
-/// What the journal reads of a call's headers, as it came.
+/// What the request log reads of a call's headers, as it came.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Headers<'a> {
     /// `user-agent`.
@@ -74,7 +74,7 @@ pub fn tenant(name: &str) {
     });
 }
 
-/// What the calls of one thread hold of the journal.
+/// What the calls of one thread hold of the request log.
 #[derive(Debug)]
 pub(super) struct Writer {
     pub sinks: Arc<Sinks>,
@@ -145,7 +145,7 @@ impl Call {
     }
 
     /// Counts bytes of its answer.
-    pub fn answered(&mut self, bytes: usize) {
+    pub fn add_response_bytes(&mut self, bytes: usize) {
         self.entry().response_bytes += bytes as u64;
     }
 

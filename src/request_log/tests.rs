@@ -10,14 +10,14 @@ use beegate_model::Key;
 const CREATE: Operation =
     Operation { verb: "", name: "CreateProcessInstance", waits: false, changes: true };
 
-fn journal(threshold: Duration) -> Arc<Journal> {
+fn request_log(threshold: Duration) -> Arc<RequestLog> {
     let mut config = Config::defaults();
     config.slow_log.threshold = threshold;
-    Journal::new(&config, Clock::system())
+    RequestLog::new(&config, Clock::system())
 }
 
-fn begin(journal: &Arc<Journal>) -> Call {
-    journal.begin(&Client::new(3, None, None), Frontend::Grpc, CREATE, headers(None))
+fn begin(request_log: &Arc<RequestLog>) -> Call {
+    request_log.begin(&Client::new(3, None, None), Frontend::Grpc, CREATE, headers(None))
 }
 
 fn headers(traceparent: Option<&str>) -> Headers<'_> {
@@ -30,27 +30,27 @@ fn headers(traceparent: Option<&str>) -> Headers<'_> {
     }
 }
 
-fn recent(journal: &Journal) -> Vec<Entry> {
-    journal.slow().recent().cloned().collect()
+fn recent(request_log: &RequestLog) -> Vec<Entry> {
+    request_log.slow().recent().cloned().collect()
 }
 
 #[test]
 fn a_call_leaves_one_entry_however_it_ends() {
-    let journal = journal(Duration::ZERO);
-    let mut call = begin(&journal);
-    call.answered(12);
+    let request_log = request_log(Duration::ZERO);
+    let mut call = begin(&request_log);
+    call.add_response_bytes(12);
     call.end(Status::Grpc(5));
-    drop(begin(&journal));
-    let entries = recent(&journal);
+    drop(begin(&request_log));
+    let entries = recent(&request_log);
     let statuses: Vec<_> = entries.iter().map(|entry| entry.status).collect();
     assert_eq!(statuses, [Status::Cancelled, Status::Grpc(5)]);
     assert_eq!((entries[1].response_bytes, entries[1].user_agent()), (12, Some("test")));
-    assert!((journal.clock().now() - entries[1].time).0 < 10_000);
+    assert!((request_log.clock().now() - entries[1].time).0 < 10_000);
 }
 
 #[test]
 fn notes_reach_the_call_whose_future_runs() {
-    let journal = journal(Duration::ZERO);
+    let request_log = request_log(Duration::ZERO);
     let steps = |key: i64| async move {
         note(|note| note.key = Some(Key(key)));
         let mut yielded = false;
@@ -60,7 +60,7 @@ fn notes_reach_the_call_whose_future_runs() {
         .await;
         note(|note| note.request_bytes = key as u64 * 10);
     };
-    let (mut one, mut two) = (begin(&journal), begin(&journal));
+    let (mut one, mut two) = (begin(&request_log), begin(&request_log));
     let (mut first, mut second) = (pin!(steps(1)), pin!(steps(2)));
     let cx = &mut Context::from_waker(Waker::noop());
     // Interleaved on one thread.
@@ -71,7 +71,7 @@ fn notes_reach_the_call_whose_future_runs() {
     note(|note| note.request_bytes = 999);
     one.end(Status::Grpc(0));
     two.end(Status::Grpc(0));
-    let keys: Vec<_> = recent(&journal)
+    let keys: Vec<_> = recent(&request_log)
         .iter()
         .map(|entry| (entry.note.key.map(|key| key.0), entry.note.request_bytes))
         .collect();
@@ -80,8 +80,8 @@ fn notes_reach_the_call_whose_future_runs() {
 
 #[test]
 fn what_was_noted_before_a_panic_or_the_end_of_interest_is_kept() {
-    let journal = journal(Duration::ZERO);
-    let mut call = begin(&journal);
+    let request_log = request_log(Duration::ZERO);
+    let mut call = begin(&request_log);
     {
         let serving = pin!(async {
             note(|note| note.key = Some(Key(7)));
@@ -94,16 +94,16 @@ fn what_was_noted_before_a_panic_or_the_end_of_interest_is_kept() {
         assert!(polled.is_err());
     }
     drop(call);
-    let entry = recent(&journal).remove(0);
+    let entry = recent(&request_log).remove(0);
     assert_eq!((entry.note.key, entry.status), (Some(Key(7)), Status::Cancelled));
 }
 
 #[test]
 fn fast_calls_and_calls_that_wait_are_not_slow() {
-    let patient = journal(Duration::from_secs(60));
+    let patient = request_log(Duration::from_secs(60));
     begin(&patient).end(Status::Grpc(0));
     assert_eq!(patient.slow().count(), 0);
-    let strict = journal(Duration::ZERO);
+    let strict = request_log(Duration::ZERO);
     let mut poll = begin(&strict);
     poll.note().operation.waits = true;
     poll.end(Status::Grpc(0));
@@ -114,22 +114,22 @@ fn fast_calls_and_calls_that_wait_are_not_slow() {
     let mut config = Config::defaults();
     config.slow_log.enabled = false;
     config.slow_log.threshold = Duration::ZERO;
-    let off = Journal::new(&config, Clock::system());
+    let off = RequestLog::new(&config, Clock::system());
     begin(&off).end(Status::Grpc(0));
     assert_eq!(off.slow().count(), 0);
 }
 
 /// The entries whose spans are recorded, of calls that came with these headers.
 fn traced(sampling: f64, parent_based: bool, came_with: &[Option<&str>]) -> Vec<Entry> {
-    let journal = journal(Duration::from_secs(60));
+    let request_log = request_log(Duration::from_secs(60));
     let mut settings = Config::defaults().tracing;
     (settings.sampling, settings.parent_based) = (sampling, parent_based);
     let (sender, entries) = std::sync::mpsc::channel();
-    journal.trace(&settings, move |entry| sender.send(entry.clone()).expect("awaited"));
+    request_log.trace(&settings, move |entry| sender.send(entry.clone()).expect("awaited"));
     let client = Client::new(3, None, None);
     for traceparent in came_with {
         let headers = headers(*traceparent);
-        journal.begin(&client, Frontend::Rest, CREATE, headers).end(Status::Http(200));
+        request_log.begin(&client, Frontend::Rest, CREATE, headers).end(Status::Http(200));
     }
     entries.try_iter().collect()
 }
@@ -156,24 +156,25 @@ fn callers_decide_what_is_recorded_unless_told_otherwise() {
 
 #[test]
 fn without_tracing_the_trace_of_the_caller_is_still_noted() {
-    let journal = journal(Duration::ZERO);
+    let request_log = request_log(Duration::ZERO);
     let headers = headers(Some("00-0000000000000000ffffffffffffffff-00f067aa0ba902b7-00"));
     let client = Client::new(3, None, None);
-    journal.begin(&client, Frontend::Rest, CREATE, headers).end(Status::Http(200));
-    let entry = recent(&journal).remove(0);
+    request_log.begin(&client, Frontend::Rest, CREATE, headers).end(Status::Http(200));
+    let entry = recent(&request_log).remove(0);
     assert_eq!(entry.trace.map(|trace| trace.id), Some(TraceId(0xffff_ffff_ffff_ffff)));
     assert_eq!((entry.note.traced_since, entry.trace_state), (None, None));
 }
 
 #[test]
 fn while_nobody_looks_a_call_allocates_only_its_entry() {
-    let journal = journal(Duration::from_secs(60));
+    let request_log = request_log(Duration::from_secs(60));
     let client = Client::new(3, None, None);
     // The first call of a connection leaves its user agent there.
-    journal.begin(&client, Frontend::Grpc, CREATE, headers(None)).end(Status::Grpc(0));
+    request_log.begin(&client, Frontend::Grpc, CREATE, headers(None)).end(Status::Grpc(0));
     let traceparent = "00-0000000000000000ffffffffffffffff-00f067aa0ba902b7-01";
     let serve = || {
-        let mut call = journal.begin(&client, Frontend::Grpc, CREATE, headers(Some(traceparent)));
+        let mut call =
+            request_log.begin(&client, Frontend::Grpc, CREATE, headers(Some(traceparent)));
         let serving = pin!(async {
             about(About::Process, "order-process");
             tenant("blue");
@@ -181,7 +182,7 @@ fn while_nobody_looks_a_call_allocates_only_its_entry() {
         });
         let cx = &mut Context::from_waker(Waker::noop());
         assert!(pin!(call.during(serving)).poll(cx).is_ready());
-        call.answered(10);
+        call.add_response_bytes(10);
         call.end(Status::Grpc(0));
     };
     serve();

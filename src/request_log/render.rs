@@ -77,7 +77,7 @@ impl Entry {
         }
         show("status", Value::Text(&self.status.shown()));
         show("total_us", micros(self.total));
-        let course = &note.course;
+        let course = &note.dispatch;
         if let Some(time) = course.queue {
             show("queue_us", micros(time));
         }

@@ -258,7 +258,7 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
         (config.audit_log.enabled, config.audit_log.file) = (true, audit.clone());
     })
     .await;
-    stand.gateway.journal().open_logs(&stand.config).expect("the logs open");
+    stand.gateway.request_log().open_logs(&stand.config).expect("the logs open");
     stand.deploy(&task_process("work", "never")).await.expect("deployed");
     let mut client = stand.client().await;
     client.topology(pb::TopologyRequest {}).await.expect("a topology");

@@ -130,7 +130,7 @@ fn shows(status: Status, wanted: &str) -> bool {
     status.shown() == wanted
 }
 
-/// All taps of a journal.
+/// All taps of a request log.
 #[derive(Debug, Default)]
 pub struct Taps {
     /// How many there are: all that a call looks at while there is none.
