@@ -1,15 +1,15 @@
-//! Guards on the structure of the sources: who may import whom, how long a file may be.
+//! Structural rules for the sources: allowed imports, cycles, purity, file length and links.
 //!
-//! `docs/development/architecture.md` explains the rules. The compiler guards the borders between crates.
+//! `docs/development/architecture.md` explains them. The compiler enforces the crate boundaries.
 
-#[path = "architecture/circles.rs"]
-mod circles;
+#[path = "architecture/cycles.rs"]
+mod cycles;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// A folder, a crate that it uses, and all that it may name of that crate.
+/// A folder, a crate that it depends on, and the items of that crate that it may import.
 const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     ("api/", "beegate_actors", &["gateway", "Gateway", "SessionHandle"]),
     ("api/", "beegate_auth", &["Authenticator", "Identity", "Refusal", "StartError"]),
@@ -22,7 +22,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     ("tools/", "beegate_broker", &["dry_run"]),
 ];
 
-/// Modules that must stay pure, and what would make them impure.
+/// Sans-IO modules, followed by the names that they must not use.
 const PURE: &[&str] = &[
     "model",
     "error",
@@ -50,8 +50,8 @@ const IMPURE: &[&str] = &[
     "thread_rng",
 ];
 
-/// Files that may need each other in a circle, because what they do is recursive: the folder of their
-/// crate, how their names begin, and why.
+/// Cycles that are allowed because the algorithm is recursive: the crate's folder, the prefixes of
+/// the file names, and the reason.
 const RECURSIVE: &[(&str, &[&str], &str)] = &[
     ("broker/bpmn", &[""], "elements hold elements, and are read with them"),
     ("broker/dmn", &[""], "decisions require decisions, and are read with them"),
@@ -72,7 +72,7 @@ const RECURSIVE: &[(&str, &[&str], &str)] = &[
 
 const LINES_MAX: usize = 600;
 
-/// The folder of the crate that a file belongs to; empty for the gateway's own.
+/// The folder of the crate that a file belongs to; empty for the root crate.
 fn crate_of(file: &str) -> &str {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut folders = Path::new(file).ancestors().skip(1);
@@ -115,10 +115,10 @@ fn without_comments(text: &str) -> String {
     text.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n")
 }
 
-/// What the code names right below the root of a crate.
+/// The top-level items of crate `of` that the code names.
 fn imports(code: &str, of: &str) -> BTreeSet<String> {
     let named = |rest: &str| match rest.strip_prefix('{') {
-        Some(group) => members(group).iter().map(|member| segment(member)).collect(),
+        Some(group) => group_items(group).iter().map(|member| segment(member)).collect(),
         None => vec![segment(rest)],
     };
     code.split(&format!("{of}::")).skip(1).flat_map(named).collect()
@@ -128,8 +128,8 @@ fn segment(path: &str) -> String {
     path.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
 }
 
-/// Members of a brace group, the opening brace already taken.
-fn members(group: &str) -> Vec<String> {
+/// The items of a brace group. `group` starts after the opening brace.
+fn group_items(group: &str) -> Vec<String> {
     let mut depth = 0;
     let mut all = vec![String::new()];
     for c in group.chars() {
@@ -150,7 +150,7 @@ fn members(group: &str) -> Vec<String> {
 }
 
 #[test]
-fn imports_keep_to_the_doors_of_other_crates() {
+fn crates_import_only_the_facades_of_other_crates() {
     let mut wrong = Vec::new();
     for (file, text) in sources() {
         for (_, of, allowed) in MAY_IMPORT.iter().filter(|(folder, ..)| file.starts_with(folder)) {
@@ -163,13 +163,15 @@ fn imports_keep_to_the_doors_of_other_crates() {
 }
 
 #[test]
-fn crates_use_what_the_manual_says() {
+fn crate_dependencies_match_the_manual() {
     let manual = include_str!("../docs/development/architecture.md");
     for folder in sources().iter().filter_map(|(file, _)| file.strip_suffix("/lib.rs")) {
         let manifest = fs::read_to_string(format!("src/{folder}/Cargo.toml")).expect("a manifest");
         let shipped = manifest.lines().take_while(|line| *line != "[dev-dependencies]");
-        let used: Vec<_> =
-            shipped.filter_map(|line| line.strip_prefix("beegate-")).map(segment).collect();
+        let used: Vec<_> = shipped
+            .filter_map(|line| line.strip_prefix("beegate-"))
+            .map(|rest| segment(&rest.replace('-', "_")))
+            .collect();
         let used = if used.is_empty() { "–".to_owned() } else { used.join(", ") };
         let row = manual.lines().find(|line| line.starts_with(&format!("| `{folder}` |")));
         assert!(
@@ -180,7 +182,7 @@ fn crates_use_what_the_manual_says() {
 }
 
 #[test]
-fn links_of_the_manual_lead_to_files_and_headings() {
+fn links_in_the_manual_resolve() {
     let anchor = |heading: &str| -> String {
         let text = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         text.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
@@ -207,7 +209,7 @@ fn links_of_the_manual_lead_to_files_and_headings() {
 }
 
 #[test]
-fn files_do_not_need_each_other_in_a_circle() {
+fn there_are_no_import_cycles() {
     let mut crates: BTreeMap<String, Vec<(String, String)>> = BTreeMap::new();
     for (file, text) in sources() {
         let own = crate_of(&file);
@@ -216,15 +218,15 @@ fn files_do_not_need_each_other_in_a_circle() {
     }
     let mut wrong = Vec::new();
     for (own, files) in &crates {
-        let stays = |circle: &Vec<&str>| {
-            RECURSIVE.iter().filter(|(of, ..)| of == own).any(|(_, places, _)| {
-                circle.iter().all(|file| places.iter().any(|place| file.starts_with(place)))
+        let allowed = |cycle: &Vec<&str>| {
+            RECURSIVE.iter().filter(|(of, ..)| of == own).any(|(_, prefixes, _)| {
+                cycle.iter().all(|file| prefixes.iter().any(|prefix| file.starts_with(prefix)))
             })
         };
-        let circles = circles::circles(files).into_iter().filter(|circle| !stays(circle));
-        wrong.extend(circles.map(|circle| format!("src/{own}: {}", circle.join(" "))));
+        let cycles = cycles::cycles(files).into_iter().filter(|cycle| !allowed(cycle));
+        wrong.extend(cycles.map(|cycle| format!("src/{own}: {}", cycle.join(" "))));
     }
-    let hint = "what they all use belongs into a file of its own";
+    let hint = "import from the defining file, or move what these files share into its own file";
     assert!(wrong.is_empty(), "{hint}:\n{}", wrong.join("\n"));
 }
 
@@ -233,7 +235,7 @@ fn cores_are_pure() {
     let mut wrong = Vec::new();
     for (file, text) in sources() {
         // Test modules are not shipped, whether at the end of a file or in one of their own.
-        let core = PURE.iter().any(|place| file.starts_with(&format!("{place}/")));
+        let core = PURE.iter().any(|prefix| file.starts_with(&format!("{prefix}/")));
         if !core || file.contains("/tests/") || file.ends_with("build.rs") {
             continue;
         }
@@ -248,7 +250,7 @@ fn cores_are_pure() {
 }
 
 #[test]
-fn files_hold_one_idea() {
+fn files_are_at_most_600_lines() {
     let long: Vec<_> = sources()
         .into_iter()
         .map(|(file, text)| (file, shipped(&text).lines().count()))
@@ -258,17 +260,17 @@ fn files_hold_one_idea() {
 }
 
 #[test]
-fn files_say_what_they_are_for() {
-    let mute: Vec<_> = sources()
+fn files_have_a_module_comment() {
+    let undocumented: Vec<_> = sources()
         .into_iter()
         .filter(|(_, text)| !text.starts_with("//!"))
         .map(|(file, _)| file)
         .collect();
-    assert!(mute.is_empty(), "without a module comment: {mute:?}");
+    assert!(undocumented.is_empty(), "without a module comment: {undocumented:?}");
 }
 
 #[test]
-fn files_leave_nothing_undone() {
+fn files_have_no_todo_markers() {
     let mut wrong = Vec::new();
     for (file, text) in sources() {
         for word in ["todo!(", "unimplemented!(", "dbg!(", "FIXME"] {
@@ -310,7 +312,7 @@ fn documents() -> (BTreeSet<String>, BTreeSet<String>) {
     (sections, decisions)
 }
 
-/// What a text cites: `document §1.2` and `ADR 0001`, also across lines of a comment.
+/// The citations in a text (`document §1.2`, `ADR 0001`), including those that span lines.
 fn citations(text: &str) -> Vec<String> {
     let marks = |word: &&str| !matches!(*word, "//" | "///" | "//!");
     let words: Vec<&str> = text.split_whitespace().filter(marks).collect();
