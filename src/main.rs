@@ -28,6 +28,10 @@ fn main() -> ExitCode {
         Some(Task::Check { files, .. }) if !files.is_empty() => return tools::models::check(files),
         Some(Task::Check { .. } | Task::Health(_)) | None => {}
     }
+    if arguments.print_defaults {
+        print!("{}", beegate_config::DEFAULTS);
+        return ExitCode::SUCCESS;
+    }
     let loaded = match arguments.load() {
         Ok(loaded) => loaded,
         Err(error) => {

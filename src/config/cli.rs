@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 
-use super::value::duration;
-use super::{ConfigError, Layers, Loaded, jvm_file, text};
+use crate::error::ConfigError;
+use crate::jvm;
+use crate::sources::encoding;
+use crate::sources::layers::{Layers, Loaded};
+use crate::value::duration;
 
 /// Configuration file that is read when it exists and `--config` is not given.
 const DEFAULT_FILE: &str = "config.toml";
@@ -64,6 +67,10 @@ pub struct Arguments {
     /// Prints the configuration in force, the source of each value beside it, and exits.
     #[arg(long)]
     pub print_config: bool,
+
+    /// Prints every configuration key with its default and description, and exits.
+    #[arg(long)]
+    pub print_defaults: bool,
 
     /// What to do instead of serving.
     #[command(subcommand)]
@@ -356,15 +363,16 @@ impl Arguments {
 
 /// The files that a JVM gateway in this environment would read.
 fn jvm_files(environment: &[(String, String)]) -> Result<Vec<(String, String)>, ConfigError> {
-    let locations = jvm_file::locations(environment)?;
-    let read = |location: &jvm_file::Location| read(&location.path, location.optional).transpose();
+    let locations = jvm::files::locations(environment)?;
+    let read =
+        |location: &jvm::files::Location| read(&location.path, location.optional).transpose();
     locations.iter().filter_map(read).collect()
 }
 
 /// Name and text of a file.
 fn read(path: &Path, optional: bool) -> Result<Option<(String, String)>, ConfigError> {
     let name = path.display().to_string();
-    match text::read(path) {
+    match encoding::read(path) {
         Ok(text) => Ok(Some((name, text))),
         Err(e) if optional && e.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(e) => Err(ConfigError::Unreadable { name, cause: e.to_string() }),

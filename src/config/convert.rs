@@ -4,10 +4,11 @@
 
 use std::fmt::Write as _;
 
-use super::error::{ConfigError, Source};
-use super::layers::Merge;
-use super::yaml::{self, Document, Placeholder, YamlError};
-use super::{env_names, in_force};
+use crate::error::{ConfigError, Source};
+use crate::jvm::names;
+use crate::jvm::yaml::{self, Document, Placeholder, YamlError};
+use crate::live;
+use crate::sources::merge::Merge;
 
 /// A converted file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,8 +76,8 @@ impl Conversion {
                 return;
             }
         };
-        if env_names::jvm(name).is_none() {
-            let text = if in_force::is_secret(name) { "******" } else { text };
+        if names::jvm(name).is_none() {
+            let text = if live::is_secret(name) { "******" } else { text };
             self.left_out.push(format!("{name} = {text}: beegate knows no such setting"));
             return;
         }
@@ -261,7 +262,7 @@ server.port: 1
 
     /// The options of a JVM gateway, each with a value that is not the default.
     fn options() -> Vec<(&'static str, &'static str)> {
-        let lines = include_str!("layers/jvm_options.txt").lines();
+        let lines = include_str!("jvm/options.txt").lines();
         lines
             .filter(|line| !line.starts_with('#'))
             .filter_map(|line| line.split_once(" = "))

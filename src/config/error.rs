@@ -5,7 +5,7 @@ use std::fmt;
 /// Where a value came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The compiled-in `config.toml`.
+    /// The compiled-in `defaults.toml`.
     Default,
     /// A configuration file.
     File {

@@ -2,7 +2,8 @@
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-use super::{Config, reload};
+use crate::config::Config;
+use crate::reload;
 
 /// Keys that one mistaken flag can stand for, at most so many are named.
 const NAMED_MAX: usize = 4;

@@ -4,12 +4,14 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::{Config, DEFAULTS, env_names, guards, newer_names, reload};
+use crate::jvm::{aliases, names};
+use crate::sources::non_empty;
+use crate::{Config, DEFAULTS, reload};
 
 const BEGIN: &str = "<!-- made by cargo test: begin -->\n";
 const END: &str = "<!-- made by cargo test: end -->\n";
 
-/// Keys in the order of config.toml, each with the JVM gateway's variables in its comment.
+/// Keys in the order of defaults.toml, each with the JVM gateway's variables in its comment.
 fn keys() -> Vec<(String, Vec<String>)> {
     let (mut table, mut last, mut found) = (String::new(), String::new(), Vec::new());
     for line in DEFAULTS.lines() {
@@ -18,7 +20,11 @@ fn keys() -> Vec<(String, Vec<String>)> {
         } else if let Some(comment) = line.strip_prefix('#') {
             comment.clone_into(&mut last);
         } else if let Some((name, _)) = line.split_once(" = ") {
-            let variables = last.split(',').skip(1).map(|name| name.trim().to_owned());
+            let variables = last
+                .strip_prefix(" JVM: ")
+                .into_iter()
+                .flat_map(|names| names.split(", "))
+                .map(str::to_owned);
             let dot = if table.is_empty() { "" } else { "." };
             found.push((format!("{table}{dot}{name}"), variables.collect()));
         }
@@ -40,26 +46,26 @@ fn tables() -> String {
     }
     out += "\n### Names of 8.8 and later, and of gateways inside brokers\n\n\
             | option | means |\n|---|---|\n";
-    for (newer, older) in newer_names::RENAMED {
+    for (newer, older) in aliases::RENAMED {
         let _ = writeln!(out, "| `{newer}` | `{older}` |");
     }
     out += "\n### Refused, because beegate would be another gateway without\n\n\
             | option | unless it is | why |\n|---|---|---|\n";
-    for (name, unless, why) in env_names::REFUSED {
+    for (name, unless, why) in names::REFUSED {
         let unless: Vec<&str> = unless.iter().copied().filter(|ok| !ok.is_empty()).collect();
         let unless = if unless.is_empty() { "empty".to_owned() } else { unless.join(", ") };
         let _ = writeln!(out, "| `{name}` | {unless} | {why} |");
     }
-    for (name, why) in env_names::EXTENSIONS {
+    for (name, why) in names::EXTENSIONS {
         let _ = writeln!(out, "| `{name}` | `extensions.ignore_java` is true | {why} |");
     }
     out += "\n### Accepted without effect, with a warning\n\n| option | why |\n|---|---|\n";
-    for (name, why) in env_names::IGNORED {
+    for (name, why) in names::IGNORED {
         let _ = writeln!(out, "| `{name}` | {why} |");
     }
     out += "\n### Refused when a variable or `--set` has them empty\n\n\
             | key | what would be open |\n|---|---|\n";
-    for (key, open) in guards::OPENS {
+    for (key, open) in non_empty::OPENS {
         let _ = writeln!(out, "| `{key}` | {open} |");
     }
     out += "\n### Keys that change while the gateway runs\n\n";

@@ -4,9 +4,11 @@ use std::fmt::Write;
 
 use toml::{Table, Value};
 
-use super::error::Source;
-use super::layers::Loaded;
-use super::{Config, env_names, in_force};
+use crate::config::Config;
+use crate::error::Source;
+use crate::jvm::names;
+use crate::live;
+use crate::sources::layers::Loaded;
 
 impl Loaded {
     /// The configuration in force as TOML, a comment on each key telling where its value is from
@@ -50,8 +52,8 @@ fn hidden(path: &str, value: &Value) -> Value {
                 .map(|(name, value)| (name.clone(), hidden(&format!("{path}.{name}"), value)));
             Value::Table(shown.collect())
         }
-        value if in_force::is_secret(path) && value.as_str() != Some("") => "******".into(),
-        Value::String(text) => in_force::without_user(text.clone()).into(),
+        value if live::is_secret(path) && value.as_str() != Some("") => "******".into(),
+        Value::String(text) => live::without_user(text.clone()).into(),
         Value::Array(items) => {
             items.iter().map(|item| hidden(path, item)).collect::<Vec<_>>().into()
         }
@@ -68,7 +70,7 @@ impl Config {
 
     /// The JVM gateway's names for a key, lower case and without separators; several, one or none.
     pub fn jvm_variables(key: &str) -> impl Iterator<Item = &'static str> {
-        env_names::jvm_names_of(key)
+        names::jvm_names_of(key)
     }
 }
 

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use toml::{Table, Value};
 
-use super::layers::{Loaded, slot};
-use super::{Config, Source};
+use crate::config::Config;
+use crate::error::Source;
+use crate::sources::layers::Loaded;
+use crate::sources::merge::slot;
 
 /// Keys whose new value takes effect at once. Whoever uses them looks them up at each use, or is told.
 pub(super) const RELOADABLE: &[&str] = &[

@@ -53,3 +53,35 @@ fn defaults_leave_time_to_stop_where_the_chart_runs_them() {
     let drain = super::Config::defaults().drain;
     assert!(drain.delay + drain.timeout < std::time::Duration::from_secs(30));
 }
+
+const STARTER: &str = include_str!("../../config.toml");
+
+fn load(text: &str) -> crate::Loaded {
+    let file = Some(("config.toml".to_owned(), text.to_owned()));
+    Layers { file, ..Layers::default() }.load().expect("valid")
+}
+
+#[test]
+fn the_starter_file_is_short_and_behaves_as_the_defaults() {
+    assert!(STARTER.lines().count() <= 80);
+    let (starter, defaults) = (load(STARTER), load(""));
+    assert_eq!(starter.config, defaults.config);
+    assert_eq!(starter.warnings, defaults.warnings);
+    // Setting one of these, even to its default, overrides a choice that beegate would make itself.
+    for key in
+        ["authentication.mode", "documents.store", "rest.tls.enabled", "monitoring.tls.enabled"]
+    {
+        assert!(!starter.is_set(key), "{key}");
+    }
+}
+
+#[test]
+fn the_examples_in_the_starter_file_are_valid() {
+    let uncomment = |line: &'static str| match line.strip_prefix('#') {
+        Some(example) if !example.is_empty() && !example.starts_with(' ') => example,
+        _ => line,
+    };
+    let loaded = load(&STARTER.lines().map(uncomment).collect::<Vec<_>>().join("\n"));
+    assert!(loaded.is_set("cluster.initial_contact_points"));
+    assert_eq!(loaded.config.validate(), Ok(()));
+}

@@ -1,0 +1,120 @@
+//! The root of the configuration tree and its defaults.
+
+use serde::{Deserialize, Serialize};
+
+use crate::sections::abuse::Abuse;
+use crate::sections::admin::Admin;
+use crate::sections::authentication::Authentication;
+use crate::sections::broker::Broker;
+use crate::sections::cluster::Cluster;
+use crate::sections::compatibility::Compatibility;
+use crate::sections::documents::Documents;
+use crate::sections::drain::Drain;
+use crate::sections::extensions::Extensions;
+use crate::sections::fleet::Fleet;
+use crate::sections::grpc::Grpc;
+use crate::sections::idempotency::Idempotency;
+use crate::sections::limits::Limits;
+use crate::sections::logs::{AccessLog, AuditLog, Log, SlowLog};
+use crate::sections::long_polling::LongPolling;
+use crate::sections::monitoring::Monitoring;
+use crate::sections::multi_tenancy::MultiTenancy;
+use crate::sections::proxies::Proxies;
+use crate::sections::quotas::Quotas;
+use crate::sections::reload::Reload;
+use crate::sections::rest::Rest;
+use crate::sections::threads::Threads;
+use crate::sections::tls::ServerTls;
+use crate::sections::tracing::Tracing;
+
+/// Every key with its default and its documentation, as TOML. Defaults are defined nowhere else.
+pub const DEFAULTS: &str = include_str!("defaults.toml");
+
+/// Everything that can be configured. `defaults.toml` documents each key.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Config {
+    pub port_offset: i64,
+    pub grpc: Grpc,
+    pub rest: Rest,
+    pub proxies: Proxies,
+    pub documents: Documents,
+    pub monitoring: Monitoring,
+    pub admin: Admin,
+    pub cluster: Cluster,
+    pub fleet: Fleet,
+    pub broker: Broker,
+    pub long_polling: LongPolling,
+    pub multi_tenancy: MultiTenancy,
+    pub authentication: Authentication,
+    pub compatibility: Compatibility,
+    pub log: Log,
+    pub slow_log: SlowLog,
+    pub access_log: AccessLog,
+    pub audit_log: AuditLog,
+    pub extensions: Extensions,
+    pub tracing: Tracing,
+    pub limits: Limits,
+    pub quotas: Quotas,
+    pub abuse: Abuse,
+    pub idempotency: Idempotency,
+    pub reload: Reload,
+    pub threads: Threads,
+    pub drain: Drain,
+}
+
+impl Config {
+    /// The built-in defaults.
+    #[must_use]
+    pub fn defaults() -> Self {
+        let table: toml::Table =
+            toml::from_str(DEFAULTS).expect("the compiled-in defaults.toml is tested");
+        // From a table like every other, so that one reader is compiled.
+        Self::deserialize(table).expect("the compiled-in defaults.toml is tested")
+    }
+
+    /// Whether the embedded broker serves: it is enabled and no other cluster is named.
+    #[must_use]
+    pub fn embedded_broker(&self) -> bool {
+        self.broker.enabled && self.cluster.initial_contact_points.is_empty()
+    }
+
+    /// Has searches and lookups answered by the embedded broker, unless somebody else is named for them, and
+    /// lets whom nobody authenticates use all tenants.
+    pub fn use_embedded_broker(&mut self, base: &str) {
+        if self.compatibility.exact {
+            return;
+        }
+        self.multi_tenancy.open = self.multi_tenancy.enabled;
+        if self.rest.reads_from.is_empty() {
+            self.rest.reads_from = vec![base.to_owned()];
+            self.rest.reads_embedded = true;
+        }
+    }
+
+    /// The tables of the surfaces, with their names.
+    #[must_use]
+    pub fn server_tls(&self) -> [(&'static str, &ServerTls); 4] {
+        [
+            ("grpc.tls", &self.grpc.tls),
+            ("rest.tls", &self.rest.tls),
+            ("monitoring.tls", &self.monitoring.tls),
+            ("admin.tls", &self.admin.tls),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn compiled_in_defaults_are_complete() {
+        let config = Config::defaults();
+        assert_eq!(config.grpc.port, 26500);
+        assert_eq!(config.cluster.membership.probe_timeout, Duration::from_millis(100));
+    }
+}

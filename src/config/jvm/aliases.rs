@@ -1,0 +1,52 @@
+//! Names of 8.8 and later (`camunda.*`) and of gateways inside brokers (`zeebe.broker.gateway.*`), each with
+//! the name of the standalone gateway that means the same.
+
+use super::spelling::{canonical, matches};
+
+/// Newer names and older ones. What a `*` stands for is the same in both.
+pub(crate) const RENAMED: &[(&str, &str)] = &[
+    ("zeebe.broker.gateway.*", "zeebe.gateway.*"),
+    ("zeebe.broker.cluster.initialContactPoints*", "zeebe.gateway.cluster.initialContactPoints*"),
+    ("zeebe.broker.cluster.clusterName", "zeebe.gateway.cluster.clusterName"),
+    ("camunda.api.grpc.address", "zeebe.gateway.network.host"),
+    ("camunda.api.grpc.port", "zeebe.gateway.network.port"),
+    ("camunda.api.grpc.min-keep-alive-interval", "zeebe.gateway.network.minKeepAliveInterval"),
+    ("camunda.api.grpc.max-message-size", "zeebe.gateway.network.maxMessageSize"),
+    ("camunda.api.grpc.ssl.enabled", "zeebe.gateway.security.enabled"),
+    ("camunda.api.grpc.ssl.certificate", "zeebe.gateway.security.certificateChainPath"),
+    ("camunda.api.grpc.ssl.certificate-private-key", "zeebe.gateway.security.privateKeyPath"),
+    ("camunda.api.grpc.ssl.key-store.*", "zeebe.gateway.security.keyStore.*"),
+    ("camunda.api.grpc.interceptors*", "zeebe.gateway.interceptors*"),
+    ("camunda.api.grpc.management-threads", "zeebe.gateway.threads.managementThreads"),
+    ("camunda.api.rest.filters*", "zeebe.gateway.filters*"),
+    ("camunda.api.long-polling.*", "zeebe.gateway.longPolling.*"),
+    ("camunda.cluster.initial-contact-points*", "zeebe.gateway.cluster.initialContactPoints*"),
+    ("camunda.cluster.name", "zeebe.gateway.cluster.clusterName"),
+    ("camunda.cluster.gateway-id", "zeebe.gateway.cluster.memberId"),
+    ("camunda.cluster.compression-algorithm", "zeebe.gateway.cluster.messageCompression"),
+    ("camunda.cluster.membership.*", "zeebe.gateway.cluster.membership.*"),
+    ("camunda.cluster.network.host", "zeebe.gateway.cluster.host"),
+    ("camunda.cluster.network.advertised-host", "zeebe.gateway.cluster.advertisedHost"),
+    ("camunda.cluster.network.internal-api.host", "zeebe.gateway.cluster.host"),
+    ("camunda.cluster.network.internal-api.port", "zeebe.gateway.cluster.port"),
+    (
+        "camunda.cluster.network.internal-api.advertised-host",
+        "zeebe.gateway.cluster.advertisedHost",
+    ),
+    (
+        "camunda.cluster.network.internal-api.advertised-port",
+        "zeebe.gateway.cluster.advertisedPort",
+    ),
+    ("camunda.security.authentication.method", "zeebe.gateway.security.authentication.mode"),
+    ("camunda.security.authentication.oidc.issuer-uri", "camunda.identity.issuer"),
+    ("camunda.security.authentication.oidc.jwk-set-uri", "camunda.identity.jwksUrl"),
+    ("camunda.security.authentication.oidc.audiences*", "camunda.identity.audience*"),
+    ("camunda.security.multi-tenancy.checks-enabled", "zeebe.gateway.multiTenancy.enabled"),
+];
+
+/// The older name, canonical as the newer one.
+pub(crate) fn older(newer: &str) -> Option<String> {
+    let (from, to) = RENAMED.iter().find(|(name, _)| matches(name, newer))?;
+    let rest = from.strip_suffix('*').and_then(|start| newer.strip_prefix(&canonical(start)));
+    Some(canonical(to.trim_end_matches('*')) + rest.unwrap_or_default())
+}

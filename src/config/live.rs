@@ -1,0 +1,325 @@
+//! The configuration in force, shared by whoever reloads it and whoever shows it.
+
+use std::fmt;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use serde_json::{Map, Value, json};
+
+use crate::cli::Arguments;
+use crate::config::Config;
+use crate::error::Source;
+use crate::reload;
+use crate::sources::encoding;
+use crate::sources::layers::Loaded;
+
+/// What a secret looks like from outside.
+const MASK: &str = "******";
+
+/// How the last attempt to read the configuration again ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reloaded {
+    /// It says what is in force already, but for what waits for a restart.
+    Unchanged,
+    /// These keys have new values.
+    Changed(Vec<String>),
+    /// It cannot be used; what was in force still is. A line per mistake.
+    Refused(Vec<String>),
+}
+
+impl fmt::Display for Reloaded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unchanged => f.write_str("unchanged"),
+            Self::Changed(keys) => write!(f, "changed {}", keys.join(", ")),
+            Self::Refused(mistakes) => write!(f, "refused: {}", mistakes.join("; ")),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+struct State {
+    loaded: Loaded,
+    /// When it was last read again, in milliseconds since 1970, why, and what came of it.
+    last: Option<(i64, &'static str, Reloaded)>,
+    waiting: Vec<(String, &'static str)>,
+    reloads: u64,
+}
+
+/// The configuration in force. Clones are the same one.
+#[derive(Clone)]
+pub struct LiveConfig {
+    state: Arc<ArcSwap<State>>,
+    /// Where it is read from again; none where it came from no command line.
+    arguments: Option<Arc<Arguments>>,
+}
+
+impl fmt::Debug for LiveConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("InForce").finish_non_exhaustive()
+    }
+}
+
+/// How reloading goes, in numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReloadStats {
+    /// Times that the configuration was read again.
+    pub reloads: u64,
+    /// Whether the last of them was refused.
+    pub refused: bool,
+    /// Keys that wait for a restart.
+    pub waiting: usize,
+}
+
+impl LiveConfig {
+    /// What was loaded at the start, and the arguments by which it can be loaded again.
+    #[must_use]
+    pub fn new(loaded: Loaded, arguments: Option<Arguments>) -> Self {
+        let state = State { loaded, last: None, waiting: Vec::new(), reloads: 0 };
+        let state = Arc::new(ArcSwap::from_pointee(state));
+        Self { state, arguments: arguments.map(Arc::new) }
+    }
+
+    /// These values, of which it is not known where they are from.
+    #[must_use]
+    pub fn of(config: Config) -> Self {
+        let (sources, warnings) = Default::default();
+        Self::new(Loaded { config, sources, warnings }, None)
+    }
+
+    /// The values.
+    #[must_use]
+    pub fn config(&self) -> Config {
+        self.state.load().loaded.config.clone()
+    }
+
+    /// How reloading goes.
+    #[must_use]
+    pub fn stats(&self) -> ReloadStats {
+        let state = self.state.load();
+        let refused = matches!(state.last, Some((.., Reloaded::Refused(_))));
+        ReloadStats { reloads: state.reloads, refused, waiting: state.waiting.len() }
+    }
+
+    /// The text of the file it is read from, to see whether that changed. Blocks.
+    #[must_use]
+    pub fn file_text(&self) -> Option<String> {
+        encoding::read(&self.arguments.as_ref()?.path()).ok()
+    }
+
+    /// Where that file is.
+    #[must_use]
+    pub fn file_path(&self) -> Option<std::path::PathBuf> {
+        Some(self.arguments.as_ref()?.path())
+    }
+
+    /// Reads the configuration again, because of `cause`, and logs what came of it. Blocks.
+    pub fn reload(&self, cause: &'static str, now_ms: i64) -> Reloaded {
+        let Some(arguments) = &self.arguments else { return Reloaded::Unchanged };
+        let read = arguments.load().map_err(|error| vec![error.to_string()]);
+        self.take(read, cause, now_ms)
+    }
+
+    fn take(
+        &self,
+        read: Result<Loaded, Vec<String>>,
+        cause: &'static str,
+        now_ms: i64,
+    ) -> Reloaded {
+        let before = self.state.load_full();
+        let mut state = State { reloads: before.reloads + 1, ..(*before).clone() };
+        let outcome = match read.and_then(|new| before.loaded.adopt(&new)) {
+            Ok(adopted) => {
+                state.loaded = adopted.loaded;
+                state.waiting = adopted.waiting;
+                match adopted.changed.is_empty() {
+                    true => Reloaded::Unchanged,
+                    false => Reloaded::Changed(adopted.changed),
+                }
+            }
+            Err(mistakes) => Reloaded::Refused(mistakes),
+        };
+        state.last = Some((now_ms, cause, outcome.clone()));
+        let state = Arc::new(state);
+        // Whoever reads the log finds what it says.
+        self.state.store(Arc::clone(&state));
+        tell(&outcome, &state, cause);
+        outcome
+    }
+
+    /// Every key with its value and where that is from, and how the last reload ended. Secrets are
+    /// masked.
+    #[must_use]
+    pub fn snapshot(&self) -> Value {
+        let state = self.state.load();
+        let sources = &state.loaded.sources;
+        let key = |(key, value): (String, toml::Value)| {
+            let source = sources.get(&key).unwrap_or(&Source::Default).to_string();
+            let mut shown = Map::new();
+            shown.insert("value".to_owned(), masked(&key, value));
+            shown.insert("source".to_owned(), source.into());
+            shown.insert("variable".to_owned(), Config::variable(&key).into());
+            match reload::is_reloadable(&key) {
+                true => shown.insert("reloadable".to_owned(), true.into()),
+                false => {
+                    let why = reload::restart_reason(&key);
+                    shown.insert("needs_restart_because".to_owned(), why.into())
+                }
+            };
+            (key, Value::Object(shown))
+        };
+        let keys: Map<String, Value> =
+            reload::values(&state.loaded.config).into_iter().map(key).collect();
+        let waiting: Vec<Value> =
+            state.waiting.iter().map(|(key, why)| json!({ "key": key, "because": why })).collect();
+        let last = state.last.as_ref().map(|(at, cause, outcome)| {
+            let (result, keys, mistakes) = match outcome {
+                Reloaded::Unchanged => ("unchanged", None, None),
+                Reloaded::Changed(keys) => ("changed", Some(keys), None),
+                Reloaded::Refused(mistakes) => ("refused", None, Some(mistakes)),
+            };
+            json!({
+                "at_ms": at, "cause": cause, "result": result, "changed": keys, "errors": mistakes,
+            })
+        });
+        json!({
+            "keys": keys,
+            "warnings": state.loaded.warnings,
+            "last_reload": last,
+            "reloads": state.reloads,
+            "waiting_for_restart": waiting,
+        })
+    }
+}
+
+fn tell(outcome: &Reloaded, state: &State, cause: &str) {
+    match outcome {
+        Reloaded::Unchanged => log::info!("event=configuration_unchanged cause={cause}"),
+        Reloaded::Changed(keys) => {
+            log::info!("event=configuration_reloaded cause={cause} keys=\"{}\"", keys.join(","));
+        }
+        Reloaded::Refused(mistakes) => {
+            let mistakes = mistakes.join("; ");
+            log::error!(
+                "event=configuration_refused cause={cause} kept=old mistakes=\"{mistakes}\""
+            );
+            return;
+        }
+    }
+    if !state.waiting.is_empty() {
+        let waiting: Vec<String> =
+            state.waiting.iter().map(|(key, why)| format!("{key} ({why})")).collect();
+        log::warn!("event=configuration_needs_restart keys=\"{}\"", waiting.join(", "));
+    }
+}
+
+/// Whether a key's value must not be shown (monitoring §5.8).
+pub(super) fn is_secret(key: &str) -> bool {
+    let name = key.rsplit_once('.').map_or(key, |(_, name)| name).to_ascii_lowercase();
+    // Paths of files are no secrets.
+    let is_place = ["file", "path", "url", "cache", "claim"].iter().any(|end| name.ends_with(end));
+    let words = [
+        "pass",
+        "secret",
+        "token",
+        "users",
+        "headers",
+        "accesskey",
+        "accountkey",
+        "connectionstring",
+    ];
+    !is_place && words.iter().any(|word| name.replace(['_', '-'], "").contains(word))
+}
+
+/// An address without the user and password that may stand in it.
+pub(super) fn without_user(text: String) -> String {
+    let Some((scheme, rest)) = text.split_once("://") else { return text };
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    match authority.rsplit_once('@') {
+        Some((_, host)) => format!("{scheme}://{MASK}@{host}{path}"),
+        None => text,
+    }
+}
+
+/// The value as it may be shown. Of tables in a list each key is looked at by itself.
+pub(super) fn masked(key: &str, value: toml::Value) -> Value {
+    if let toml::Value::Table(table) = value {
+        let shown = |(name, value): (String, _)| {
+            let value = masked(&format!("{key}.{name}"), value);
+            (name, value)
+        };
+        return table.into_iter().map(shown).collect::<serde_json::Map<_, _>>().into();
+    }
+    let tables = |value: &toml::Value| {
+        value.as_array().is_some_and(|items| items.iter().all(toml::Value::is_table))
+    };
+    if is_secret(key) && !tables(&value) && value.as_str().is_none_or(|text| !text.is_empty()) {
+        return MASK.into();
+    }
+    match value {
+        toml::Value::String(text) => without_user(text).into(),
+        toml::Value::Integer(number) => number.into(),
+        toml::Value::Float(number) => number.into(),
+        toml::Value::Boolean(flag) => flag.into(),
+        toml::Value::Array(items) => {
+            items.into_iter().map(|item| masked(key, item)).collect::<Vec<_>>().into()
+        }
+        other => other.to_string().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ConfigError, Layers};
+
+    fn loaded(text: &str) -> Result<Loaded, Vec<String>> {
+        let file = Some(("gate.toml".to_owned(), text.to_owned()));
+        let loaded = Layers { file, ..Layers::default() }.load();
+        loaded.map_err(|error: ConfigError| vec![error.to_string()])
+    }
+
+    #[test]
+    fn a_reload_is_taken_shown_and_an_invalid_one_keeps_the_old() {
+        let force = LiveConfig::new(loaded("[limits]\nin_flight = 10\n").expect("loads"), None);
+        assert_eq!(force.snapshot()["last_reload"], Value::Null);
+        let new = loaded("[limits]\nin_flight = 11\n[rest]\nport = 1\n");
+        let changed = Reloaded::Changed(vec!["limits.in_flight".to_owned()]);
+        assert_eq!(force.take(new, "SIGHUP", 5), changed);
+        let refused = force.take(loaded("[limits]\nin_fligth = 12\n"), "file", 6);
+        assert!(matches!(&refused, Reloaded::Refused(m) if m[0].contains("did you mean")));
+        assert_eq!(force.config().limits.in_flight, 11);
+        let shown = force.snapshot();
+        assert_eq!(shown["keys"]["limits.in_flight"]["value"], 11);
+        assert_eq!(shown["keys"]["limits.in_flight"]["source"], "gate.toml:2");
+        assert_eq!(shown["keys"]["limits.in_flight"]["reloadable"], true);
+        assert_eq!(shown["keys"]["rest.port"]["value"], 8080);
+        assert_eq!(shown["waiting_for_restart"][0]["key"], "rest.port");
+        assert_eq!(shown["last_reload"]["result"], "refused");
+        assert_eq!((&shown["last_reload"]["at_ms"], &shown["reloads"]), (&6.into(), &2.into()));
+        assert_eq!(force.stats(), ReloadStats { reloads: 2, refused: true, waiting: 1 });
+        let new = loaded("[limits]\nin_flight = 11\n");
+        assert_eq!(force.take(new, "file", 7), Reloaded::Unchanged);
+        assert_eq!(force.snapshot()["waiting_for_restart"], json!([]));
+    }
+
+    #[test]
+    fn secrets_are_masked() {
+        for secret in ["tls.key_store_password", "admin.token", "a.clientSecret", "b.users"] {
+            assert_eq!(masked(secret, "x".into()), MASK, "{secret}");
+        }
+        assert_eq!(masked("admin.token", "".into()), "", "that there is none is no secret");
+        let users = "u = [{name = \"demo\", password_hash = \"$pbkdf2\", tenants = [\"t1\"]}]";
+        let users = users.parse::<toml::Table>().expect("TOML")["u"].clone();
+        let shown = json!([{"name": "demo", "password_hash": MASK, "tenants": ["t1"]}]);
+        assert_eq!(masked("authentication.users", users), shown);
+        assert_eq!(masked("authentication.users", toml::Value::Array(vec![])), json!([]));
+        for open in
+            ["authentication.token_cache", "tls.password_file", "authentication.tenants_claim"]
+        {
+            assert_eq!(masked(open, "x".into()), "x", "{open}");
+        }
+        let url = masked("authentication.jwks_url", "https://me:pw@host/keys".into());
+        assert_eq!(url, "https://******@host/keys");
+    }
+}

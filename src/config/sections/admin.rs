@@ -1,0 +1,30 @@
+//! `[admin]`: the admin listener.
+
+use serde::{Deserialize, Serialize};
+
+use super::tls::ServerTls;
+use crate::host::is_loopback;
+
+/// `[admin]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Admin {
+    pub enabled: bool,
+    pub host: String,
+    pub port: u16,
+    pub tap_payloads: bool,
+    pub token: String,
+    pub tls: ServerTls,
+}
+
+impl Admin {
+    /// Shortest token, characters.
+    pub(crate) const TOKEN_MIN: usize = 16;
+
+    /// Whether only this machine reaches the admin port.
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        is_loopback(&self.host)
+    }
+}

@@ -1,0 +1,275 @@
+//! `[authentication]`: modes, users and tenant mapping.
+
+use std::fmt;
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use serde::{Deserialize, Serialize};
+
+use crate::value;
+
+/// `[authentication]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Authentication {
+    pub mode: AuthenticationMode,
+    pub provider: IdentityProvider,
+    pub issuer: String,
+    pub issuer_backend_url: String,
+    pub jwks_url: String,
+    pub audience: Vec<String>,
+    pub identity_base_url: String,
+    pub tenants_claim: String,
+    pub username_claim: String,
+    pub client_id_claim: String,
+    pub groups_claim: String,
+    #[serde(with = "value::duration")]
+    pub tenants_cache: Duration,
+    #[serde(with = "value::duration")]
+    pub tenants_outage: Duration,
+    #[serde(with = "value::duration")]
+    pub keys_refresh: Duration,
+    #[serde(with = "value::duration")]
+    pub keys_cooldown: Duration,
+    #[serde(with = "value::duration")]
+    pub clock_skew: Duration,
+    #[serde(with = "value::duration")]
+    pub timeout: Duration,
+    pub ca_file: String,
+    pub token_cache: usize,
+    pub accept_certificates: bool,
+    pub users: Vec<User>,
+    #[serde(with = "value::duration")]
+    pub password_cache: Duration,
+    pub tenant_mapping: Vec<TenantRule>,
+    pub end_streams_at_expiry: bool,
+}
+
+/// Whether and how callers prove who they are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AuthenticationMode {
+    /// Not at all.
+    #[serde(alias = "", alias = "NONE")]
+    None,
+    /// As a JVM gateway with Camunda Identity: the issuer is not checked.
+    #[serde(alias = "IDENTITY")]
+    Identity,
+    /// By OpenID Connect: the issuer is checked.
+    #[serde(alias = "OIDC")]
+    Oidc,
+    /// By name and password of `authentication.users`.
+    #[serde(alias = "BASIC")]
+    Basic,
+    /// By a certificate on connecting, and by nothing else.
+    #[serde(alias = "CERTIFICATE")]
+    Certificate,
+}
+
+/// Kinds of identity providers: how their keys are found (config §3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[allow(missing_docs, reason = "they are names of products")]
+pub enum IdentityProvider {
+    #[serde(alias = "", alias = "KEYCLOAK")]
+    Keycloak,
+    #[serde(alias = "AUTH0")]
+    Auth0,
+    #[serde(alias = "MICROSOFT")]
+    Microsoft,
+    #[serde(alias = "GENERIC")]
+    Generic,
+}
+
+/// Fewest and most rounds of a hash: fewer protect nobody, more would keep a thread for seconds.
+const ROUNDS: std::ops::RangeInclusive<u32> = 10_000..=10_000_000;
+/// Bytes of salt and digest: what the usual tools make.
+const SALT: std::ops::RangeInclusive<usize> = 8..=64;
+const DIGEST: std::ops::RangeInclusive<usize> = 20..=64;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new()
+        .with_encode_padding(false)
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
+
+/// A password's hash: PBKDF2 with HMAC-SHA-256, as text `$pbkdf2-sha256$i=<rounds>$<salt>$<digest>`.
+/// What passlib writes (`$<rounds>$`, and `.` for `+`) is read, too.
+#[derive(Clone, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct PasswordHash {
+    /// Rounds.
+    pub rounds: NonZeroU32,
+    /// Salt.
+    pub salt: Vec<u8>,
+    /// What came out.
+    pub digest: Vec<u8>,
+}
+
+impl fmt::Debug for PasswordHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PasswordHash").field("rounds", &self.rounds).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Display for PasswordHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (salt, digest) = (BASE64.encode(&self.salt), BASE64.encode(&self.digest));
+        write!(f, "$pbkdf2-sha256$i={}$", self.rounds)?;
+        write!(f, "{salt}${digest}")
+    }
+}
+
+impl From<PasswordHash> for String {
+    fn from(hash: PasswordHash) -> Self {
+        hash.to_string()
+    }
+}
+
+impl TryFrom<String> for PasswordHash {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        const FORM: &str =
+            "is no `$pbkdf2-sha256$i=<rounds>$<salt>$<digest>`; beegate hash-password makes one";
+        let mut parts = text.trim().split('$');
+        if (parts.next(), parts.next()) != (Some(""), Some("pbkdf2-sha256")) {
+            return Err(FORM.to_owned());
+        }
+        let (Some(rounds), Some(salt), Some(digest), None) =
+            (parts.next(), parts.next(), parts.next(), parts.next())
+        else {
+            return Err(FORM.to_owned());
+        };
+        // Other parameters, of which only the length is defined, follow after a comma.
+        let rounds = rounds.split(',').next().unwrap_or_default();
+        let rounds = rounds.strip_prefix("i=").unwrap_or(rounds).parse().map_err(|_| FORM)?;
+        let rounds = NonZeroU32::new(rounds).filter(|rounds| ROUNDS.contains(&rounds.get()));
+        let rounds = rounds.ok_or_else(|| {
+            format!("must have between {} and {} rounds", ROUNDS.start(), ROUNDS.end())
+        })?;
+        let decoded = |text: &str| BASE64.decode(text.replace('.', "+")).map_err(|_| FORM);
+        let (salt, digest) = (decoded(salt)?, decoded(digest)?);
+        if !SALT.contains(&salt.len()) || !DIGEST.contains(&digest.len()) {
+            return Err("has a salt or digest of an unusual length".to_owned());
+        }
+        Ok(Self { rounds, salt, digest })
+    }
+}
+
+/// `[[authentication.users]]`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct User {
+    /// Its name; it holds no colon.
+    pub name: String,
+    /// Its password's hash.
+    pub password_hash: PasswordHash,
+    /// The tenants it may use.
+    #[serde(default)]
+    pub tenants: Vec<String>,
+}
+
+/// `[[authentication.tenant_mapping]]`: whoever is meant may use these tenants. One of `claim`, `user`
+/// and `certificate` is set.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct TenantRule {
+    /// A claim of a token, and the text that it must hold.
+    pub claim: String,
+    /// The text.
+    pub value: String,
+    /// A user who shows a password.
+    pub user: String,
+    /// A name in a client's certificate.
+    pub certificate: String,
+    /// Where it stands there, for names that are no URI.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certificate_source: Option<CertificateSource>,
+    /// The tenants.
+    pub tenants: Vec<String>,
+}
+
+/// Where in a certificate a name stands; as the access log shows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[allow(missing_docs, reason = "they are what they are called")]
+pub enum CertificateSource {
+    Uri,
+    Dns,
+    CommonName,
+    Fingerprint,
+}
+
+impl TenantRule {
+    /// The place of the certificate's name: a name with `://` is a URI if nothing else is said.
+    #[must_use]
+    pub fn source(&self) -> Option<CertificateSource> {
+        let uri = self.certificate.contains("://").then_some(CertificateSource::Uri);
+        self.certificate_source.or(uri)
+    }
+
+    /// What is wrong with it.
+    pub(crate) fn fault(&self) -> Option<&'static str> {
+        let whom = [&self.claim, &self.user, &self.certificate];
+        if whom.iter().filter(|name| !name.is_empty()).count() != 1 {
+            return Some("needs one of `claim`, `user` and `certificate`");
+        }
+        if self.claim.is_empty() != self.value.is_empty() {
+            return Some("needs `value` with `claim`, and nowhere else");
+        }
+        if self.certificate.is_empty() && self.certificate_source.is_some() {
+            return Some("has `certificate_source` without `certificate`");
+        }
+        if !self.certificate.is_empty() && self.source().is_none() {
+            return Some(
+                "needs `certificate_source`: uri, dns, common-name or fingerprint (the access log \
+                 shows it)",
+            );
+        }
+        self.tenants.is_empty().then_some("names no `tenants`")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HASH: &str = "$pbkdf2-sha256$i=10000$c2FsdHNhbHRzYWx0c2FsdA$\
+                        YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE";
+
+    fn hash(text: &str) -> Result<PasswordHash, String> {
+        PasswordHash::try_from(text.to_owned())
+    }
+
+    #[test]
+    fn a_hash_is_read_and_written_and_not_shown() {
+        let read = hash(HASH).expect("a hash");
+        assert_eq!((read.rounds.get(), read.salt.as_slice()), (10_000, &b"saltsaltsaltsalt"[..]));
+        assert_eq!(read.to_string(), HASH);
+        assert!(!format!("{read:?}").contains("salts"), "{read:?}");
+        let written = |by: &str| HASH.replace("$i=10000$", by);
+        assert_eq!(hash(&written("$i=10000,l=32$")), Ok(read.clone()));
+        assert_eq!(hash(&written("$10000$")), Ok(read));
+        for bad in [
+            "",
+            "secret",
+            "$2b$12$abc",
+            "$argon2id$v=19$m=1,t=1,p=1$c2FsdHNhbHQ$YWFh",
+            "$pbkdf2-sha256$i=10000$c2FsdHNhbHQ",
+            &written("$i=9999$"),
+            &written("$i=10000001$"),
+            &written("$i=-1$"),
+            &format!("{HASH}$more"),
+            "$pbkdf2-sha256$i=10000$!$YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE",
+            "$pbkdf2-sha256$i=10000$c2FsdHNhbHQ$YWFh",
+        ] {
+            assert!(hash(bad).is_err(), "{bad}");
+        }
+    }
+}

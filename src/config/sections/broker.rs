@@ -1,0 +1,40 @@
+//! `[broker]`: the embedded broker.
+
+use serde::{Deserialize, Serialize};
+
+use crate::value;
+
+/// `[broker]`: the embedded broker.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Broker {
+    pub enabled: bool,
+    pub node_id: i32,
+    pub partitions: u16,
+    pub cluster_size: u16,
+    pub contact_points: Vec<String>,
+    pub data: String,
+    pub finished_instances: u32,
+    #[serde(with = "value::size")]
+    pub finished_size: usize,
+    pub export_to: Vec<String>,
+    pub seed: String,
+    pub host: String,
+    pub command_port: u16,
+    pub internal_port: u16,
+}
+
+impl Broker {
+    /// Whether what happened can be searched: where one broker has everything.
+    #[must_use]
+    pub const fn is_searched(&self) -> bool {
+        self.finished_instances > 0 && self.cluster_size == 1
+    }
+
+    /// Whether it notes what happens, for searches, exporters and onlookers.
+    #[must_use]
+    pub fn keeps_records(&self) -> bool {
+        self.is_searched() || !self.export_to.is_empty()
+    }
+}

@@ -1,0 +1,50 @@
+//! `[cluster]`: the connection to the brokers and cluster membership.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::tls::ClusterTls;
+use crate::value;
+
+/// `[cluster]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Cluster {
+    pub name: String,
+    pub initial_contact_points: Vec<String>,
+    pub member_id: String,
+    pub host: String,
+    pub port: u16,
+    pub advertised_host: String,
+    pub advertised_port: u16,
+    #[serde(with = "value::duration")]
+    pub request_timeout: Duration,
+    #[serde(with = "value::duration")]
+    pub connect_timeout: Duration,
+    pub tls: ClusterTls,
+    pub membership: Membership,
+}
+
+/// `[cluster.membership]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Membership {
+    pub broadcast_updates: bool,
+    pub broadcast_disputes: bool,
+    pub notify_suspect: bool,
+    #[serde(with = "value::duration")]
+    pub gossip_interval: Duration,
+    pub gossip_fanout: usize,
+    #[serde(with = "value::duration")]
+    pub probe_interval: Duration,
+    #[serde(with = "value::duration")]
+    pub probe_timeout: Duration,
+    pub suspect_probes: usize,
+    #[serde(with = "value::duration")]
+    pub failure_timeout: Duration,
+    #[serde(with = "value::duration")]
+    pub sync_interval: Duration,
+}

@@ -1,0 +1,423 @@
+//! `[fleet]`: what a gateway and the others of its fleet have to know of each other, and the rules by
+//! which brokers are in racks.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::value;
+
+/// Longest ids, in bytes; they travel through gossip.
+const ID_MAX: usize = 128;
+const RACK_MAX: usize = 64;
+/// Shortest secret, in characters.
+const SECRET_MIN: usize = 16;
+/// Rules for the racks of brokers.
+const RULES_MAX: usize = 1024;
+
+/// `[fleet]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Fleet {
+    pub cluster_id: String,
+    pub secret: String,
+    pub admit_unproven: bool,
+    pub member_id: String,
+    pub rack_id: String,
+    pub internal_load_balancing: bool,
+    pub advertised_listener: String,
+    pub advertised_grpc: String,
+    pub advertised_rest: String,
+    pub broker_racks: Vec<String>,
+    pub topology_addresses: TopologyAddresses,
+    #[serde(with = "value::duration")]
+    pub load_interval: Duration,
+    pub xds: bool,
+    pub xds_name: String,
+    pub xds_anonymous: bool,
+    pub xds_clients: usize,
+    pub shedding: bool,
+    pub shedding_margin: f64,
+    #[serde(with = "value::duration")]
+    pub shedding_interval: Duration,
+    #[serde(with = "value::duration")]
+    pub shedding_min_age: Duration,
+}
+
+/// Whose addresses Topology shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TopologyAddresses {
+    /// Those of the brokers, as the JVM gateway.
+    Brokers,
+    /// For each broker that of the gateway which is best for it.
+    Gateways,
+}
+
+/// Where clients are told to connect: a host, and a port where it is not that of the frontend.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Advertised {
+    /// Name or address; IPv6 without brackets.
+    pub host: String,
+    /// None: the port that the frontend listens on.
+    pub port: Option<u16>,
+}
+
+impl Advertised {
+    /// Reads `host` or `host:port`; IPv6 in brackets where a port follows.
+    fn parse(text: &str) -> Option<Self> {
+        let plain = |host: &str| {
+            let odd = |c: char| c.is_control() || c.is_whitespace() || "/@,[]".contains(c);
+            !host.is_empty() && host.len() <= 253 && !host.contains(odd)
+        };
+        let (host, port) = match text.strip_prefix('[') {
+            Some(rest) => {
+                let (host, port) = rest.split_once(']')?;
+                host.parse::<std::net::Ipv6Addr>().ok()?;
+                (host, (!port.is_empty()).then(|| port.strip_prefix(':')).flatten())
+            }
+            None if text.parse::<std::net::Ipv6Addr>().is_ok() => (text, None),
+            None => match text.rsplit_once(':') {
+                Some((host, port)) if !host.contains(':') => (host, Some(port)),
+                Some(_) => return None,
+                None => (text, None),
+            },
+        };
+        let port = match port {
+            None => None,
+            Some(digits) => Some(digits.parse::<u16>().ok().filter(|port| *port > 0)?),
+        };
+        plain(host).then(|| Self { host: host.to_owned(), port })
+    }
+
+    /// As clients write it, with the frontend's port where there is no other.
+    #[must_use]
+    pub fn with_port(&self, port: u16) -> String {
+        let (host, port) = (&self.host, self.port.unwrap_or(port));
+        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    }
+}
+
+impl Fleet {
+    /// What gRPC clients are told, if it is configured.
+    #[must_use]
+    pub fn advertised_grpc(&self) -> Option<Advertised> {
+        Advertised::parse(&self.advertised_grpc)
+            .or_else(|| Advertised::parse(&self.advertised_listener))
+    }
+
+    /// What REST clients are told, if it is configured. A port of the listener for both is gRPC's.
+    #[must_use]
+    pub fn advertised_rest(&self) -> Option<Advertised> {
+        Advertised::parse(&self.advertised_rest).or_else(|| {
+            let both = Advertised::parse(&self.advertised_listener)?;
+            Some(Advertised { port: None, ..both })
+        })
+    }
+
+    /// The rules of `broker_racks`; what cannot be read was refused when it was checked.
+    #[must_use]
+    pub fn racks(&self) -> BrokerRacks {
+        let rules = self.broker_racks.iter().filter_map(|rule| Rule::parse(rule).ok());
+        BrokerRacks { rules: rules.collect() }
+    }
+
+    pub(crate) fn validate(&self, wrong: &mut Vec<String>) {
+        let plain = |c: char| c.is_control() || c.is_whitespace();
+        for (key, text, max) in [
+            ("cluster_id", &self.cluster_id, ID_MAX),
+            ("member_id", &self.member_id, ID_MAX),
+            ("rack_id", &self.rack_id, RACK_MAX),
+        ] {
+            if text.len() > max || text.contains(plain) {
+                wrong.push(format!(
+                    "`fleet.{key}` must have at most {max} bytes and no spaces: others see it"
+                ));
+            }
+        }
+        let length = self.secret.chars().count();
+        if (1..SECRET_MIN).contains(&length) {
+            wrong.push(format!(
+                "`fleet.secret` has {length} characters; it needs at least {SECRET_MIN}"
+            ));
+        }
+        for (key, text) in [
+            ("advertised_listener", &self.advertised_listener),
+            ("advertised_grpc", &self.advertised_grpc),
+            ("advertised_rest", &self.advertised_rest),
+        ] {
+            let host = Advertised::parse(text).map(|advertised| advertised.host);
+            let wildcard =
+                |host: &String| host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified());
+            if text.is_empty() {
+                continue;
+            }
+            match host {
+                None => wrong.push(format!("`fleet.{key}` = `{text}` is not host or host:port")),
+                Some(host) if wildcard(&host) => wrong.push(format!(
+                    "`fleet.{key}` = `{text}` is a wildcard; clients need an address they can reach"
+                )),
+                Some(_) => {}
+            }
+        }
+        if self.broker_racks.len() > RULES_MAX {
+            wrong.push(format!("`fleet.broker_racks` has more than {RULES_MAX} rules"));
+        }
+        for rule in &self.broker_racks {
+            if let Err(why) = Rule::parse(rule) {
+                wrong.push(format!("`fleet.broker_racks` has `{rule}`, {why}"));
+            }
+        }
+        let named = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+        if self.xds_name.is_empty()
+            || self.xds_name.len() > ID_MAX
+            || !self.xds_name.chars().all(named)
+        {
+            wrong.push(format!(
+                "`fleet.xds_name` must be 1 to {ID_MAX} letters, digits, `-`, `.` or `_`: it is part \
+                 of what clients dial"
+            ));
+        }
+        for (key, zero) in [
+            ("load_interval", self.load_interval.is_zero()),
+            ("shedding_interval", self.shedding_interval.is_zero()),
+        ] {
+            if zero {
+                wrong.push(format!("`fleet.{key}` must be greater than 0"));
+            }
+        }
+        if !(0.05..=1.0).contains(&self.shedding_margin) {
+            wrong.push("`fleet.shedding_margin` must be between 0.05 and 1.0".to_owned());
+        }
+    }
+}
+
+/// Which brokers are in which racks, by rules of which the first that fits counts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BrokerRacks {
+    rules: Vec<Rule>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Rule {
+    brokers: Brokers,
+    rack: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Brokers {
+    /// With this node id.
+    Id(i32),
+    /// Whose address is in this network.
+    Network(IpAddr, u32),
+    /// Whose host is so named; `*` stands for anything.
+    Host(String),
+}
+
+impl BrokerRacks {
+    /// The rack of a broker with this node id, whose clients connect to `host`.
+    #[must_use]
+    pub fn rack_of(&self, id: i32, host: &str) -> Option<&str> {
+        let rule = self.rules.iter().find(|rule| rule.brokers.include(id, host))?;
+        Some(&rule.rack)
+    }
+}
+
+impl Rule {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        let (brokers, rack) = text.split_once('=').ok_or("which is not broker=rack")?;
+        let (brokers, rack) = (brokers.trim(), rack.trim());
+        if rack.is_empty() || rack.len() > RACK_MAX || rack.contains(char::is_whitespace) {
+            return Err("whose rack is not 1 to 64 bytes without spaces");
+        }
+        let rack = rack.to_owned();
+        Ok(Self { brokers: Brokers::parse(brokers)?, rack })
+    }
+}
+
+impl Brokers {
+    fn parse(text: &str) -> Result<Self, &'static str> {
+        if text.is_empty() || text.len() > 253 {
+            return Err("which names no broker");
+        }
+        if text.bytes().all(|b| b.is_ascii_digit()) {
+            return text.parse().map(Self::Id).map_err(|_| "whose broker id is too large");
+        }
+        let Some((network, bits)) = text.split_once('/') else {
+            return Ok(Self::Host(text.to_ascii_lowercase()));
+        };
+        let bad = "whose network is not address/bits";
+        let network: IpAddr = network.parse().map_err(|_| bad)?;
+        let bits: u32 = bits.parse().map_err(|_| bad)?;
+        let most = if network.is_ipv4() { 32 } else { 128 };
+        if bits <= most { Ok(Self::Network(network, bits)) } else { Err(bad) }
+    }
+
+    fn include(&self, id: i32, host: &str) -> bool {
+        match self {
+            Self::Id(wanted) => *wanted == id,
+            Self::Host(pattern) => fits(pattern.as_bytes(), host.to_ascii_lowercase().as_bytes()),
+            Self::Network(network, bits) => {
+                let host = host.trim_matches(['[', ']']).parse::<IpAddr>();
+                host.is_ok_and(|host| prefix(host, *bits) == prefix(*network, *bits))
+            }
+        }
+    }
+}
+
+/// The first bits of an address, and of which kind it is.
+fn prefix(address: IpAddr, bits: u32) -> (bool, u128) {
+    let (length, number) = match address {
+        IpAddr::V4(v4) => (32, u128::from(v4.to_bits())),
+        IpAddr::V6(v6) => (128, v6.to_bits()),
+    };
+    (address.is_ipv4(), number.checked_shr(length - bits).unwrap_or_default())
+}
+
+/// Whether a text fits a pattern in which `*` stands for any text. Takes no more than the product of
+/// their lengths.
+fn fits(pattern: &[u8], text: &[u8]) -> bool {
+    let (mut at, mut read, mut star) = (0, 0, None);
+    while read < text.len() {
+        match pattern.get(at) {
+            Some(b'*') => {
+                star = Some((at, read));
+                at += 1;
+            }
+            Some(expected) if text.get(read) == Some(expected) => {
+                at += 1;
+                read += 1;
+            }
+            _ => {
+                let Some((place, from)) = star else { return false };
+                star = Some((place, from + 1));
+                (at, read) = (place + 1, from + 1);
+            }
+        }
+    }
+    pattern.get(at..).is_some_and(|rest| rest.iter().all(|byte| *byte == b'*'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Config;
+
+    fn fleet(change: impl FnOnce(&mut Fleet)) -> Fleet {
+        let mut fleet = Config::defaults().fleet;
+        change(&mut fleet);
+        fleet
+    }
+
+    #[test]
+    fn brokers_are_in_the_rack_of_the_first_rule_that_fits() {
+        let racks = fleet(|fleet| {
+            let rules = ["3=three", "10.1.0.0/16=b", "fd00::/8=c", "zeebe-*.Zone-A.local=a", "*=d"];
+            fleet.broker_racks = rules.map(str::to_owned).to_vec();
+        });
+        let mut wrong = Vec::new();
+        racks.validate(&mut wrong);
+        assert_eq!(wrong, Vec::<String>::new());
+        let racks = racks.racks();
+        let of = |id, host| racks.rack_of(id, host);
+        assert_eq!(of(3, "10.1.2.3"), Some("three"));
+        assert_eq!(of(0, "10.1.2.3"), Some("b"));
+        assert_eq!(of(0, "10.2.2.3"), Some("d"));
+        assert_eq!(of(0, "fd12::1"), Some("c"));
+        assert_eq!(of(0, "ZEEBE-0.x.zone-a.local"), Some("a"));
+        assert_eq!(of(0, "zeebe-0.zone-b.local"), Some("d"));
+        assert_eq!(BrokerRacks::default().rack_of(0, "a"), None);
+    }
+
+    #[test]
+    fn networks_of_all_sizes() {
+        let one =
+            |rule: &str, host| Rule::parse(rule).is_ok_and(|rule| rule.brokers.include(0, host));
+        assert!(one("0.0.0.0/0=a", "255.1.1.1"));
+        assert!(!one("0.0.0.0/0=a", "::1"));
+        assert!(one("::/0=a", "fe80::1"));
+        assert!(one("10.0.0.1/32=a", "10.0.0.1") && !one("10.0.0.1/32=a", "10.0.0.2"));
+        assert!(!one("10.0.0.0/8=a", "ten.example"));
+    }
+
+    #[test]
+    fn what_is_no_rule_or_address_is_refused() {
+        for bad in ["", "a", "=a", "1=", "1=a b", "10.0.0.0/33=a", "x/8=a", "99999999999=a"] {
+            assert!(Rule::parse(bad).is_err(), "{bad}");
+        }
+        let mut wrong = Vec::new();
+        fleet(|fleet| {
+            fleet.cluster_id = "a b".to_owned();
+            fleet.rack_id = "r".repeat(65);
+            fleet.secret = "short".to_owned();
+            fleet.advertised_grpc = "host:0".to_owned();
+            fleet.advertised_rest = "0.0.0.0:80".to_owned();
+            fleet.broker_racks = vec!["nonsense".to_owned()];
+            fleet.load_interval = Duration::ZERO;
+            fleet.shedding_interval = Duration::ZERO;
+            fleet.shedding_margin = f64::NAN;
+            fleet.xds_name = "a/b".to_owned();
+        })
+        .validate(&mut wrong);
+        assert_eq!(wrong.len(), 10, "{wrong:#?}");
+    }
+
+    #[test]
+    fn listeners_are_hosts_with_or_without_a_port() {
+        let read = |text: &str| Advertised::parse(text).map(|one| one.with_port(1));
+        for (text, expected) in [
+            ("lb.example", "lb.example:1"),
+            ("lb.example:443", "lb.example:443"),
+            ("::1", "[::1]:1"),
+            ("[::1]:5", "[::1]:5"),
+            ("[::1]", "[::1]:1"),
+        ] {
+            assert_eq!(read(text).as_deref(), Some(expected), "{text}");
+        }
+        for bad in ["", ":1", "a:b", "a:70000", "a:1:2", "http://a", "[a]:1", "a b"] {
+            assert_eq!(read(bad), None, "{bad}");
+        }
+        let both = fleet(|fleet| fleet.advertised_listener = "lb:443".to_owned());
+        let ports = |one: Option<Advertised>| one.map(|one| one.with_port(8080));
+        assert_eq!(ports(both.advertised_grpc()).as_deref(), Some("lb:443"));
+        assert_eq!(ports(both.advertised_rest()).as_deref(), Some("lb:8080"));
+    }
+
+    #[test]
+    fn a_gateway_behind_a_balancer_without_a_name_is_warned_of() {
+        let mut config = Config::defaults();
+        config.grpc.host = "0.0.0.0".to_owned();
+        assert_eq!(config.cautions(), Vec::<String>::new());
+        config.fleet.internal_load_balancing = false;
+        assert_eq!(config.cautions().len(), 1);
+        config.fleet.advertised_listener = "lb.example".to_owned();
+        assert_eq!(config.cautions(), Vec::<String>::new());
+        config.fleet.advertised_listener.clear();
+        config.grpc.host = "127.0.0.1".to_owned();
+        config.rest.host = "localhost".to_owned();
+        assert_eq!(config.cautions(), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_fleet_without_a_secret_is_told_what_that_means() {
+        let mut config = Config::defaults();
+        config.fleet.cluster_id = "orders".to_owned();
+        let told = config.cautions().join("\n");
+        assert!(told.contains("fleet.secret is empty") && !told.contains("idempotency"), "{told}");
+        config.idempotency.enabled = true;
+        assert!(config.cautions()[0].contains("do not share idempotency keys"));
+        config.fleet.secret = "0123456789abcdef".to_owned();
+        assert_eq!(config.cautions(), Vec::<String>::new());
+        config.fleet.cluster_id.clear();
+        assert!(config.cautions()[0].contains("this gateway is alone"));
+    }
+
+    #[test]
+    fn patterns_fit_as_a_whole() {
+        let fit = |pattern: &str, text: &str| fits(pattern.as_bytes(), text.as_bytes());
+        assert!(fit("*", "") && fit("a*c", "abbc") && fit("*b*", "abc") && fit("a**", "a"));
+        assert!(!fit("a*c", "abcd") && !fit("", "a") && !fit("a", "") && !fit("b*", "abc"));
+    }
+}

@@ -1,0 +1,35 @@
+//! `[limits]`: capacity limits of the gateway.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::value;
+
+/// `[limits]`: what is over one of them is refused at once.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Limits {
+    pub in_flight: usize,
+    pub in_flight_per_session: usize,
+    pub in_flight_per_partition: usize,
+    pub adaptive_concurrency: bool,
+    #[serde(with = "value::duration")]
+    pub max_queue_time: Duration,
+    #[serde(with = "value::size")]
+    pub request_bytes: usize,
+    pub sessions: usize,
+    pub connections: usize,
+    pub connections_per_address: usize,
+    pub calls_per_connection: usize,
+    pub polls_per_job_type: usize,
+    pub reads: usize,
+    pub job_streams: usize,
+    pub pushed_jobs: usize,
+    #[serde(with = "value::size")]
+    pub pushed_bytes: usize,
+    #[serde(with = "value::size")]
+    pub frame_size: usize,
+    pub members: usize,
+}

@@ -1,0 +1,97 @@
+//! `[quotas]`: what one client and one tenant may use.
+
+use serde::{Deserialize, Serialize};
+
+/// `[quotas]`.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Quotas {
+    pub dry_run: bool,
+    pub clients: Vec<String>,
+    pub tenants: Vec<String>,
+    pub client: Quota,
+    pub tenant: Quota,
+}
+
+/// `[quotas.client]` and `[quotas.tenant]`; 0 is no limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Quota {
+    pub rate: u32,
+    pub burst: u32,
+    pub concurrency: u32,
+    pub streams: u32,
+}
+
+impl Quotas {
+    /// The clients that have a quota of their own, with it.
+    ///
+    /// # Errors
+    /// What is wrong with the first entry that cannot be read.
+    pub fn of_clients(&self) -> Result<Vec<(String, Quota)>, String> {
+        self.clients.iter().map(|entry| read("quotas.clients", entry, self.client)).collect()
+    }
+
+    /// The same of tenants.
+    ///
+    /// # Errors
+    /// As [`Quotas::of_clients`].
+    pub fn of_tenants(&self) -> Result<Vec<(String, Quota)>, String> {
+        self.tenants.iter().map(|entry| read("quotas.tenants", entry, self.tenant)).collect()
+    }
+}
+
+/// An entry: a name, then what differs from `general`.
+fn read(key: &str, entry: &str, general: Quota) -> Result<(String, Quota), String> {
+    let mut quota = general;
+    let (mut name, mut changed) = (entry.trim(), false);
+    while let Some((rest, last)) = name.rsplit_once(char::is_whitespace) {
+        let Some((measure, number)) = last.split_once('=') else { break };
+        let place = match measure {
+            "rate" => &mut quota.rate,
+            "burst" => &mut quota.burst,
+            "concurrency" => &mut quota.concurrency,
+            "streams" => &mut quota.streams,
+            _ => break,
+        };
+        let wrong = |_| format!("`{key}` has `{entry}`, where `{number}` is no number");
+        *place = number.parse().map_err(wrong)?;
+        (name, changed) = (rest.trim_end(), true);
+    }
+    match changed {
+        true => Ok((name.to_owned(), quota)),
+        false => Err(format!(
+            "`{key}` has `{entry}`, which is not a name and after it rate=, burst=, concurrency= \
+             or streams="
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_name_what_differs() {
+        let general = Quota { rate: 5, burst: 6, concurrency: 7, streams: 8 };
+        let read = |entry| read("quotas.clients", entry, general);
+        let (name, quota) = read("worker a=b rate=50  streams=0").expect("an entry");
+        assert_eq!(name, "worker a=b");
+        assert_eq!(quota, Quota { rate: 50, streams: 0, ..general });
+        let (name, quota) = read(" spiffe://x/y concurrency=1 burst=2 ").expect("an entry");
+        assert_eq!((name.as_str(), quota.concurrency, quota.burst), ("spiffe://x/y", 1, 2));
+        for (wrong, why) in [
+            ("", "not a name"),
+            ("payments", "not a name"),
+            ("rate=5", "not a name"),
+            ("payments rate=many", "`many` is no number"),
+            ("payments rate=-1", "`-1` is no number"),
+            ("payments speed=1", "not a name"),
+        ] {
+            let refusal = read(wrong).expect_err(wrong);
+            assert!(refusal.contains(why) && refusal.contains("quotas.clients"), "{refusal}");
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! The tables of TLS: what the surfaces and the cluster's connections are protected with.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::value;
+
+/// `[grpc.tls]`, `[rest.tls]`, `[monitoring.tls]` and `[admin.tls]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct ServerTls {
+    pub enabled: bool,
+    pub certificate_chain_file: String,
+    pub private_key_file: String,
+    pub client_certificates: ClientCertificates,
+    pub client_ca_file: String,
+    pub client_crl_file: String,
+    #[serde(with = "value::duration")]
+    pub reload_interval: Duration,
+}
+
+/// `[cluster.tls]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct ClusterTls {
+    pub enabled: bool,
+    pub certificate_chain_file: String,
+    pub private_key_file: String,
+    #[serde(with = "value::duration")]
+    pub reload_interval: Duration,
+}
+
+/// Whether clients are asked for a certificate. The aliases are `server.ssl.client-auth`'s.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClientCertificates {
+    /// They are not.
+    #[serde(alias = "", alias = "NONE")]
+    None,
+    /// They are, and may have none.
+    #[serde(alias = "want", alias = "WANT")]
+    Optional,
+    /// They are, and nobody else is served.
+    #[serde(alias = "need", alias = "NEED")]
+    Required,
+}

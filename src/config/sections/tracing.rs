@@ -1,0 +1,48 @@
+//! `[tracing]`: export of spans over OTLP.
+
+use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
+
+/// `[tracing]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Tracing {
+    pub otlp_endpoint: String,
+    pub otlp_headers: Vec<String>,
+    pub sampling: f64,
+    pub parent_based: bool,
+    pub service_name: String,
+    pub resource_attributes: Vec<String>,
+}
+
+impl Tracing {
+    /// Pairs of a list of `name=value`, with what is percent-encoded in values.
+    pub fn pairs(list: &[String]) -> impl Iterator<Item = (&str, String)> {
+        list.iter().filter_map(|pair| {
+            let (name, value) = pair.split_once('=')?;
+            Some((name.trim(), percent_decode_str(value.trim()).decode_utf8_lossy().into_owned()))
+        })
+    }
+
+    pub(crate) fn validate(&self, wrong: &mut Vec<String>) {
+        let lists = [
+            ("otlp_headers", &self.otlp_headers),
+            ("resource_attributes", &self.resource_attributes),
+        ];
+        for (key, list) in lists {
+            if list.iter().any(|pair| pair.split_once('=').is_none_or(|(name, _)| name.is_empty()))
+            {
+                wrong.push(format!("`tracing.{key}` must have the form name=value"));
+            }
+        }
+        if !(0.0..=1.0).contains(&self.sampling) {
+            wrong.push("`tracing.sampling` must be between 0.0 and 1.0".to_owned());
+        }
+        if !cfg!(feature = "otlp") && !self.otlp_endpoint.is_empty() {
+            let why = "`tracing.otlp_endpoint` is set, but this beegate was built without the \
+                       feature `otlp`";
+            wrong.push(why.to_owned());
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! Applies the JVM gateway's settings, and refuses those whose loss would leave the gateway open.
+
+use toml::Value;
+
+use super::merge::{Merge, slot};
+use crate::config::Config;
+use crate::error::{ConfigError, Source, did_you_mean};
+use crate::jvm::names::{self, JvmName};
+use crate::jvm::spelling::canonical;
+use crate::jvm::spring::{self, Setting};
+use crate::sections::authentication::AuthenticationMode;
+
+impl Merge {
+    pub(crate) fn jvm_environment(
+        &mut self,
+        environment: &[(String, String)],
+    ) -> Result<(), ConfigError> {
+        for Setting { at, name, text } in spring::settings(environment)? {
+            self.jvm(at, &name, &text)?;
+        }
+        self.unprotected_is_open()?;
+        self.certificates_enable_tls()
+    }
+
+    /// To 8.8 and later a method of authentication means nothing where the API is unprotected.
+    fn unprotected_is_open(&mut self) -> Result<(), ConfigError> {
+        const MODE: &str = "authentication.mode";
+        match self.unprotected.take() {
+            Some(at) if !matches!(self.sources.get(MODE), Some(Source::File { .. })) => {
+                self.text(MODE, "none", at)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Refuses to open what was closed: a gateway of 8.8 or later asks for a password unless it is told
+    /// otherwise, one of beegate does not.
+    pub(crate) fn guard_is_decided(&self, config: &Config) -> Result<(), ConfigError> {
+        let Some((at, name)) = &self.guarded else { return Ok(()) };
+        let decided = self.sources.contains_key("authentication.mode");
+        if decided || config.authentication.mode != AuthenticationMode::None {
+            return Ok(());
+        }
+        let cause = "is of a gateway that lets in nobody without a password or token; say whom this \
+                     one lets in with `authentication.mode` (`none`: everybody)";
+        Err(ConfigError::BadValue { at: at.clone(), key: name.clone(), cause: cause.to_owned() })
+    }
+
+    /// Applies one of the JVM gateway's options.
+    pub(crate) fn jvm(&mut self, at: Source, name: &str, text: &str) -> Result<(), ConfigError> {
+        if is_of_guarded_gateway(name) && names::jvm(name).is_some() {
+            self.guarded.get_or_insert_with(|| (at.clone(), name.to_owned()));
+        }
+        match names::jvm(name) {
+            None if names::looks_like_ours(name, text) => {
+                let near = names::nearest_key(name).map(str::to_owned);
+                let near = did_you_mean(&near);
+                self.warnings.push(format!("{name} is no option of the gateway; ignored{near}"));
+            }
+            None => {}
+            // Spring names files so, too.
+            Some(JvmName::Key(key)) if key.ends_with("_file") => {
+                let text = text.trim();
+                self.text(key, text.strip_prefix("file:").unwrap_or(text), at)?;
+            }
+            Some(JvmName::Key(key)) => self.text(key, text, at)?,
+            Some(JvmName::Item(key)) => self.item(key, text, at)?,
+            Some(JvmName::Refused { unless, .. })
+                if unless.iter().any(|ok| ok.eq_ignore_ascii_case(text.trim())) => {}
+            Some(JvmName::Refused { why, .. }) => {
+                let cause = format!("= `{text}` cannot be honoured: {why}");
+                return Err(ConfigError::BadValue { at, key: name.to_owned(), cause });
+            }
+            Some(JvmName::Extension { why }) => {
+                self.extension.get_or_insert((at, name.to_owned(), why));
+            }
+            // An empty variable does not take back what a file asks for.
+            Some(JvmName::Profiles) if text.trim().is_empty() => {}
+            Some(JvmName::Unprotected) => {
+                let open =
+                    matches!(text.trim().to_ascii_lowercase().as_str(), "true" | "on" | "yes");
+                self.unprotected = open.then_some(at);
+            }
+            Some(JvmName::Profiles) => {
+                self.profiles = Some((at, name.to_owned(), text.to_owned()));
+            }
+            Some(JvmName::Files) if at == Source::Environment(name.to_owned()) => {}
+            Some(JvmName::Files) => {
+                let cause = "must be an environment variable of its own".to_owned();
+                return Err(ConfigError::BadValue { at, key: name.to_owned(), cause });
+            }
+            Some(JvmName::Ignored { why }) => {
+                self.warnings.push(format!("{name} has no effect: {why}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// To Spring, whoever names a certificate (`server.ssl.certificate`) wants TLS, unless
+    /// `server.ssl.enabled` says otherwise.
+    pub(crate) fn certificates_enable_tls(&mut self) -> Result<(), ConfigError> {
+        for table in ["rest.tls", "monitoring.tls"] {
+            let source = self.sources.get(&format!("{table}.certificate_chain_file"));
+            let enabled = format!("{table}.enabled");
+            if let Some(at @ (Source::Environment(_) | Source::Converted(_))) = source
+                && !self.sources.contains_key(&enabled)
+            {
+                let at = at.clone();
+                self.set(&enabled, Value::Boolean(true), at)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses Java extensions unless the operator said that it goes without.
+    pub(crate) fn extensions_are_given_up(&mut self, config: &Config) -> Result<(), ConfigError> {
+        let Some((at, name, why)) = self.extension.take() else { return Ok(()) };
+        if config.extensions.ignore_java {
+            self.warnings.push(format!("{name} has no effect: {why}"));
+            return Ok(());
+        }
+        let cause = format!(
+            "cannot be honoured: {why}, and one may be what keeps strangers out; with \
+             `extensions.ignore_java` = true beegate starts without"
+        );
+        Err(ConfigError::BadValue { at, key: name, cause })
+    }
+
+    /// Refuses Spring profiles that demand an authentication which is not configured: without it
+    /// everybody could call.
+    pub(crate) fn profiles_are_honoured(&self, config: &Config) -> Result<(), ConfigError> {
+        let Some((at, name, text)) = &self.profiles else { return Ok(()) };
+        let has = |profile| text.split(',').any(|one| one.trim() == profile);
+        let mode = config.authentication.mode;
+        let open = mode == AuthenticationMode::None;
+        let cause = if has("auth-basic") && mode != AuthenticationMode::Basic {
+            "asks for HTTP basic authentication, but `authentication.mode` is not basic; the users \
+             of the JVM gateway are in its database, those of beegate in `authentication.users`"
+        } else if has("identity-auth") && open {
+            "asks for authentication over REST, but `authentication.mode` is none"
+        } else {
+            return Ok(());
+        };
+        let cause = format!("= `{text}` {cause}");
+        Err(ConfigError::BadValue { at: at.clone(), key: name.clone(), cause })
+    }
+
+    /// Appends one element of a list given as `NAME_0`, `NAME_1`.
+    fn item(&mut self, path: &str, text: &str, at: Source) -> Result<(), ConfigError> {
+        let mut items = match (self.sources.get(path), slot(&mut self.table, path)) {
+            (Some(Source::Environment(_)), Some(Value::Array(items))) => items.clone(),
+            _ => Vec::new(),
+        };
+        items.push(Value::String(text.trim().to_owned()));
+        self.set(path, Value::Array(items), at)
+    }
+}
+
+/// Whether the name configures a gateway of 8.8 or later. Those let nobody in who shows no password
+/// or token, unless they are told to.
+fn is_of_guarded_gateway(name: &str) -> bool {
+    let name = canonical(name);
+    ["camundaapi", "camundacluster"].iter().any(|start| name.starts_with(start))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::jvm::aliases::RENAMED;
+    use crate::{AuthenticationMode, ConfigError, Layers, Loaded, jvm::names};
+
+    fn load(pairs: &[(&str, &str)]) -> Result<Loaded, ConfigError> {
+        let environment = pairs.iter().map(|(n, t)| ((*n).to_owned(), (*t).to_owned())).collect();
+        Layers { environment, ..Layers::default() }.load()
+    }
+
+    fn without_effect(warnings: &[String]) -> usize {
+        warnings.iter().filter(|warning| warning.contains("has no effect")).count()
+    }
+
+    #[test]
+    fn each_older_name_is_known() {
+        for (newer, older) in RENAMED {
+            let older = older.trim_end_matches('*').trim_end_matches('.');
+            let known = names::jvm(older).is_some() || newer.ends_with('*');
+            assert!(known, "{newer} means {older}, which is none");
+        }
+    }
+
+    #[test]
+    fn variables_of_an_orchestration_cluster_make_the_same_gateway() {
+        let Loaded { config, warnings, .. } = load(&[
+            ("CAMUNDA_API_GRPC_PORT", "26510"),
+            ("CAMUNDA_API_LONGPOLLING_ENABLED", "false"),
+            ("CAMUNDA_CLUSTER_INITIALCONTACTPOINTS", "a:26502,b:26502"),
+            ("CAMUNDA_CLUSTER_NAME", "prod"),
+            ("CAMUNDA_CLUSTER_NETWORK_INTERNALAPI_PORT", "26602"),
+            ("CAMUNDA_SECURITY_AUTHENTICATION_METHOD", "oidc"),
+            ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_ISSUERURI", "https://idp"),
+            ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_AUDIENCES_0", "orchestration"),
+            ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_AUDIENCES_1", "console"),
+            ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_CLIENTIDCLAIM", "azp"),
+        ])
+        .expect("valid");
+        assert_eq!(without_effect(&warnings), 0, "{warnings:?}");
+        assert_eq!((config.grpc.port, config.cluster.port), (26510, 26602));
+        assert!(!config.long_polling.enabled);
+        assert_eq!(config.cluster.initial_contact_points, ["a:26502", "b:26502"]);
+        assert_eq!(config.cluster.name, "prod");
+        let authentication = &config.authentication;
+        assert_eq!(authentication.mode, AuthenticationMode::Oidc);
+        assert_eq!(authentication.issuer, "https://idp");
+        assert_eq!(authentication.audience, ["orchestration", "console"]);
+        assert_eq!(authentication.client_id_claim, "azp");
+        assert_eq!(config.validate(), Ok(()));
+    }
+
+    #[test]
+    fn a_gateway_that_was_guarded_is_not_opened_in_silence() {
+        let points = ("CAMUNDA_CLUSTER_INITIALCONTACTPOINTS", "a:26502");
+        let mode = |pairs: &[(&str, &str)]| load(pairs).map(|it| it.config.authentication.mode);
+        let error = mode(&[points]).expect_err("nobody said whom to let in").to_string();
+        assert!(error.contains("authentication.mode"), "{error}");
+        let open = Ok(AuthenticationMode::None);
+        assert_eq!(mode(&[points, ("BEEGATE_AUTHENTICATION_MODE", "none")]), open);
+        let unprotected = ("CAMUNDA_SECURITY_AUTHENTICATION_UNPROTECTEDAPI", "true");
+        let basic = ("CAMUNDA_SECURITY_AUTHENTICATION_METHOD", "basic");
+        assert_eq!(mode(&[points, unprotected]), open);
+        assert_eq!(mode(&[points, basic, unprotected]), open);
+        assert_eq!(mode(&[points, basic]), Ok(AuthenticationMode::Basic));
+    }
+
+    #[test]
+    fn embedded_gateways_are_understood_and_brokers_have_a_warning() {
+        let loaded = load(&[
+            ("ZEEBE_BROKER_GATEWAY_NETWORK_PORT", "1234"),
+            ("ZEEBE_BROKER_DATA_DIRECTORY", "/data"),
+            ("CAMUNDA_DATA_SECONDARYSTORAGE_TYPE", "elasticsearch"),
+        ])
+        .expect("valid");
+        assert_eq!(loaded.config.grpc.port, 1234);
+        assert_eq!(without_effect(&loaded.warnings), 2, "{:?}", loaded.warnings);
+    }
+
+    #[test]
+    fn a_document_store_that_beegate_does_not_have_ends_the_start() {
+        for name in ["DOCUMENT_DEFAULT_STORE_ID", "CAMUNDA_DOCUMENT_DEFAULTSTOREID"] {
+            let error = load(&[(name, "aws")]).expect_err("no such store").to_string();
+            assert!(error.contains("documents.store"), "{error}");
+            assert!(load(&[(name, "in-memory")]).is_ok());
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Every option of the JVM gateway has a meaning here, or a reason why it has none.
+
+use crate::jvm::names::{self, JvmName};
+use crate::{Config, ConfigError, Layers, Loaded};
+
+/// The options, each with a value that is not the default.
+fn options() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let lines = include_str!("../jvm/options.txt").lines();
+    lines.filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(" = "))
+}
+
+/// The name as an environment variable.
+fn variable(name: &str) -> String {
+    let name = name.replace(['.', '['], "_").replace(['-', ']'], "");
+    name.to_ascii_uppercase()
+}
+
+fn load(pairs: &[(&str, &str)]) -> Result<Loaded, ConfigError> {
+    let environment = pairs.iter().map(|(n, t)| ((*n).to_owned(), (*t).to_owned())).collect();
+    Layers { environment, ..Layers::default() }.load()
+}
+
+/// Options of which a gateway that ignores them would be open where it was closed, or silent where
+/// it was encrypted.
+fn guards(name: &str) -> bool {
+    let parts = ["security", "ssl", "interceptors", "filters", "profiles", "spring.config"];
+    // A password is for a key store, which is refused.
+    let exempt = ["cluster.security.authentication", "camunda.database", "password"];
+    parts.iter().any(|part| name.contains(part)) && !exempt.iter().any(|part| name.contains(part))
+}
+
+#[test]
+fn every_option_is_a_key_or_has_a_reason() {
+    assert!(options().count() > 85);
+    for (name, _) in options() {
+        let meaning = names::jvm(name);
+        assert!(meaning.is_some(), "nothing is known of {name}");
+        let spelled = variable(name);
+        assert_eq!(names::jvm(&spelled), meaning, "{spelled}");
+        assert_eq!(names::jvm(&spelled.to_ascii_lowercase()), meaning, "{name}");
+        if guards(name) {
+            let ignored = matches!(meaning, Some(JvmName::Ignored { .. }));
+            assert!(!ignored, "{name} must not be ignored");
+        }
+    }
+}
+
+#[test]
+fn every_option_changes_something_warns_once_or_is_refused() {
+    for (name, value) in options() {
+        let spelled = variable(name);
+        match (names::jvm(name), load(&[(&spelled, value)])) {
+            (Some(JvmName::Key(key) | JvmName::Item(key)), Ok(loaded)) => {
+                assert_eq!(loaded.warnings, loaded.config.cautions(), "{name}");
+                assert!(loaded.sources.contains_key(key), "{name} did not set {key}");
+                assert_ne!(loaded.config, Config::defaults(), "{name} = {value}");
+            }
+            (Some(JvmName::Ignored { why }), Ok(loaded)) => {
+                assert_eq!(loaded.warnings, [format!("{spelled} has no effect: {why}")]);
+                assert_eq!(loaded.config, Config::defaults(), "{name}");
+            }
+            (Some(JvmName::Refused { .. } | JvmName::Extension { .. }), Err(error)) => {
+                assert!(error.to_string().contains(&spelled), "{error}");
+            }
+            // Which files are read is decided before; see `jvm_file`.
+            (Some(JvmName::Profiles), Err(_)) | (Some(JvmName::Files), Ok(_)) => {}
+            (meaning, result) => panic!("{name}: {meaning:?}, {result:?}"),
+        }
+    }
+}
+
+#[test]
+fn java_extensions_are_given_up_only_on_purpose() {
+    let name = "ZEEBE_GATEWAY_INTERCEPTORS_0_CLASSNAME";
+    let refused = load(&[(name, "Guard")]).expect_err("refused").to_string();
+    assert!(refused.contains("extensions.ignore_java"), "{refused}");
+    let class = (name, "Guard");
+    let loaded = load(&[class, ("BEEGATE_EXTENSIONS_IGNORE_JAVA", "true")]).expect("valid");
+    assert_eq!(
+        loaded.warnings,
+        [format!("{name} has no effect: Java interceptors cannot run in beegate")]
+    );
+}
+
+#[test]
+fn mistyped_options_are_told_and_service_links_are_not() {
+    let loaded = load(&[
+        ("ZEEBE_GATEWAY_NETWORK_PROT", "1"),
+        ("ZEEBE_GATEWAY_SERVICE_HOST", "10.0.0.1"),
+        ("ZEEBE_GATEWAY_PORT", "tcp://10.0.0.1:26500"),
+        ("ZEEBE_GATEWAY_PORT_26500_TCP_ADDR", "10.0.0.1"),
+        ("PATH", "/bin"),
+    ])
+    .expect("valid");
+    let expected = "ZEEBE_GATEWAY_NETWORK_PROT is no option of the gateway; ignored; did you mean \
+                    `grpc.port`?";
+    assert_eq!(loaded.warnings, [expected]);
+}
+
+#[test]
+fn properties_and_json_win_over_variables_and_are_named() {
+    let loaded = load(&[
+        ("JAVA_OPTS", "-Xmx1g -Dserver.port=2"),
+        ("SERVER_PORT", "1"),
+        ("SPRING_APPLICATION_JSON", r#"{"zeebe.gateway":{"network":{"port":3}}}"#),
+    ])
+    .expect("valid");
+    assert_eq!((loaded.config.rest.port, loaded.config.grpc.port), (2, 3));
+    let source = loaded.sources["rest.port"].to_string();
+    assert_eq!(source, "environment variable JAVA_OPTS (-Dserver.port)");
+    assert_eq!(loaded.warnings.len(), 1, "{:?}", loaded.warnings);
+}

@@ -1,0 +1,72 @@
+//! The order in which sources apply: defaults, the JVM gateway's files, the configuration file, JVM
+//! variables, `OTEL_*`, `BEEGATE_*`, the command line. Later sources win.
+
+use std::collections::BTreeMap;
+
+use super::merge::Merge;
+use crate::config::Config;
+use crate::error::{ConfigError, Source};
+use crate::jvm;
+
+/// A configuration in force, with the source of each value.
+#[derive(Clone, Debug)]
+pub struct Loaded {
+    /// The values.
+    pub config: Config,
+    /// Source per key; a key that is not in it has its default.
+    pub sources: BTreeMap<String, Source>,
+    /// Things the operator should know, a line each.
+    pub warnings: Vec<String>,
+}
+
+impl Loaded {
+    /// Whether any source sets the key, even if to its default value.
+    #[must_use]
+    pub fn is_set(&self, key: &str) -> bool {
+        self.sources.contains_key(key)
+    }
+}
+
+/// The layers before they are merged.
+#[derive(Clone, Debug, Default)]
+pub struct Layers {
+    /// Names and texts of a JVM gateway's files, the weakest first.
+    pub jvm_files: Vec<(String, String)>,
+    /// Name and text of the configuration file.
+    pub file: Option<(String, String)>,
+    /// The environment.
+    pub environment: Vec<(String, String)>,
+    /// `--set key=value`.
+    pub command_line: Vec<(String, String)>,
+}
+
+impl Layers {
+    /// Merges the layers.
+    ///
+    /// # Errors
+    /// The first [`ConfigError`], lowest layer first.
+    pub fn load(&self) -> Result<Loaded, ConfigError> {
+        let mut merge = Merge::new();
+        for (name, text) in &self.jvm_files {
+            for (at, name, text) in jvm::files::settings(name, text, &self.environment)? {
+                merge.jvm(at, &name, &text)?;
+            }
+        }
+        if let Some((name, text)) = &self.file {
+            merge.file(name, text)?;
+        }
+        merge.jvm_environment(&self.environment)?;
+        merge.otel_environment(&self.environment)?;
+        merge.beegate_environment(&self.environment)?;
+        for (key, text) in &self.command_line {
+            merge.text(key, text, Source::CommandLine)?;
+        }
+        merge.move_ports()?;
+        let config = merge.config().expect("every override was checked when it was applied");
+        merge.profiles_are_honoured(&config)?;
+        merge.guard_is_decided(&config)?;
+        merge.extensions_are_given_up(&config)?;
+        merge.warnings.extend(config.cautions());
+        Ok(Loaded { config, sources: merge.sources, warnings: merge.warnings })
+    }
+}

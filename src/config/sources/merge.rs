@@ -1,0 +1,301 @@
+//! Merges overrides into the defaults. Each is checked when it is applied, so that an error names
+//! its source.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use toml::de::{DeTable, DeValue};
+use toml::{Table, Value};
+
+use super::non_empty;
+use crate::config::{Config, DEFAULTS};
+use crate::error::{ConfigError, Source};
+use crate::jvm::names;
+use crate::nearest::nearest;
+
+/// The layers so far. Each setting is checked when it is made.
+pub(crate) struct Merge {
+    pub(super) table: Table,
+    pub(super) keys: Vec<String>,
+    pub(crate) sources: BTreeMap<String, Source>,
+    pub(crate) warnings: Vec<String>,
+    /// Spring profiles: their source, the variable's name and value.
+    pub(super) profiles: Option<(Source, String, String)>,
+    /// The first Java extension: its source, its name, and why it cannot run.
+    pub(super) extension: Option<(Source, String, &'static str)>,
+    /// What says that everybody may call.
+    pub(super) unprotected: Option<Source>,
+    /// The first setting of a gateway that is guarded unless it says otherwise: its source and name.
+    pub(super) guarded: Option<(Source, String)>,
+}
+
+impl Merge {
+    pub(crate) fn new() -> Self {
+        let table: Table =
+            toml::from_str(DEFAULTS).expect("the compiled-in defaults.toml is tested");
+        let mut keys = Vec::new();
+        leaves(&table, "", &mut keys);
+        Self {
+            table,
+            keys,
+            sources: BTreeMap::new(),
+            warnings: Vec::new(),
+            profiles: None,
+            extension: None,
+            unprotected: None,
+            guarded: None,
+        }
+    }
+
+    pub(crate) fn config(&self) -> Result<Config, String> {
+        Config::deserialize(self.table.clone()).map_err(|e| {
+            let message = e.to_string();
+            message.lines().next().unwrap_or("is not valid").to_owned()
+        })
+    }
+
+    pub(crate) fn table(&mut self) -> &mut Table {
+        &mut self.table
+    }
+
+    /// The value of a key.
+    pub(crate) fn value(&self, path: &str) -> Option<&Value> {
+        let mut parts = path.split('.');
+        let first = self.table.get(parts.next()?)?;
+        parts.try_fold(first, |value, part| value.get(part))
+    }
+
+    pub(super) fn file(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
+        let lines = Lines::of(text);
+        let parsed = DeTable::parse(text).map_err(|e| ConfigError::Syntax {
+            name: name.to_owned(),
+            line: e.span().map_or(1, |span| lines.at(span.start)),
+            cause: e.message().to_owned(),
+        })?;
+        self.file_table(name, &lines, parsed.get_ref(), "")
+    }
+
+    fn file_table(
+        &mut self,
+        name: &str,
+        lines: &Lines,
+        table: &DeTable<'_>,
+        prefix: &str,
+    ) -> Result<(), ConfigError> {
+        // In the order of the file, so that the first error is the first line with one.
+        let mut entries: Vec<_> = table.iter().collect();
+        entries.sort_by_key(|(key, _)| key.span().start);
+        for (key, value) in entries {
+            let path = join(prefix, key.get_ref());
+            let line = lines.at(key.span().start);
+            let at = Source::File { name: name.to_owned(), line };
+            match value.get_ref() {
+                DeValue::Table(inner) if self.is_table(&path) => {
+                    self.file_table(name, lines, inner, &path)?;
+                }
+                other => self.set(&path, owned(other), at)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn is_table(&self, path: &str) -> bool {
+        let prefix = format!("{path}.");
+        self.keys.iter().any(|key| key.starts_with(&prefix))
+    }
+
+    pub(super) fn set(&mut self, path: &str, value: Value, at: Source) -> Result<(), ConfigError> {
+        let Some(slot) = slot(&mut self.table, path) else {
+            return Err(self.unknown(path, at));
+        };
+        if slot.is_table() {
+            let cause = "is a table of keys, not a value".to_owned();
+            return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
+        }
+        // A list of one may be written as a text.
+        let value = match (&*slot, value) {
+            (Value::Array(_), Value::String(one)) => from_text(slot, &one).map_err(|cause| {
+                ConfigError::BadValue { at: at.clone(), key: path.to_owned(), cause }
+            })?,
+            (_, value) => value,
+        };
+        if !slot.same_type(&value) {
+            let cause = format!("must be {}, not {}", article(slot), article(&value));
+            return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
+        }
+        let before = std::mem::replace(slot, value);
+        // A check reads the whole configuration, and most lines of a file repeat a default.
+        if *slot != before
+            && let Err(cause) = self.config()
+        {
+            // What else is set must not be blamed for it.
+            if let Some(slot) = self::slot(&mut self.table, path) {
+                *slot = before;
+            }
+            return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
+        }
+        self.sources.insert(path.to_owned(), at);
+        Ok(())
+    }
+
+    fn unknown(&self, path: &str, at: Source) -> ConfigError {
+        let tables = self.keys.iter().filter_map(|key| key.rsplit_once('.')).map(|(t, _)| t);
+        let nearest = nearest(path, self.keys.iter().map(String::as_str).chain(tables));
+        ConfigError::UnknownKey { at, key: path.to_owned(), nearest }
+    }
+
+    /// Sets a key from text, which takes the type that the key has.
+    pub(crate) fn text(&mut self, path: &str, text: &str, at: Source) -> Result<(), ConfigError> {
+        let Some(slot) = slot(&mut self.table, path) else {
+            return Err(self.unknown(path, at));
+        };
+        if text.trim().is_empty()
+            && let Some(open) = non_empty::opened_by(path)
+        {
+            return Err(self.opened(path, at, open));
+        }
+        match from_text(slot, text) {
+            Ok(value) => self.set(path, value, at),
+            Err(cause) => Err(ConfigError::BadValue { at, key: path.to_owned(), cause }),
+        }
+    }
+
+    /// An empty value takes away what keeps strangers out.
+    fn opened(&self, path: &str, at: Source, open: &str) -> ConfigError {
+        let taken = match self.sources.get(path) {
+            Some(source) => format!("is empty, but {source} sets it"),
+            None => "is empty".to_owned(),
+        };
+        let cause = format!("{taken}: without a value {open}. Give it one, or do not set it here");
+        ConfigError::BadValue { at, key: path.to_owned(), cause }
+    }
+
+    pub(super) fn beegate_environment(
+        &mut self,
+        environment: &[(String, String)],
+    ) -> Result<(), ConfigError> {
+        for (name, text) in names::sorted(environment) {
+            let Some(rest) = name.strip_prefix("BEEGATE_") else { continue };
+            let wanted = |key: &&String| key.replace('.', "_").eq_ignore_ascii_case(rest);
+            let Some(key) = self.keys.iter().find(wanted).cloned() else {
+                self.warnings.push(format!("{name} names no configuration key; it has no effect"));
+                continue;
+            };
+            // Kubernetes sets <SERVICE>_PORT=tcp://… for a service that happens to be named so.
+            if text.starts_with("tcp://") || text.starts_with("udp://") {
+                self.warnings.push(format!("{name} is a Kubernetes service link; ignored"));
+                continue;
+            }
+            self.text(&key, text, Source::Environment(name.to_owned()))?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn join(prefix: &str, key: &str) -> String {
+    if prefix.is_empty() { key.to_owned() } else { format!("{prefix}.{key}") }
+}
+
+fn leaves(table: &Table, prefix: &str, keys: &mut Vec<String>) {
+    for (key, value) in table {
+        let path = join(prefix, key);
+        match value {
+            Value::Table(inner) => leaves(inner, &path, keys),
+            _ => keys.push(path),
+        }
+    }
+}
+
+/// The place of a key.
+pub(crate) fn slot<'t>(table: &'t mut Table, path: &str) -> Option<&'t mut Value> {
+    let (head, rest) = path.split_once('.').map_or((path, None), |(h, r)| (h, Some(r)));
+    match (table.get_mut(head)?, rest) {
+        (value, None) => Some(value),
+        (Value::Table(inner), Some(rest)) => slot(inner, rest),
+        _ => None,
+    }
+}
+
+/// Where the lines of a text end.
+struct Lines(Vec<usize>);
+
+impl Lines {
+    fn of(text: &str) -> Self {
+        Self(text.match_indices('\n').map(|(at, _)| at).collect())
+    }
+
+    /// The number of the line with this byte.
+    fn at(&self, offset: usize) -> usize {
+        self.0.partition_point(|end| *end < offset) + 1
+    }
+}
+
+fn article(value: &Value) -> &'static str {
+    match value {
+        Value::String(_) => "a string",
+        Value::Integer(_) => "an integer",
+        Value::Float(_) => "a float",
+        Value::Boolean(_) => "true or false",
+        Value::Datetime(_) => "a date",
+        Value::Array(_) => "a list",
+        Value::Table(_) => "a table",
+    }
+}
+
+fn owned(value: &DeValue<'_>) -> Value {
+    match value {
+        DeValue::String(text) => Value::String(text.to_string()),
+        DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
+            .map_or_else(|_| Value::String(number.as_str().to_owned()), Value::Integer),
+        DeValue::Float(number) => {
+            number.as_str().parse().map_or_else(|_| Value::Float(f64::NAN), Value::Float)
+        }
+        DeValue::Boolean(flag) => Value::Boolean(*flag),
+        DeValue::Datetime(date) => Value::Datetime(*date),
+        DeValue::Array(items) => {
+            Value::Array(items.iter().map(|item| owned(item.get_ref())).collect())
+        }
+        DeValue::Table(table) => Value::Table(
+            table.iter().map(|(k, v)| (k.get_ref().to_string(), owned(v.get_ref()))).collect(),
+        ),
+    }
+}
+
+/// `[fd00::1]:26502` is an address, not a list.
+fn begins_with_ipv6(text: &str) -> bool {
+    let inside = text.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+    inside.is_some_and(|(inside, _)| inside.parse::<std::net::Ipv6Addr>().is_ok())
+}
+
+fn from_text(current: &Value, text: &str) -> Result<Value, String> {
+    let text = text.trim();
+    match current {
+        Value::Integer(_) => text
+            .parse()
+            .map(Value::Integer)
+            .map_err(|_| format!("must be an integer, not `{text}`")),
+        Value::Float(_) => match text.parse::<f64>() {
+            Ok(number) if number.is_finite() => Ok(Value::Float(number)),
+            _ => Err(format!("must be a number, not `{text}`")),
+        },
+        Value::Boolean(_) => match text.to_ascii_lowercase().as_str() {
+            "true" | "on" | "yes" | "1" => Ok(Value::Boolean(true)),
+            "false" | "off" | "no" | "0" => Ok(Value::Boolean(false)),
+            _ => Err(format!("must be true or false, not `{text}`")),
+        },
+        // As it would stand in the file.
+        Value::Array(_) if text.starts_with('[') && !begins_with_ipv6(text) => {
+            let mut table: toml::Table = toml::from_str(&format!("list = {text}"))
+                .map_err(|_| format!("must be a list, not `{text}`"))?;
+            Ok(table.remove("list").unwrap_or_else(|| Value::Array(Vec::new())))
+        }
+        Value::Array(_) => Ok(Value::Array(
+            text.split(',')
+                .map(str::trim)
+                .filter(|item| !item.is_empty())
+                .map(|item| Value::String(item.to_owned()))
+                .collect(),
+        )),
+        _ => Ok(Value::String(text.to_owned())),
+    }
+}

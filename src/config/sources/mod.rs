@@ -1,0 +1,14 @@
+//! The sources of configuration values and how they are merged.
+
+pub(crate) mod encoding;
+mod jvm;
+pub(crate) mod layers;
+pub(crate) mod merge;
+pub(crate) mod non_empty;
+mod otel;
+pub(crate) mod ports;
+
+#[cfg(test)]
+mod jvm_tests;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,158 @@
+//! Keys that must not be overridden with an empty value, because that would disable a protection.
+
+/// Keys whose empty value opens something, and what. Templates make empty values of variables that nobody
+/// set (`${UNSET}`), so only a file of beegate's own may leave these empty.
+pub(crate) const OPENS: &[(&str, &str)] = &[
+    ("admin.tls.client_certificates", "nobody is asked for a certificate"),
+    ("admin.tls.client_crl_file", "revoked certificates are accepted"),
+    ("admin.token", "nobody is asked for a token"),
+    ("authentication.ca_file", "every authority that the system knows is trusted"),
+    ("authentication.mode", "everybody may call"),
+    ("fleet.secret", "whoever reaches the cluster port can join the fleet"),
+    ("grpc.tls.client_certificates", "nobody is asked for a certificate"),
+    ("grpc.tls.client_crl_file", "revoked certificates are accepted"),
+    ("monitoring.tls.client_certificates", "nobody is asked for a certificate"),
+    ("monitoring.tls.client_crl_file", "revoked certificates are accepted"),
+    ("quotas.clients", "clients with a quota of their own have that of all"),
+    ("quotas.tenants", "tenants with a quota of their own have that of all"),
+    ("rest.reads_ca_file", "every authority that the system knows is trusted"),
+    ("rest.tls.client_certificates", "nobody is asked for a certificate"),
+    ("rest.tls.client_crl_file", "revoked certificates are accepted"),
+];
+
+/// What is open when a key has no value; none for keys that open nothing.
+pub(crate) fn opened_by(key: &str) -> Option<&'static str> {
+    OPENS.iter().find(|(opens, _)| *opens == key).map(|(_, what)| *what)
+}
+
+#[cfg(test)]
+mod tests {
+    use toml::Value;
+
+    use super::*;
+    use crate::{AuthenticationMode, Config, Layers, reload};
+
+    /// Texts and lists that open nothing when they are empty: the gateway is as closed as before, or does
+    /// not start.
+    const HARMLESS: &[&str] = &[
+        "access_log.file",
+        "access_log.format",
+        "admin.host",
+        "admin.tls.certificate_chain_file",
+        "admin.tls.client_ca_file",
+        "admin.tls.private_key_file",
+        "audit_log.file",
+        "audit_log.format",
+        "authentication.audience",
+        "authentication.client_id_claim",
+        "authentication.groups_claim",
+        "authentication.identity_base_url",
+        "authentication.issuer",
+        "authentication.issuer_backend_url",
+        "authentication.jwks_url",
+        "authentication.provider",
+        "authentication.tenant_mapping",
+        "authentication.tenants_claim",
+        "authentication.username_claim",
+        "authentication.users",
+        "broker.contact_points",
+        "broker.data",
+        "broker.export_to",
+        "broker.host",
+        "broker.seed",
+        "cluster.advertised_host",
+        "cluster.host",
+        "cluster.initial_contact_points",
+        "cluster.member_id",
+        "cluster.name",
+        "cluster.tls.certificate_chain_file",
+        "cluster.tls.private_key_file",
+        "documents.directory",
+        "documents.store",
+        "fleet.advertised_grpc",
+        "fleet.advertised_listener",
+        "fleet.advertised_rest",
+        "fleet.broker_racks",
+        "fleet.cluster_id",
+        "fleet.member_id",
+        "fleet.rack_id",
+        "fleet.topology_addresses",
+        "fleet.xds_name",
+        "grpc.host",
+        "grpc.ping_policy",
+        "grpc.proxy_protocol",
+        "grpc.tls.certificate_chain_file",
+        "grpc.tls.client_ca_file",
+        "grpc.tls.private_key_file",
+        "log.format",
+        "log.level",
+        "log.modules",
+        "monitoring.base_path",
+        "monitoring.host",
+        "monitoring.tls.certificate_chain_file",
+        "monitoring.tls.client_ca_file",
+        "monitoring.tls.private_key_file",
+        "proxies.header",
+        "proxies.trusted",
+        "rest.allowed_origins",
+        "rest.base_path",
+        "rest.host",
+        "rest.keys",
+        "rest.proxy_protocol",
+        "rest.reads_from",
+        "rest.tls.certificate_chain_file",
+        "rest.tls.client_ca_file",
+        "rest.tls.private_key_file",
+        "tracing.otlp_endpoint",
+        "tracing.otlp_headers",
+        "tracing.resource_attributes",
+        "tracing.service_name",
+    ];
+
+    /// An empty number, duration, size or switch is refused by its type.
+    fn has_type_that_refuses_empty(key: &str) -> bool {
+        let environment = vec![(Config::variable(key), String::new())];
+        Layers { environment, ..Layers::default() }.load().is_err()
+    }
+
+    #[test]
+    fn of_every_key_it_is_known_whether_its_absence_opens_something() {
+        for (key, value) in reload::values(&Config::defaults()) {
+            let text = matches!(value, Value::String(_) | Value::Array(_));
+            let known = opened_by(&key).is_some() || HARMLESS.contains(&key.as_str());
+            assert!(
+                known || has_type_that_refuses_empty(&key),
+                "{key} may be empty (text: {text}): name it in OPENS if something is open then, else in \
+                 HARMLESS"
+            );
+        }
+    }
+
+    #[test]
+    fn an_empty_value_never_opens_a_door() {
+        let text = "[authentication]\nmode = \"basic\"\n[admin]\ntoken = \"0123456789abcdefgh\"\n";
+        let load = |name: &str, value: &str| {
+            let file = Some(("gate.toml".to_owned(), text.to_owned()));
+            let environment = vec![(name.to_owned(), value.to_owned())];
+            Layers { file, environment, ..Layers::default() }.load().map_err(|e| e.to_string())
+        };
+        assert_eq!(
+            load("BEEGATE_ADMIN_TOKEN", "").expect_err("opens"),
+            "environment variable BEEGATE_ADMIN_TOKEN: `admin.token` is empty, but gate.toml:4 sets \
+             it: without a value nobody is asked for a token. Give it one, or do not set it here"
+        );
+        let mode = load("ZEEBE_GATEWAY_SECURITY_AUTHENTICATION_MODE", " ").expect_err("opens");
+        assert!(
+            mode.contains("AUTHENTICATION_MODE: `authentication.mode` is empty, but gate.toml:2")
+        );
+        for (key, what) in OPENS {
+            let error = load(&Config::variable(key), "").expect_err(key);
+            assert!(error.contains(&Config::variable(key)) && error.contains(what), "{error}");
+        }
+        let none = load("BEEGATE_AUTHENTICATION_MODE", "none").expect("said in so many words");
+        assert_eq!(none.config.authentication.mode, AuthenticationMode::None);
+        let command_line = vec![("admin.token".to_owned(), String::new())];
+        let error = Layers { command_line, ..Layers::default() }.load().expect_err("opens");
+        assert!(error.to_string().starts_with("--set: `admin.token` is empty"), "{error}");
+    }
+}

@@ -1,0 +1,113 @@
+//! OpenTelemetry's standard environment variables (`OTEL_*`).
+
+use super::merge::Merge;
+use crate::error::{ConfigError, Source};
+
+/// What the path of an endpoint for traces ends with.
+const PATH: &str = "/v1/traces";
+/// Variables that set a key as they are, the stronger last.
+const KEYS: [(&str, &str); 5] = [
+    ("OTEL_SERVICE_NAME", "tracing.service_name"),
+    ("OTEL_EXPORTER_OTLP_HEADERS", "tracing.otlp_headers"),
+    ("OTEL_EXPORTER_OTLP_TRACES_HEADERS", "tracing.otlp_headers"),
+    ("OTEL_EXPORTER_OTLP_ENDPOINT", "tracing.otlp_endpoint"),
+    ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "tracing.otlp_endpoint"),
+];
+
+impl Merge {
+    /// Takes the variables of OpenTelemetry. Empty ones count as not set, as its specification says.
+    pub(super) fn otel_environment(
+        &mut self,
+        environment: &[(String, String)],
+    ) -> Result<(), ConfigError> {
+        let given = |name: &str| {
+            let found = environment.iter().find(|(other, _)| other == name);
+            found.map(|(_, text)| text.trim()).filter(|text| !text.is_empty())
+        };
+        let at = |name: &str| Source::Environment(name.to_owned());
+        let off = given("OTEL_SDK_DISABLED").is_some_and(|text| text.eq_ignore_ascii_case("true"))
+            || given("OTEL_TRACES_EXPORTER").is_some_and(|text| text != "otlp");
+        if off || !cfg!(feature = "otlp") {
+            return Ok(());
+        }
+        let protocol = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"];
+        let grpc = protocol.iter().find_map(|name| given(name)).is_some_and(|text| text == "grpc");
+        if let Some(text) = given("OTEL_RESOURCE_ATTRIBUTES") {
+            self.text("tracing.resource_attributes", text, at("OTEL_RESOURCE_ATTRIBUTES"))?;
+        }
+        for (name, key) in KEYS {
+            let Some(text) = given(name) else { continue };
+            if grpc && key == "tracing.otlp_endpoint" {
+                self.warnings.push(format!(
+                    "{name} has no effect: beegate sends OTLP over HTTP, by default to port 4318, and \
+                     the protocol is set to grpc"
+                ));
+                continue;
+            }
+            self.text(key, text.strip_suffix(PATH).unwrap_or(text), at(name))?;
+        }
+        self.sampler(given("OTEL_TRACES_SAMPLER"), given("OTEL_TRACES_SAMPLER_ARG"))
+    }
+
+    fn sampler(&mut self, name: Option<&str>, share: Option<&str>) -> Result<(), ConfigError> {
+        let Some(name) = name else { return Ok(()) };
+        let at = || Source::Environment("OTEL_TRACES_SAMPLER".to_owned());
+        let (parent_based, own) = match name.strip_prefix("parentbased_") {
+            Some(own) => ("true", own),
+            None => ("false", name),
+        };
+        let share = match own {
+            "always_on" => "1.0",
+            "always_off" => "0.0",
+            "traceidratio" => share.unwrap_or("1.0"),
+            _ => {
+                self.warnings
+                    .push(format!("OTEL_TRACES_SAMPLER = {name} is not known here; ignored"));
+                return Ok(());
+            }
+        };
+        self.text("tracing.parent_based", parent_based, at())?;
+        self.text("tracing.sampling", share, at())
+    }
+}
+
+#[cfg(all(test, feature = "otlp"))]
+mod tests {
+    use crate::{Layers, Loaded, Tracing};
+
+    fn load(pairs: &[(&str, &str)]) -> Loaded {
+        let environment = pairs.iter().map(|(n, t)| ((*n).to_owned(), (*t).to_owned())).collect();
+        Layers { environment, ..Layers::default() }.load().expect("valid")
+    }
+
+    #[test]
+    fn the_variables_of_opentelemetry_are_understood() {
+        let tracing = load(&[
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector:4318"),
+            ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Basic%20abc, x-tenant=a"),
+            ("OTEL_SERVICE_NAME", "gate"),
+            ("OTEL_RESOURCE_ATTRIBUTES", "k8s.pod.name=gate-0,team=orders"),
+            ("OTEL_TRACES_SAMPLER", "parentbased_traceidratio"),
+            ("OTEL_TRACES_SAMPLER_ARG", "0.25"),
+        ]);
+        let tracing = tracing.config.tracing;
+        assert_eq!(tracing.otlp_endpoint, "http://collector:4318");
+        let headers: Vec<_> = Tracing::pairs(&tracing.otlp_headers).collect();
+        let expected = [("authorization", "Basic abc".to_owned()), ("x-tenant", "a".to_owned())];
+        assert_eq!(headers, expected);
+        assert_eq!((tracing.service_name.as_str(), tracing.sampling), ("gate", 0.25));
+        assert!(tracing.parent_based);
+        assert_eq!(tracing.resource_attributes, ["k8s.pod.name=gate-0", "team=orders"]);
+        let endpoint = |pairs: &[(&str, &str)]| load(pairs).config.tracing.otlp_endpoint;
+        let own = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://a:1/v1/traces");
+        assert_eq!(endpoint(&[own, ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://b:1")]), "http://a:1");
+        assert_eq!(endpoint(&[own, ("BEEGATE_TRACING_OTLP_ENDPOINT", "http://c:1")]), "http://c:1");
+        for off in [("OTEL_SDK_DISABLED", "true"), ("OTEL_TRACES_EXPORTER", "none")] {
+            assert_eq!(endpoint(&[own, off]), "");
+        }
+        let grpc = load(&[own, ("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")]);
+        assert_eq!((grpc.config.tracing.otlp_endpoint.as_str(), grpc.warnings.len()), ("", 1));
+        let malformed = ["a=100%, %zz%41".to_owned()];
+        assert_eq!(Tracing::pairs(&malformed).next(), Some(("a", "100%, %zzA".to_owned())));
+    }
+}

@@ -1,0 +1,167 @@
+//! Warnings about settings that are valid but probably unintended.
+
+use crate::config::Config;
+use crate::host::is_loopback;
+use crate::sections::authentication::AuthenticationMode;
+use crate::sections::tls::ClientCertificates;
+
+impl Config {
+    /// What is allowed, but probably not what the operator wants.
+    #[must_use]
+    pub(crate) fn cautions(&self) -> Vec<String> {
+        let mut cautions = self.idle_credentials();
+        let open =
+            !is_loopback(&self.grpc.host) || (self.rest.enabled && !is_loopback(&self.rest.host));
+        let fleet = &self.fleet;
+        match (fleet.cluster_id.is_empty(), fleet.secret.is_empty()) {
+            (true, true) | (false, false) => {}
+            (true, false) => cautions.push(
+                "fleet.secret has no effect, for fleet.cluster_id is empty: this gateway is alone"
+                    .to_owned(),
+            ),
+            (false, true) => cautions.push(format!(
+                "fleet.secret is empty: whoever reaches the cluster port can join this fleet and be \
+                 recommended to clients{}",
+                match self.idempotency.enabled {
+                    true => {
+                        ". Its gateways do not share idempotency keys either: a creation that is \
+                         repeated through another one runs again"
+                    }
+                    false => "",
+                }
+            )),
+        }
+        if !fleet.internal_load_balancing && fleet.advertised_grpc().is_none() && open {
+            cautions.push(
+                "fleet.internal_load_balancing is off, but fleet.advertised_listener does not name \
+                 the balancer: clients that ask for gateways are told this one, and bypass it"
+                    .to_owned(),
+            );
+        }
+        cautions
+    }
+
+    /// What is to be said of a broker for development that everybody in the network can use.
+    #[must_use]
+    pub fn open_to_the_network(&self) -> Option<String> {
+        let asks = self.authentication.mode != AuthenticationMode::None;
+        if asks || !self.embedded_broker() {
+            return None;
+        }
+        let listeners = [
+            ("grpc", &self.grpc.host, self.grpc.port, true),
+            ("rest", &self.rest.host, self.rest.port, self.rest.enabled),
+        ];
+        let open = listeners.iter().filter(|(_, host, _, on)| *on && !is_loopback(host));
+        let open: Vec<_> = open.map(|(name, _, port, _)| format!("{name}={port}")).collect();
+        let hint = "hint=\"others in the network can use this broker without a password: set \
+                    grpc.host and rest.host to 127.0.0.1, or authentication.mode\"";
+        (!open.is_empty()).then(|| format!("{} {hint}", open.join(" ")))
+    }
+
+    /// Credentials that nobody is asked for, because the switch beside them is off.
+    fn idle_credentials(&self) -> Vec<String> {
+        let mut idle = Vec::new();
+        let settings = &self.authentication;
+        let callers = [
+            ("users", !settings.users.is_empty()),
+            ("issuer", !settings.issuer.is_empty()),
+            ("issuer_backend_url", !settings.issuer_backend_url.is_empty()),
+            ("jwks_url", !settings.jwks_url.is_empty()),
+            ("identity_base_url", !settings.identity_base_url.is_empty()),
+            ("accept_certificates", settings.accept_certificates),
+            ("tenant_mapping", !settings.tenant_mapping.is_empty()),
+        ];
+        let set = callers.iter().filter(|(_, set)| *set).map(|(name, _)| *name);
+        if settings.mode == AuthenticationMode::None {
+            idle.extend(told(
+                "authentication",
+                set,
+                "authentication.mode is none: everybody may call",
+            ));
+        }
+        for (table, tls) in self.server_tls() {
+            let asks = tls.client_certificates != ClientCertificates::None;
+            let files = [
+                ("client_certificates", asks),
+                ("client_ca_file", !tls.client_ca_file.is_empty()),
+                ("client_crl_file", !tls.client_crl_file.is_empty()),
+                ("certificate_chain_file", !tls.certificate_chain_file.is_empty()),
+                ("private_key_file", !tls.private_key_file.is_empty()),
+            ];
+            if !tls.enabled {
+                let set = files.iter().filter(|(_, set)| *set).map(|(name, _)| *name);
+                idle.extend(told(table, set, &off(table)));
+            }
+        }
+        let tls = &self.cluster.tls;
+        if !tls.enabled {
+            let files = [
+                ("certificate_chain_file", !tls.certificate_chain_file.is_empty()),
+                ("private_key_file", !tls.private_key_file.is_empty()),
+            ];
+            let set = files.iter().filter(|(_, set)| *set).map(|(name, _)| *name);
+            idle.extend(told("cluster.tls", set, &off("cluster.tls")));
+        }
+        idle
+    }
+}
+
+fn off(table: &str) -> String {
+    format!("{table}.enabled is false: nothing is encrypted, and nobody is asked for a certificate")
+}
+
+/// One line for all keys of a table.
+fn told<'k>(table: &str, set: impl Iterator<Item = &'k str>, because: &str) -> Option<String> {
+    let keys: Vec<String> = set.map(|key| format!("{table}.{key}")).collect();
+    let has = if keys.len() == 1 { "has" } else { "have" };
+    (!keys.is_empty()).then(|| format!("{} {has} no effect, for {because}", keys.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Layers;
+
+    #[test]
+    fn a_broker_for_development_that_others_reach_says_so() {
+        let mut config = Config::defaults();
+        let told = config.open_to_the_network().expect("by default");
+        assert!(told.starts_with("grpc=26500 rest=8080 hint=\"") && !told.contains('\n'), "{told}");
+        config.rest.host = "127.0.0.1".to_owned();
+        assert!(config.open_to_the_network().expect("gRPC").starts_with("grpc=26500 hint"));
+        config.grpc.host = "localhost".to_owned();
+        assert_eq!(config.open_to_the_network(), None);
+        config.grpc.host = "0.0.0.0".to_owned();
+        config.authentication.mode = AuthenticationMode::Basic;
+        assert_eq!(config.open_to_the_network(), None);
+    }
+
+    #[test]
+    fn credentials_that_nobody_is_asked_for_are_told() {
+        let told = |text: &str| {
+            let file = Some(("gate.toml".to_owned(), text.to_owned()));
+            Layers { file, ..Layers::default() }.load().expect("valid").warnings.join("\n")
+        };
+        assert_eq!(
+            told(
+                "[authentication]\nissuer = \"https://idp.example\"\naccept_certificates = true\n"
+            ),
+            "authentication.issuer, authentication.accept_certificates have no effect, for \
+             authentication.mode is none: everybody may call"
+        );
+        assert_eq!(
+            told(
+                "[rest.tls]\nclient_certificates = \"required\"\n[cluster.tls]\nprivate_key_file = \"k\"\n"
+            ),
+            "rest.tls.client_certificates has no effect, for rest.tls.enabled is false: nothing is \
+             encrypted, and nobody is asked for a certificate\n\
+             cluster.tls.private_key_file has no effect, for cluster.tls.enabled is false: nothing is \
+             encrypted, and nobody is asked for a certificate"
+        );
+        assert_eq!(
+            told("[authentication]\nmode = \"oidc\"\nissuer = \"https://idp.example\"\n"),
+            ""
+        );
+    }
+}
