@@ -1,90 +1,91 @@
-//! Who a command is for, as its broker reads it.
+//! The caller of a command, in the forms that brokers read.
 
 use bytes::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::Release;
 
-/// Who calls, in the claims that brokers from 8.8 on check. A caller who was authenticated but has
-/// neither name nor client id is nobody, and they refuse it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+/// The caller, as the claims that brokers from 8.8 on check. They reject an authenticated caller
+/// that has neither a username nor a client id.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Subject {
-    /// A user's name.
+    /// The name of a user.
     #[serde(rename = "authorized_username", skip_serializing_if = "Option::is_none")]
     pub username: Option<String>,
-    /// A program's client id.
+    /// The client id of an application. Brokers prefer it to the username.
     #[serde(rename = "authorized_client_id", skip_serializing_if = "Option::is_none")]
     pub client_id: Option<String>,
-    /// Nobody was asked who calls. Such a caller may do everything.
+    /// Authentication is off. Brokers skip all checks for such a caller.
     #[serde(rename = "authorized_anonymous_user", skip_serializing_if = "std::ops::Not::not")]
     pub anonymous: bool,
-    /// The caller's groups, where a token names them.
+    /// The groups in the caller's token. With `None`, brokers look up the stored groups.
     #[serde(rename = "user_groups_claims", skip_serializing_if = "Option::is_none")]
     pub groups: Option<Vec<String>>,
-    /// What the token says of its bearer, for the cluster's mapping rules.
+    /// The claims of the caller's token, for the cluster's mapping rules.
     #[serde(rename = "user_token_claims", skip_serializing_if = "Map::is_empty")]
     pub token: Map<String, Value>,
 }
 
 impl Subject {
-    /// Whoever calls a gateway that asks nobody, and the gateway itself.
+    /// A caller of a gateway without authentication, or the gateway itself.
     #[must_use]
     pub fn anonymous() -> Self {
         Self { anonymous: true, ..Self::default() }
     }
 
-    /// A user of this name.
+    /// The user with this name.
     #[must_use]
     pub fn user(name: &str) -> Self {
         Self { username: Some(name.to_owned()), ..Self::default() }
     }
 
-    /// A program with this client id.
+    /// The application with this client id.
     #[must_use]
     pub fn client(id: &str) -> Self {
         Self { client_id: Some(id.to_owned()), ..Self::default() }
     }
 }
 
-/// The MsgPack AuthInfo of a command, for every release of a broker.
+/// The encoded AuthInfo of a command, for brokers of every release.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Authorization {
-    /// For brokers that only ask for the caller's tenants.
-    tenants: Bytes,
-    /// For those that check the caller, from 8.8 on.
-    subject: Bytes,
+    /// For brokers before 8.8, which read only the caller's tenants.
+    legacy: Bytes,
+    /// For brokers from 8.8 on, which check the caller.
+    claims: Bytes,
 }
 
 impl Authorization {
-    /// Of these two.
+    /// Combines the encodings for brokers before 8.8 and from 8.8 on.
     #[must_use]
-    pub fn new(tenants: Bytes, subject: Bytes) -> Self {
-        Self { tenants, subject }
+    pub fn new(legacy: Bytes, claims: Bytes) -> Self {
+        Self { legacy, claims }
     }
 
-    /// The same with something else for brokers before 8.8.
+    /// Replaces the encoding for brokers before 8.8.
     #[must_use]
-    pub fn with_legacy(self, tenants: Bytes) -> Self {
-        Self { tenants, ..self }
+    pub fn with_legacy(self, legacy: Bytes) -> Self {
+        Self { legacy, ..self }
     }
 
-    /// What a broker of this release gets.
+    /// The encoding for a broker of this release.
     #[must_use]
     pub fn for_release(&self, release: Release) -> &Bytes {
-        if release < Release::V8_8 { &self.tenants } else { &self.subject }
+        if release < Release::V8_8 { &self.legacy } else { &self.claims }
     }
 
-    /// Bytes that the larger one takes.
+    /// The length of the longer encoding.
     #[must_use]
     pub fn size(&self) -> usize {
-        self.tenants.len().max(self.subject.len())
+        self.legacy.len().max(self.claims.len())
     }
 }
 
 impl From<Bytes> for Authorization {
-    /// The same for all.
+    /// Uses one encoding for all releases.
     fn from(bytes: Bytes) -> Self {
-        Self { tenants: bytes.clone(), subject: bytes }
+        Self { legacy: bytes.clone(), claims: bytes }
     }
 }

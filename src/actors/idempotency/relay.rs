@@ -12,8 +12,7 @@ use bytes::Bytes;
 use crate::ticket::CommandResult;
 use beegate_error::GatewayError;
 use beegate_model::{
-    Command, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Release, Reply, Route,
-    ValueType,
+    Command, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Reply, Route, ValueType,
 };
 use beegate_routing::idempotency::{Fingerprint, IdempotencyKey};
 use beegate_wire::record::{AuthInfo, CreatedNames, Record as _};
@@ -83,14 +82,15 @@ impl Asked {
     /// The bytes; `timeout` is how long the asking gateway waits.
     #[must_use]
     pub fn encode(&self, timeout: Duration) -> Bytes {
-        let command = self.command.as_ref().map(|command| CommandForm {
+        let command = self.command.as_ref().map(|it| (it, AuthInfo::to_relayed(&it.authorization)));
+        let command = command.as_ref().map(|(command, authorization)| CommandForm {
             with_result: command.kind == CommandKind::CreateProcessInstanceWithResult,
             creation_route: command.route == Route::Creation,
             transport_retry: command.transport_retry,
             operation_reference: command.operation_reference,
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
             value: &command.value,
-            authorization: command.authorization.for_release(Release::NEWEST),
+            authorization,
         });
         let (key, fingerprint) = (*self.key.bytes(), *self.fingerprint.bytes());
         write(AskedForm { key, fingerprint, command })
@@ -327,6 +327,13 @@ mod tests {
         }
         let question = Asked::decode(&asked(None).encode(Duration::ZERO)).expect("readable");
         assert!(question.command.is_none());
+    }
+
+    /// Released gateways would read MsgPack claims as "default tenant only".
+    #[test]
+    fn the_caller_is_relayed_as_a_jwt() {
+        let bytes = asked(Some(command(Route::Creation))).encode(Duration::ZERO);
+        assert!(bytes.ends_with(&AuthInfo::to_relayed(&AuthInfo::anonymous())));
     }
 
     #[test]

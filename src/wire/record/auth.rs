@@ -1,44 +1,90 @@
-//! Who a command is sent for (command-api §2.4).
+//! The authorization data of a command: its caller and the caller's tenants (command-api §2.4).
 //!
-//! Brokers trust the gateway: the token names the caller and the caller's tenants, and is not signed.
+//! Brokers trust the gateway, so nothing here is signed. There are two encodings:
+//!
+//! - Brokers before 8.8 read the tenants from an unsigned JWT.
+//! - Newer brokers read a MsgPack map of claims. They still accept a JWT, but turn every claim
+//!   that is an object into null, including the token claims that mapping rules match.
 
 use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::define::record;
-use super::{Record, Symbol};
+use super::{Document, Record, Symbol};
 use crate::DecodeError;
+use crate::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
 use crate::msgpack::list_budget;
-use beegate_model::{Authorization, DEFAULT_TENANT, Subject};
+use beegate_model::{Authorization, DEFAULT_TENANT, Release, Subject};
 
 record! {
     /// Authorization data of a command.
     pub struct AuthInfo {
         format: Symbol = "format" or Symbol::Borrowed(AuthInfo::UNKNOWN);
         auth_data: String = "authData" or String::new();
+        + {
+            claims: Document = "claims" or Document::empty();
+        }
+    }
+
+    /// The tenants in a MsgPack map of claims.
+    pub struct TenantsClaim {
+        tenants: Vec<String> = "authorized_tenants" or vec![DEFAULT_TENANT.to_owned()];
     }
 }
 
 /// `{"alg":"none","typ":"JWT"}` and the dot after it.
 const JWT_HEADER: &str = "eyJhbGciOiJub25lIiwidHlwIjoiSldUIn0.";
 
-/// The claims a broker reads; their order in a token is part of the format.
-#[derive(serde::Serialize)]
-struct ClaimsOut<'a> {
+/// The payload of the JWT, in the field order of the JVM gateway.
+#[derive(Serialize)]
+struct JwtPayload<'a> {
     iss: &'static str,
     aud: &'static str,
     sub: &'static str,
-    authorized_tenants: &'a [&'a str],
-    /// Only for brokers from 8.8 on.
+    authorized_tenants: Vec<&'a str>,
+    /// Only between gateways.
     #[serde(flatten)]
     subject: Option<&'a Subject>,
 }
 
-#[derive(serde::Deserialize)]
-struct ClaimsIn {
+/// The claims for brokers from 8.8 on.
+#[derive(Serialize)]
+struct Claims<'a> {
+    /// Read by the embedded broker. Other brokers look up the caller's tenants themselves.
+    authorized_tenants: Vec<&'a str>,
+    #[serde(flatten)]
+    subject: &'a Subject,
+    #[serde(flatten)]
+    directory: Option<Directory>,
+}
+
+/// Whether the cluster stores its users and groups itself. If it does, brokers reject an
+/// authorization for a user or group that does not exist.
+#[derive(Serialize)]
+struct Directory {
+    is_camunda_users_enabled: bool,
+    is_camunda_groups_enabled: bool,
+}
+
+impl Directory {
+    /// JVM gateways take both flags from their authentication method: with OIDC the identity
+    /// provider owns the users, and also the groups if a claim lists them. Anonymous callers and
+    /// certificates do not reveal the cluster's method, so brokers skip the check for them.
+    fn of(subject: &Subject) -> Option<Self> {
+        let oidc = !subject.token.is_empty();
+        (oidc || subject.username.is_some()).then(|| Self {
+            is_camunda_users_enabled: !oidc,
+            is_camunda_groups_enabled: !oidc || subject.groups.is_none(),
+        })
+    }
+}
+
+#[derive(Deserialize)]
+struct JwtTenants {
     authorized_tenants: Vec<String>,
 }
 
@@ -46,75 +92,101 @@ impl AuthInfo {
     const UNKNOWN: &'static str = "UNKNOWN";
     const JWT: &'static str = "JWT";
 
-    /// Authorization of this caller, who may use these tenants.
+    /// The authorization of a caller with access to `tenants`.
     #[must_use]
     pub fn of<T: AsRef<str>>(subject: &Subject, tenants: &[T]) -> Authorization {
-        Authorization::new(Self::for_tenants(tenants), Self::token(tenants, Some(subject)))
+        Authorization::new(Self::for_tenants(tenants), Self::with_claims(subject, tenants))
     }
 
-    /// Authorization of whoever calls where nobody is asked, for the default tenant.
+    /// The authorization of an unauthenticated caller, for the default tenant.
     #[must_use]
     pub fn anonymous() -> Authorization {
         static BYTES: LazyLock<Bytes> =
-            LazyLock::new(|| AuthInfo::token(&[DEFAULT_TENANT], Some(&Subject::anonymous())));
+            LazyLock::new(|| AuthInfo::with_claims(&Subject::anonymous(), &[DEFAULT_TENANT]));
         Authorization::new(Self::default_tenant(), Bytes::from_static(&BYTES))
     }
 
-    /// The gateway's own.
+    /// The authorization of commands that the gateway itself issues.
     #[must_use]
     pub fn own() -> Authorization {
         Self::anonymous().with_legacy(Self::unknown())
     }
 
-    /// Authorization of a command that another gateway passes on, as brokers from 8.8 on read it.
+    /// Encodes an authorization for another gateway of the fleet, as a JWT with caller and tenants.
+    /// That is the only encoding from which gateways of every release read the tenants.
     #[must_use]
-    pub fn relayed(subject: Bytes) -> Authorization {
-        let tenants = Self::authorized_tenants(&subject).map(|tenants| Self::for_tenants(&tenants));
-        // What cannot be read is for the broker to refuse.
-        Authorization::new(tenants.unwrap_or_else(|_| subject.clone()), subject)
+    pub fn to_relayed(authorization: &Authorization) -> Bytes {
+        let newest = authorization.for_release(Release::NEWEST);
+        match Self::decode(newest) {
+            Ok((subject, tenants)) => Self::jwt(&tenants, Some(&subject)),
+            // The broker rejects it, and the client gets that error.
+            Err(_) => newest.clone(),
+        }
     }
 
-    /// Authorization for these tenants, as brokers before 8.8 read it.
+    /// Decodes the authorization of a command that another gateway relayed.
+    #[must_use]
+    pub fn relayed(bytes: Bytes) -> Authorization {
+        match Self::decode(&bytes) {
+            Ok((subject, tenants)) => Self::of(&subject, &tenants),
+            // The broker rejects it, and the client gets that error.
+            Err(_) => bytes.into(),
+        }
+    }
+
+    /// Authorization data for brokers before 8.8.
     #[must_use]
     pub fn for_tenants<T: AsRef<str>>(tenants: &[T]) -> Bytes {
-        Self::token(tenants, None)
+        Self::jwt(tenants, None)
     }
 
-    fn token<T: AsRef<str>>(tenants: &[T], subject: Option<&Subject>) -> Bytes {
-        let tenants: Vec<&str> = tenants.iter().map(AsRef::as_ref).collect();
-        let claims = ClaimsOut {
-            iss: "zeebe-gateway",
-            aud: "zeebe-broker",
-            sub: "zeebe-client",
-            authorized_tenants: &tenants,
-            subject,
-        };
-        let claims = serde_json::to_vec(&claims).expect("text and JSON always serialize");
-        let mut token = JWT_HEADER.to_owned();
-        BASE64_URL_SAFE_NO_PAD.encode_string(claims, &mut token);
-        token.push('.');
-        Self { format: Symbol::Borrowed(Self::JWT), auth_data: token }.to_bytes()
-    }
-
-    /// The same for the default tenant: every command without multi-tenancy.
+    /// [`AuthInfo::for_tenants`] of the default tenant, as sent without multi-tenancy.
     #[must_use]
     pub fn default_tenant() -> Bytes {
         static BYTES: LazyLock<Bytes> = LazyLock::new(|| AuthInfo::for_tenants(&[DEFAULT_TENANT]));
-        // Clones of static bytes count no references, which all threads would write.
+        // Clones of static bytes need no reference count, which all threads would write to.
         Bytes::from_static(&BYTES)
     }
 
-    /// "Default tenant only", the same: what REST job activation and the gateway's own commands carry.
+    /// Empty authorization data, which brokers before 8.8 read as "default tenant only". Sent with
+    /// REST job activations and the gateway's own commands.
     #[must_use]
     pub fn unknown() -> Bytes {
         Bytes::from_static(b"\x82\xa6format\xa7UNKNOWN\xa8authData\xa0")
     }
 
-    /// Reads authorization data and refuses what a broker refuses at once: other formats than
-    /// UNKNOWN and JWT. The token itself is not looked at before [`AuthInfo::tenants`].
+    fn jwt<T: AsRef<str>>(tenants: &[T], subject: Option<&Subject>) -> Bytes {
+        let payload = JwtPayload {
+            iss: "zeebe-gateway",
+            aud: "zeebe-broker",
+            sub: "zeebe-client",
+            authorized_tenants: tenants.iter().map(AsRef::as_ref).collect(),
+            subject,
+        };
+        let payload = serde_json::to_vec(&payload).expect("strings and JSON always serialize");
+        let mut token = JWT_HEADER.to_owned();
+        BASE64_URL_SAFE_NO_PAD.encode_string(payload, &mut token);
+        token.push('.');
+        Self { format: Symbol::Borrowed(Self::JWT), auth_data: token, ..Self::default() }.to_bytes()
+    }
+
+    fn with_claims<T: AsRef<str>>(subject: &Subject, tenants: &[T]) -> Bytes {
+        let claims = Claims {
+            authorized_tenants: tenants.iter().map(AsRef::as_ref).collect(),
+            subject,
+            directory: Directory::of(subject),
+        };
+        let claims = serde_json::to_string(&claims).expect("strings and JSON always serialize");
+        let claims = document_from_json(&claims, JsonDialect::Strict)
+            .expect("serde_json parsed the token, with tighter limits than the transcoder's");
+        Self { claims, ..Self::default() }.to_bytes()
+    }
+
+    /// Reads authorization data. Like a broker, it rejects unknown formats immediately but does
+    /// not inspect the claims before [`AuthInfo::tenants`].
     ///
     /// # Errors
-    /// A [`DecodeError`]; empty data is one as well.
+    /// The data is empty, malformed or of a format other than UNKNOWN and JWT.
     pub fn parse(bytes: &Bytes) -> Result<Self, DecodeError> {
         let auth = Self::from_bytes(bytes)?;
         match auth.format.as_ref() {
@@ -123,41 +195,48 @@ impl AuthInfo {
         }
     }
 
-    /// The tenants it names. The format UNKNOWN means the default tenant.
+    /// The authorized tenants. MsgPack claims that list none mean the default tenant.
     ///
     /// # Errors
-    /// [`DecodeError::Invalid`] for a broken token.
+    /// The token or the claims are malformed.
     pub fn tenants(&self) -> Result<Vec<String>, DecodeError> {
         if self.format == Self::UNKNOWN {
-            return Ok(vec![DEFAULT_TENANT.to_owned()]);
+            return Ok(TenantsClaim::from_bytes(self.claims.as_msgpack())?.tenants);
         }
-        let claims = self.claims()?;
-        // Each tenant stands between two quotes, so they bound the list before it is built.
-        let quotes = claims.iter().filter(|byte| **byte == b'"').count();
-        if quotes * size_of::<String>() > list_budget(claims.len()) {
-            return Err(invalid("token names too many tenants"));
+        let payload = self.jwt_payload()?;
+        // Each tenant is quoted, so the quotes bound the size of the list before it is built.
+        let quotes = payload.iter().filter(|byte| **byte == b'"').count();
+        if quotes * size_of::<String>() > list_budget(payload.len()) {
+            return Err(invalid("token lists too many tenants"));
         }
-        let claims: ClaimsIn = serde_json::from_slice(&claims)
+        let payload: JwtTenants = serde_json::from_slice(&payload)
             .map_err(|_| invalid("token does not list the authorized tenants"))?;
-        Ok(claims.authorized_tenants)
+        Ok(payload.authorized_tenants)
     }
 
-    /// The claims in its token, as JSON.
-    ///
-    /// # Errors
-    /// [`DecodeError::Invalid`] for what is no token.
-    pub fn claims(&self) -> Result<Vec<u8>, DecodeError> {
-        let claims = self.auth_data.split('.').nth(1).ok_or(invalid("token without claims"))?;
-        let claims = BASE64_URL_SAFE_NO_PAD.decode(claims.trim_end_matches('='));
-        claims.map_err(|_| invalid("token is not base64"))
-    }
-
-    /// The tenants named by the authorization data of a command.
+    /// The tenants in the authorization data of a command.
     ///
     /// # Errors
     /// Those of [`AuthInfo::parse`] and [`AuthInfo::tenants`].
     pub fn authorized_tenants(bytes: &Bytes) -> Result<Vec<String>, DecodeError> {
         Self::parse(bytes)?.tenants()
+    }
+
+    /// Caller and tenants, from either encoding.
+    fn decode(bytes: &Bytes) -> Result<(Subject, Vec<String>), DecodeError> {
+        let auth = Self::parse(bytes)?;
+        let json = match auth.format == Self::UNKNOWN {
+            true => msgpack_to_json(auth.claims.as_msgpack())?.into_bytes(),
+            false => auth.jwt_payload()?,
+        };
+        let subject = serde_json::from_slice(&json).map_err(|_| invalid("malformed claims"))?;
+        Ok((subject, auth.tenants()?))
+    }
+
+    fn jwt_payload(&self) -> Result<Vec<u8>, DecodeError> {
+        let payload = self.auth_data.split('.').nth(1).ok_or(invalid("token without claims"))?;
+        let payload = BASE64_URL_SAFE_NO_PAD.decode(payload.trim_end_matches('='));
+        payload.map_err(|_| invalid("token is not base64"))
     }
 }
 
@@ -167,7 +246,25 @@ fn invalid(what: &'static str) -> DecodeError {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
+
+    fn jwt(token: String) -> Bytes {
+        AuthInfo { format: "JWT".into(), auth_data: token, ..AuthInfo::default() }.to_bytes()
+    }
+
+    fn worker() -> Subject {
+        let token = json!({"azp": "worker", "realm": {"roles": ["billing"]}, "level": 2.5});
+        Subject { token: token.as_object().unwrap().clone(), ..Subject::client("worker") }
+    }
+
+    /// The claims for brokers from 8.8 on, decoded by an independent library.
+    fn claims(authorization: &Authorization) -> Value {
+        let bytes = authorization.for_release(Release::V8_8);
+        assert!(bytes.starts_with(b"\x83\xa6format\xa7UNKNOWN\xa8authData\xa0\xa6claims"));
+        rmp_serde::from_slice(AuthInfo::parse(bytes).unwrap().claims.as_msgpack()).unwrap()
+    }
 
     #[test]
     fn unknown_is_the_default_record() {
@@ -176,69 +273,100 @@ mod tests {
     }
 
     #[test]
-    fn tenants_survive_the_token() {
+    fn tenants_round_trip_in_both_encodings() {
         for tenants in [&[][..], &["<default>"], &["a", "b\"\\ü"]] {
-            let bytes = AuthInfo::for_tenants(tenants);
-            assert_eq!(AuthInfo::authorized_tenants(&bytes).unwrap(), tenants);
+            let authorization = AuthInfo::of(&worker(), tenants);
+            for release in [Release::V8_7, Release::V8_8] {
+                let bytes = authorization.for_release(release);
+                assert_eq!(AuthInfo::authorized_tenants(bytes).unwrap(), tenants);
+            }
         }
         assert_eq!(AuthInfo::default_tenant(), AuthInfo::for_tenants(&["<default>"]));
     }
 
     #[test]
-    fn brokers_that_check_the_caller_are_told_who_it_is() {
-        use beegate_model::Release;
-        use serde_json::json;
-
-        let claims = |authorization: &Authorization| {
-            let newer = AuthInfo::parse(authorization.for_release(Release::V8_8)).unwrap();
-            serde_json::from_slice::<serde_json::Value>(&newer.claims().unwrap()).unwrap()
-        };
-        let told = |more: serde_json::Value| {
-            let mut all = json!({
-                "iss": "zeebe-gateway", "aud": "zeebe-broker", "sub": "zeebe-client",
-                "authorized_tenants": ["a"],
-            });
-            all.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            all
-        };
-        let token = json!({"azp": "worker", "roles": ["billing"]});
-        let subject = Subject {
-            groups: Some(vec!["g".to_owned()]),
-            token: token.as_object().unwrap().clone(),
-            ..Subject::client("worker")
-        };
-        for (subject, expected) in [
+    fn newer_brokers_get_msgpack_claims_and_older_ones_a_jwt() {
+        let cases = [
             (Subject::anonymous(), json!({"authorized_anonymous_user": true})),
-            (Subject::user("demo"), json!({"authorized_username": "demo"})),
             (Subject::default(), json!({})),
+            (Subject::client("certificate"), json!({"authorized_client_id": "certificate"})),
             (
-                subject,
+                Subject::user("demo"),
                 json!({
-                    "authorized_client_id": "worker",
-                    "user_groups_claims": ["g"],
-                    "user_token_claims": token,
+                    "authorized_username": "demo",
+                    "is_camunda_users_enabled": true,
+                    "is_camunda_groups_enabled": true,
                 }),
             ),
-        ] {
+            (
+                worker(),
+                json!({
+                    "authorized_client_id": "worker",
+                    "user_token_claims": worker().token,
+                    "is_camunda_users_enabled": false,
+                    "is_camunda_groups_enabled": true,
+                }),
+            ),
+            (
+                Subject { groups: Some(vec![]), ..worker() },
+                json!({
+                    "authorized_client_id": "worker",
+                    "user_groups_claims": [],
+                    "user_token_claims": worker().token,
+                    "is_camunda_users_enabled": false,
+                    "is_camunda_groups_enabled": false,
+                }),
+            ),
+        ];
+        for (subject, mut expected) in cases {
+            expected["authorized_tenants"] = json!(["a"]);
             let authorization = AuthInfo::of(&subject, &["a"]);
-            assert_eq!(claims(&authorization), told(expected));
+            assert_eq!(claims(&authorization), expected);
             assert_eq!(authorization.for_release(Release::V8_7), &AuthInfo::for_tenants(&["a"]));
+            assert_eq!(AuthInfo::relayed(AuthInfo::to_relayed(&authorization)), authorization);
         }
-        let sent = AuthInfo::of(&Subject::user("demo"), &["a", "b"]);
-        assert_eq!(AuthInfo::relayed(sent.for_release(Release::NEWEST).clone()), sent);
         assert_eq!(AuthInfo::own().for_release(Release::V8_6), &AuthInfo::unknown());
         assert_eq!(claims(&AuthInfo::own())["authorized_anonymous_user"], true);
     }
 
     #[test]
-    fn what_brokers_refuse_is_refused() {
+    fn extreme_token_claims_are_encoded() {
+        let nested = format!("{}{}", "[".repeat(126), "]".repeat(126));
+        let token = format!(
+            r#"{{"a":{nested},"b":18446744073709551615,"c":1e300,"d":123456789012345678901234567890}}"#
+        );
+        let subject = Subject { token: serde_json::from_str(&token).unwrap(), ..worker() };
+        let claims = claims(&AuthInfo::of(&subject, &["a"]));
+        assert_eq!(claims["user_token_claims"], Value::Object(subject.token));
+    }
+
+    /// Released gateways read and write exactly this payload.
+    #[test]
+    fn the_encoding_between_gateways_is_stable() {
+        let payload = r#"{"iss":"zeebe-gateway","aud":"zeebe-broker","sub":"zeebe-client","authorized_tenants":["a","b"],"authorized_username":"demo","user_groups_claims":["g"],"user_token_claims":{"realm":{"roles":["r"]}}}"#;
+        let released = jwt(format!("{JWT_HEADER}{}.", BASE64_URL_SAFE_NO_PAD.encode(payload)));
+        let subject = Subject {
+            groups: Some(vec!["g".to_owned()]),
+            token: serde_json::from_str(r#"{"realm":{"roles":["r"]}}"#).unwrap(),
+            ..Subject::user("demo")
+        };
+        let authorization = AuthInfo::of(&subject, &["a", "b"]);
+        assert_eq!(AuthInfo::to_relayed(&authorization), released);
+        assert_eq!(AuthInfo::relayed(released), authorization);
+    }
+
+    #[test]
+    fn malformed_data_is_rejected() {
         assert!(AuthInfo::parse(&Bytes::new()).is_err());
         assert!(AuthInfo::parse(&Bytes::from_static(&[0x80])).is_ok());
-        let other = AuthInfo { format: "PRE_AUTHORIZED".into(), auth_data: String::new() };
+        let other = AuthInfo { format: "PRE_AUTHORIZED".into(), ..AuthInfo::default() };
         assert!(AuthInfo::parse(&other.to_bytes()).is_err());
         for token in ["", "x", "x.y.z", "e30.e30.", "x.IiI."] {
-            let broken = AuthInfo { format: "JWT".into(), auth_data: token.to_owned() };
-            assert!(AuthInfo::parse(&broken.to_bytes()).unwrap().tenants().is_err(), "{token}");
+            let broken = jwt(token.to_owned());
+            assert!(AuthInfo::authorized_tenants(&broken).is_err(), "{token}");
+            assert_eq!(AuthInfo::relayed(broken.clone()), broken.into());
         }
+        let truncated = Document::from_msgpack(Bytes::from_static(&[0x81])).unwrap();
+        assert!(AuthInfo { claims: truncated, ..AuthInfo::default() }.tenants().is_err());
     }
 }

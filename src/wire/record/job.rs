@@ -5,7 +5,6 @@ use bytes::Bytes;
 use super::define::record;
 use super::{AuthInfo, Document, RawValue, Record as _, Symbol};
 use crate::DecodeError;
-use crate::msgpack::json::{JsonDialect, document_from_json};
 use beegate_model::{Authorization, DEFAULT_TENANT, Release};
 
 record! {
@@ -84,7 +83,7 @@ impl JobStreamMetadata {
     /// The metadata as a broker of this release reads it.
     ///
     /// # Errors
-    /// The authorization holds no claims.
+    /// The authorization is malformed.
     pub fn for_release(
         self,
         authorization: &Authorization,
@@ -94,10 +93,7 @@ impl JobStreamMetadata {
             return Ok(self.to_bytes());
         }
         let Self { worker, timeout, variables, tenant_ids } = self;
-        let claims = AuthInfo::parse(authorization.for_release(release))?.claims()?;
-        let unreadable = |_| DecodeError::Invalid { offset: 0, what: "claims are no JSON" };
-        let claims = std::str::from_utf8(&claims).map_err(|_| unreadable(()))?;
-        let claims = document_from_json(claims, JsonDialect::Strict).map_err(|_| unreadable(()))?;
+        let claims = AuthInfo::parse(authorization.for_release(release))?.claims;
         let metadata = CheckedJobStreamMetadata { worker, timeout, variables, tenant_ids, claims };
         Ok(metadata.to_bytes())
     }

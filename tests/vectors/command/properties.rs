@@ -131,7 +131,7 @@ records! {
     activate_instruction: ActivateInstruction {
         element_id, ancestor_scope_key, variable_instructions, ancestor_scope_keys,
     }
-    auth_info: AuthInfo { format, auth_data }
+    auth_info: AuthInfo { format, auth_data, claims }
     authorization: AuthorizationRecord { action, owner_type, owner_key, resource_type, permissions }
     checkpoint: CheckpointRecord { id, position }
     clock: ClockRecord { time }
