@@ -1,4 +1,4 @@
-//! MsgPack as the brokers write and read it (command-api §2).
+//! MsgPack encoding and decoding, compatible with the brokers' (command-api §2).
 
 pub mod json;
 mod reader;

@@ -1,10 +1,10 @@
-//! Reading: any width of header, any order of properties.
+//! The MsgPack reader. It accepts headers of any width and properties in any order.
 
 use bytes::Bytes;
 
 use crate::DecodeError;
 
-/// What the next value is.
+/// The type of a MsgPack value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// `nil`.
@@ -15,7 +15,7 @@ pub enum Kind {
     Int,
     /// A float of any width.
     Float,
-    /// Text.
+    /// A string.
     Str,
     /// Binary data.
     Bin,
@@ -27,11 +27,11 @@ pub enum Kind {
     Ext,
 }
 
-/// Memory that the lists decoded from `input` bytes may take, in bytes.
+/// Maximum memory, in bytes, for the lists decoded from `input` bytes.
 ///
 /// An element can be one byte on the wire and hundreds in memory, so without a budget a small
-/// message could become a huge value. Real records stay far below three times their encoded size;
-/// the constant is for short ones, such as a list of one-letter variable names.
+/// message could become a huge value. Real records stay far below three times their encoded size.
+/// The constant covers short ones, such as a list of one-letter variable names.
 #[must_use]
 pub const fn list_budget(input: usize) -> usize {
     input.saturating_mul(3).saturating_add(64 * 1024)
@@ -42,7 +42,7 @@ pub const fn list_budget(input: usize) -> usize {
 pub struct Reader<'a> {
     bytes: &'a Bytes,
     pos: usize,
-    /// What is left of the [`list_budget`].
+    /// The remaining [`list_budget`].
     budget: usize,
 }
 
@@ -55,12 +55,12 @@ impl<'a> Reader<'a> {
         Self { bytes, pos: 0, budget: list_budget(bytes.len()) }
     }
 
-    /// Header of an array that becomes a list of `T`: the number of elements that follow. Room for
-    /// that many is within the budget and may be allocated.
+    /// Reads the header of an array that will be decoded as a list of `T`, and returns its length.
+    /// That many elements fit the budget and may be allocated.
     ///
     /// # Errors
-    /// [`DecodeError::UnexpectedEnd`] for more elements than bytes are left,
-    /// [`DecodeError::OutOfRange`] when the list would need too much memory.
+    /// [`DecodeError::UnexpectedEnd`] if there are more elements than remaining bytes,
+    /// [`DecodeError::OutOfRange`] if the list would need too much memory.
     pub fn list<T>(&mut self) -> Result<usize, DecodeError> {
         let offset = self.pos;
         let len = self.array()?;
@@ -86,7 +86,7 @@ impl<'a> Reader<'a> {
         self.bytes.len() - self.pos
     }
 
-    /// Passes over bytes that were read otherwise.
+    /// Skips bytes that the caller has read directly.
     #[inline]
     pub(super) fn advance(&mut self, len: usize) {
         self.pos += len;
@@ -126,7 +126,7 @@ impl<'a> Reader<'a> {
         DecodeError::UnexpectedType { offset: self.pos.saturating_sub(1), expected, found }
     }
 
-    /// What the next value is, without reading it.
+    /// Returns the type of the next value without consuming it.
     #[inline]
     pub fn kind(&self) -> Result<Kind, DecodeError> {
         let byte = self.peek("a value")?;
@@ -191,7 +191,7 @@ impl<'a> Reader<'a> {
     /// An integer that fits 64 signed bits.
     #[inline(always)]
     pub fn int(&mut self) -> Result<i64, DecodeError> {
-        // Small numbers and keys are most of those in records.
+        // Most integers in records are small numbers or keys.
         let (value, len) = match self.bytes.get(self.pos..).and_then(<[u8]>::first_chunk::<9>) {
             Some([small @ (0x00..=0x7f | 0xe0..=0xff), ..]) => (i64::from(small.cast_signed()), 1),
             Some([0xcf, key @ ..]) if key[0] < 0x80 => (i64::from_be_bytes(*key), 9),
@@ -220,19 +220,19 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Reads a text in its shortest form if it is `name`; else nothing. `name` is shorter than 32
-    /// bytes, or never found.
+    /// Consumes the next value if it is the string `name` in its shortest encoding. A `name` of 32
+    /// bytes or more never matches.
     #[inline(always)]
     pub fn name_if(&mut self, name: &'static str) -> bool {
         let rest = self.bytes.get(self.pos..).unwrap_or_default();
         let Some((header, rest)) = rest.split_first() else { return false };
-        let is_it = name.len() < 32
+        let matches = name.len() < 32
             && usize::from(*header) == 0xa0 + name.len()
             && rest.starts_with(name.as_bytes());
-        if is_it {
+        if matches {
             self.pos += 1 + name.len();
         }
-        is_it
+        matches
     }
 
     /// A float of either width.
@@ -244,14 +244,14 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Text.
+    /// A string.
     #[inline]
     pub fn str(&mut self) -> Result<&'a str, DecodeError> {
         let text = self.str_bytes()?;
         self.checked(text)
     }
 
-    /// What [`Reader::str_bytes`] just gave, as text.
+    /// Validates the bytes that [`Reader::str_bytes`] just returned as UTF-8.
     #[inline]
     pub fn checked(&self, text: &'a [u8]) -> Result<&'a str, DecodeError> {
         if text.is_empty() {
@@ -261,7 +261,7 @@ impl<'a> Reader<'a> {
         std::str::from_utf8(text).map_err(|_| DecodeError::InvalidUtf8 { offset })
     }
 
-    /// Text, not checked to be UTF-8.
+    /// A string, without UTF-8 validation.
     #[inline]
     pub fn str_bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         const WHAT: &str = "text";
@@ -319,7 +319,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Passes over one value of any kind, however deep, without recursion.
+    /// Skips one value of any type and depth, without recursion.
     pub fn skip(&mut self) -> Result<(), DecodeError> {
         let mut pending: u64 = 1;
         while pending > 0 {

@@ -1,4 +1,4 @@
-//! Writing: every value in its smallest form.
+//! The MsgPack writer. It uses the shortest encoding for every value.
 
 use bytes::{BufMut, Bytes};
 
@@ -9,13 +9,13 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// An empty writer with room for `capacity` bytes.
+    /// Creates a writer with the given capacity in bytes.
     #[must_use]
     pub fn with_capacity(capacity: usize) -> Self {
         Self { out: Vec::with_capacity(capacity) }
     }
 
-    /// What was written.
+    /// Returns the written bytes.
     #[must_use]
     pub fn finish(self) -> Bytes {
         self.out.into()
@@ -27,7 +27,7 @@ impl Writer {
         self.out.len()
     }
 
-    /// Whether nothing was written yet.
+    /// Whether nothing has been written yet.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.out.is_empty()
@@ -59,7 +59,7 @@ impl Writer {
         self.out.put_f64(value);
     }
 
-    /// Text.
+    /// A string.
     pub fn str(&mut self, value: &str) {
         put_str_header(&mut self.out, value.len());
         self.out.put_slice(value.as_bytes());
@@ -94,7 +94,7 @@ impl Writer {
         }
     }
 
-    /// Header of a map; its keys and values follow by turns.
+    /// Header of a map; its keys and values follow, alternating.
     pub fn map(&mut self, len: usize) {
         if len < 16 {
             self.out.put_u8(0x80 | len as u8);
@@ -107,13 +107,13 @@ impl Writer {
         }
     }
 
-    /// One value that is MsgPack already.
+    /// A value that is already encoded.
     pub fn raw(&mut self, value: &[u8]) {
         self.out.put_slice(value);
     }
 }
 
-/// Bytes of a list's or a map's header.
+/// Encoded size of an array or map header.
 #[must_use]
 pub const fn list_header_len(len: usize) -> usize {
     match len {
@@ -123,7 +123,7 @@ pub const fn list_header_len(len: usize) -> usize {
     }
 }
 
-/// Bytes of a text of `len` bytes with its header.
+/// Encoded size of a string of `len` bytes, including its header.
 #[must_use]
 pub const fn str_len(len: usize) -> usize {
     len + match len {
@@ -134,7 +134,7 @@ pub const fn str_len(len: usize) -> usize {
     }
 }
 
-/// Bytes of binary data of `len` bytes with its header.
+/// Encoded size of `len` bytes of binary data, including the header.
 #[must_use]
 pub const fn bin_len(len: usize) -> usize {
     len + match len {
@@ -144,7 +144,7 @@ pub const fn bin_len(len: usize) -> usize {
     }
 }
 
-/// Bytes of an integer.
+/// Encoded size of an integer.
 #[must_use]
 pub const fn int_len(value: i64) -> usize {
     match value {

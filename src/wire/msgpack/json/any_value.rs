@@ -1,4 +1,4 @@
-//! Prints one value or key of any kind, and finds what is wrong with it.
+//! The general printer: handles any value or map key, and reports malformed input.
 
 use std::io::Write as _;
 
@@ -39,7 +39,7 @@ impl AnyValue<'_> {
         Ok(None)
     }
 
-    /// Prints the key of a map entry; what is not text becomes text.
+    /// Prints a map key. Keys that are not strings are converted to strings.
     pub fn key(&mut self) -> Result<(), DecodeError> {
         match self.input.kind()? {
             Kind::Str => {
@@ -53,7 +53,7 @@ impl AnyValue<'_> {
             Kind::Float => {
                 let mut text = Vec::new();
                 push_double(&mut text, self.input.f64()?);
-                // Those that are no numbers have their quotes.
+                // NaN and the infinities are already quoted.
                 self.quoted(text.strip_prefix(b"\"").map_or(&text, |rest| &rest[..rest.len() - 1]));
             }
             kind @ (Kind::Nil | Kind::Bool | Kind::Int) => {
@@ -69,7 +69,7 @@ impl AnyValue<'_> {
         Ok(())
     }
 
-    /// Prints a value whose text needs no quotes.
+    /// Prints a value that needs no quotes.
     fn plain(&mut self, kind: Kind) -> Result<(), DecodeError> {
         match kind {
             Kind::Nil => {
@@ -96,7 +96,7 @@ impl AnyValue<'_> {
         if !rest.is_empty() {
             match std::str::from_utf8(rest) {
                 Ok(text) => self.escaped(text),
-                // A broken string must not make a job undeliverable.
+                // Invalid UTF-8 must not make a job undeliverable.
                 Err(_) => self.escaped(&String::from_utf8_lossy(rest)),
             }
         }

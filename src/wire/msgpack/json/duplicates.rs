@@ -1,17 +1,17 @@
-//! Entries of a map that a later one of the same name supersedes.
+//! Removal of map entries that a later entry with the same key overrides.
 
 use super::patch::Patches;
 
-/// Notes them in `patches`, and gives their number. `entries` are the offsets of all entries of the map
-/// that `out` ends with.
+/// Records the overridden entries in `patches` and returns their count. `entries` holds the offset
+/// of each entry of the map at the end of `out`.
 pub(super) fn remove_duplicates(out: &[u8], entries: &[u32], patches: &mut Patches) -> u32 {
     let name = |entry: u32| written_str(out, entry as usize);
     let end = |index: usize| entries.get(index + 1).map_or(out.len() as u32, |end| *end);
-    if are_all_unlike(entries.iter().map(|entry| name(*entry))) {
+    if are_clearly_distinct(entries.iter().map(|entry| name(*entry))) {
         return 0;
     }
     let mut removed = 0;
-    // Few names are compared with each other; many are sorted, so that time stays bounded.
+    // Small maps are compared pairwise; large ones are sorted to avoid quadratic time.
     if entries.len() <= 16 {
         for (index, entry) in entries.iter().enumerate() {
             if entries[index + 1..].iter().any(|later| name(*later) == name(*entry)) {
@@ -33,13 +33,13 @@ pub(super) fn remove_duplicates(out: &[u8], entries: &[u32], patches: &mut Patch
     removed
 }
 
-/// Whether a look at their lengths and ends shows that no two are equal.
-fn are_all_unlike<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
+/// Quick check on length, first byte and last byte. `true` means that all keys differ.
+fn are_clearly_distinct<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
     let mut seen = [0_u64; 4];
     names.all(|name| {
         let [first, last] = [name.first(), name.last()].map(|end| usize::from(*end.unwrap_or(&0)));
-        let mark = (name.len() * 67 + first * 11 + last) % 256;
-        let (word, bit) = (&mut seen[mark / 64], 1 << (mark % 64));
+        let hash = (name.len() * 67 + first * 11 + last) % 256;
+        let (word, bit) = (&mut seen[hash / 64], 1 << (hash % 64));
         std::mem::replace(word, *word | bit) & bit == 0
     })
 }
@@ -55,7 +55,7 @@ fn written_str(out: &[u8], at: usize) -> &[u8] {
         [0xdb, l0, l1, l2, l3, ref rest @ ..] => {
             &rest[..u32::from_be_bytes([l0, l1, l2, l3]) as usize]
         }
-        // Only names are looked up, and names are strings.
+        // Unreachable in practice: only keys are looked up, and keys are strings.
         _ => rest,
     }
 }

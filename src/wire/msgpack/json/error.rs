@@ -1,40 +1,40 @@
-//! Why JSON text could not be converted. The messages begin as the JVM gateway's do, because
-//! clients show and parse them.
+//! JSON conversion errors. The messages start like the JVM gateway's, because clients display and
+//! parse them.
 
-/// A typed conversion failure.
+/// A failed conversion from JSON.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JsonError {
-    /// The text is not JSON.
+    /// The input is not valid JSON.
     #[error("Invalid JSON value: {excerpt}\n at line: {line}, column: {column}: {reason}")]
     Syntax {
-        /// The text, cut after a while.
+        /// The input, truncated if it is long.
         excerpt: String,
         /// Line of the offending character, from 1.
         line: usize,
         /// Column of the offending character, from 1, in characters.
         column: usize,
-        /// What is wrong there.
+        /// Description of the error.
         reason: &'static str,
     },
     /// An integer outside -2⁶³..2⁶⁴-1.
     #[error("MessagePack cannot serialize BigInteger larger than 2^64-1")]
     IntegerOutOfRange,
-    /// The text is not an object.
+    /// The input is not an object.
     #[error(
         "Property 'variables' is invalid: Expected document to be a root level object, but was \
          '{found}'"
     )]
     NotAnObject {
-        /// What it is: `ARRAY`, `INTEGER`, `FLOAT`, `STRING` or `BOOLEAN`.
+        /// The actual type: `ARRAY`, `INTEGER`, `FLOAT`, `STRING` or `BOOLEAN`.
         found: &'static str,
     },
-    /// Nesting is deeper than this gateway follows.
+    /// The input exceeds the nesting limit.
     #[error("Invalid JSON value: nesting deeper than {limit} levels")]
     TooDeep {
         /// The limit.
         limit: usize,
     },
-    /// The text is longer than this gateway converts.
+    /// The input exceeds the size limit.
     #[error("Invalid JSON value: text longer than {limit} bytes")]
     TooLong {
         /// The limit.
@@ -42,7 +42,7 @@ pub enum JsonError {
     },
 }
 
-/// Longest part of the text that an error message repeats, in bytes: messages travel in headers.
+/// Maximum length of the input quoted in an error message, in bytes. Messages are sent in headers.
 const EXCERPT: usize = 1024;
 
 impl JsonError {

@@ -1,30 +1,29 @@
-//! JSON text → MsgPack.
+//! JSON to MsgPack conversion.
 //!
-//! Memory: the output is at most 9/4 of the text (a float such as `1.0` becomes nine bytes), seldom
-//! grows more than once, and an open container costs 16 bytes up to [`JsonDialect::max_depth`].
+//! Memory: the output is at most 9/4 the size of the input (a float such as `1.0` becomes nine
+//! bytes) and is rarely reallocated more than once. Each open container costs 16 bytes, up to
+//! [`JsonDialect::max_depth`].
 
 use bytes::Bytes;
 
 use super::duplicates::remove_duplicates;
 use super::literal::{self, NUMBER_MAX, Number, Stop};
-use super::output::{Output, ROOM, Room};
+use super::output::{Output, WINDOW, Window};
 use super::patch::{EMPTY_MAP, Patches};
 use super::scan::{BLOCK, plain_in, plain_prefix};
-use super::series;
 use super::text::{Fault, unescape};
 use super::{JsonDialect, JsonError};
 use crate::msgpack::writer::{MAX_STR_HEADER, put_str_header};
 use crate::record::Document;
 
-/// Longest text that is converted, in bytes; offsets are kept in 32 bits. Far above the limits of
-/// the frontends.
+/// Maximum input size in bytes, because offsets are 32 bits. Far above the frontends' limits.
 const MAX_TEXT: usize = 1 << 30;
 
 /// Header of an array before its size is known.
 const EMPTY_ARRAY: u8 = 0x90;
 const NIL: u8 = 0xc0;
 
-/// Converts the first JSON value of `text`; what follows it is ignored.
+/// Converts the first JSON value of `text` and ignores the rest.
 ///
 /// # Errors
 /// [`JsonError`], but never [`JsonError::NotAnObject`].
@@ -32,7 +31,7 @@ pub fn json_to_msgpack(text: &str, dialect: JsonDialect) -> Result<Bytes, JsonEr
     convert(text, dialect).map(|(msgpack, _)| msgpack)
 }
 
-/// The same, with the length of the value's text.
+/// Converts the first value, and also returns the number of input bytes consumed.
 fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError> {
     if text.len() > MAX_TEXT {
         return Err(JsonError::TooLong { limit: MAX_TEXT });
@@ -41,11 +40,16 @@ fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError
         return Ok((Bytes::from_static(&[EMPTY_MAP]), text.len()));
     }
     let (mut out, mut patches) =
-        (Vec::with_capacity(text.len() + MAX_STR_HEADER + ROOM), Patches::default());
+        (Vec::with_capacity(text.len() + MAX_STR_HEADER + WINDOW), Patches::default());
     let lenient = dialect == JsonDialect::Lenient;
     let pos = if lenient && text.starts_with('\u{feff}') { 3 } else { 0 };
-    let mut converter =
-        Converter { text: text.as_bytes(), pos, lenient, out: Output::new(&mut out, text.len()) };
+    let mut converter = Converter {
+        json: text,
+        text: text.as_bytes(),
+        pos,
+        lenient,
+        out: Output::new(&mut out, text.len()),
+    };
     match converter.run(dialect.max_depth(), &mut patches) {
         Ok(()) => {
             let length = converter.pos;
@@ -58,7 +62,7 @@ fn convert(text: &str, dialect: JsonDialect) -> Result<(Bytes, usize), JsonError
     }
 }
 
-/// Converts `text` to a document: an object, or `null` for the empty one.
+/// Converts `text` to a document. It must be an object, or `null` for an empty document.
 ///
 /// # Errors
 /// [`JsonError`].
@@ -66,7 +70,7 @@ pub fn document_from_json(text: &str, dialect: JsonDialect) -> Result<Document, 
     leading_document(text, dialect).map(|(document, _)| document)
 }
 
-/// The document that `text` begins with, and how many of its bytes that takes.
+/// Converts the document at the start of `text`, and returns it with the number of bytes consumed.
 ///
 /// # Errors
 /// [`JsonError`].
@@ -82,14 +86,14 @@ pub fn leading_document(text: &str, dialect: JsonDialect) -> Result<(Document, u
     Ok((Document::from_msgpack(msgpack).map_err(|_| JsonError::NotAnObject { found })?, length))
 }
 
-/// A container whose end was not read yet. Around the outermost one there is the default.
+/// A container that has not been closed yet. The default value stands for the top level.
 #[derive(Clone, Copy, Default)]
 struct Open {
     is_map: bool,
     /// Offset of its header in the output.
     at: u32,
     size: u32,
-    /// Where its entries begin among those of all open maps.
+    /// Index of its first entry in the list of all open maps' entries.
     first_entry: u32,
 }
 
@@ -104,18 +108,20 @@ impl Open {
 }
 
 struct Converter<'a> {
+    json: &'a str,
+    /// The bytes of `json`.
     text: &'a [u8],
     pos: usize,
     lenient: bool,
     out: Output<'a>,
 }
 
-// All is inlined, so that the positions stay in registers.
+// Everything is inlined so that the positions stay in registers.
 impl Converter<'_> {
     #[inline(always)]
     fn run(&mut self, limit: usize, patches: &mut Patches) -> Result<(), Stop> {
         let (mut inner, mut outer) = (Open::default(), Vec::new());
-        // Output offsets of the entries of the open maps; only kept to find duplicates.
+        // Output offsets of the entries of the open maps, recorded only to find duplicates.
         let mut entries = Vec::with_capacity(if self.lenient { 0 } else { 32 });
         loop {
             inner.size += 1;
@@ -124,8 +130,6 @@ impl Converter<'_> {
                     entries.push(self.out.len() as u32);
                 }
                 self.name()?;
-            } else if inner.size > 1 {
-                inner.size += self.series();
             }
             if let Some(is_map) = self.value(outer.is_empty())? {
                 if outer.len() == limit {
@@ -139,11 +143,11 @@ impl Converter<'_> {
                     continue;
                 }
             }
-            while outer.is_empty() || !self.takes(b',') {
-                let Some(around) = outer.pop() else { return Ok(()) };
+            while outer.is_empty() || !self.consume(b',') {
+                let Some(parent) = outer.pop() else { return Ok(()) };
                 self.close(inner, &entries[inner.first_entry as usize..], patches)?;
                 entries.truncate(inner.first_entry as usize);
-                inner = around;
+                inner = parent;
             }
         }
     }
@@ -153,7 +157,7 @@ impl Converter<'_> {
         Err(Stop::Fault(Fault { at: self.pos, what }))
     }
 
-    /// The next byte that is not white space.
+    /// Skips whitespace and returns the next byte.
     #[inline(always)]
     fn token(&mut self) -> Option<u8> {
         loop {
@@ -165,36 +169,36 @@ impl Converter<'_> {
         }
     }
 
-    /// Passes over this token if it is the next.
+    /// Consumes `token` if it comes next.
     #[inline(always)]
-    fn takes(&mut self, token: u8) -> bool {
+    fn consume(&mut self, token: u8) -> bool {
         let is_next = self.text.get(self.pos) == Some(&token) || self.token() == Some(token);
         self.pos += usize::from(is_next);
         is_next
     }
 
-    /// Converts the name of an entry.
+    /// Converts a map key.
     #[inline(always)]
     fn name(&mut self) -> Result<(), Stop> {
-        if self.takes(b'"') {
+        if self.consume(b'"') {
             self.string(b'"')?;
-        } else if self.lenient && self.takes(b'\'') {
+        } else if self.lenient && self.consume(b'\'') {
             self.any_string(b'\'')?;
         } else {
             return self.fault("a quoted name was expected");
         }
-        if self.takes(b':') { Ok(()) } else { self.fault("`:` was expected") }
+        if self.consume(b':') { Ok(()) } else { self.fault("`:` was expected") }
     }
 
-    /// Converts a scalar, or passes over the opening of a container and says whether that is a map.
+    /// Converts a scalar, or consumes an opening bracket and returns whether it starts a map.
     #[inline(always)]
-    fn value(&mut self, alone: bool) -> Result<Option<bool>, Stop> {
+    fn value(&mut self, top_level: bool) -> Result<Option<bool>, Stop> {
         match self.token() {
             Some(b'"') => {
                 self.pos += 1;
                 self.string(b'"')?;
             }
-            Some(b'-' | b'0'..=b'9') => self.number(alone)?,
+            Some(b'-' | b'0'..=b'9') => self.number(top_level)?,
             Some(opening @ (b'{' | b'[')) => {
                 self.pos += 1;
                 return Ok(Some(opening == b'{'));
@@ -212,7 +216,7 @@ impl Converter<'_> {
         Ok(None)
     }
 
-    /// Passes over the end of a container, and fills in its size.
+    /// Consumes a closing bracket and fills in the container's size.
     #[inline(always)]
     fn close(
         &mut self,
@@ -220,7 +224,7 @@ impl Converter<'_> {
         entries: &[u32],
         patches: &mut Patches,
     ) -> Result<(), Stop> {
-        if !self.takes(open.end()) {
+        if !self.consume(open.end()) {
             return self.fault(match open.is_map {
                 _ if self.pos == self.text.len() => "text ends inside a container",
                 true => "`,` or `}` was expected",
@@ -240,8 +244,8 @@ impl Converter<'_> {
     #[inline(always)]
     fn word(&mut self, word: &[u8], value: u8) -> Result<(), Stop> {
         let rest = self.text.get(self.pos..).unwrap_or_default();
-        let goes_on = |byte: &u8| byte.is_ascii_alphanumeric() || *byte >= 0x80;
-        if !rest.starts_with(word) || rest.get(word.len()).is_some_and(goes_on) {
+        let continues_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte >= 0x80;
+        if !rest.starts_with(word) || rest.get(word.len()).is_some_and(continues_word) {
             return self.fault("unknown word");
         }
         self.pos += word.len();
@@ -249,7 +253,7 @@ impl Converter<'_> {
         Ok(())
     }
 
-    /// Converts a string, from behind its opening quote.
+    /// Converts a string, starting after its opening quote.
     #[inline(always)]
     fn string(&mut self, quote: u8) -> Result<(), Stop> {
         let Some(text) = self.text.get(self.pos..).and_then(<[u8]>::first_chunk::<{ 2 * BLOCK }>)
@@ -264,16 +268,16 @@ impl Converter<'_> {
         if text.get(len) != Some(&quote) {
             return self.any_string(quote);
         }
-        self.out.piece(|room| {
-            room[0] = 0xa0 | len as u8;
-            room[1..=2 * BLOCK].copy_from_slice(text);
+        self.out.piece(|window| {
+            window[0] = 0xa0 | len as u8;
+            window[1..=2 * BLOCK].copy_from_slice(text);
             1 + len
         });
         self.pos += len + 1;
         Ok(())
     }
 
-    /// The same for one that is long or has escapes.
+    /// Slow path for strings that are long or contain escapes.
     #[inline(always)]
     fn any_string(&mut self, quote: u8) -> Result<(), Stop> {
         let (text, pos) = (self.text, self.pos);
@@ -282,45 +286,32 @@ impl Converter<'_> {
     }
 
     #[inline(always)]
-    fn number(&mut self, alone: bool) -> Result<(), Stop> {
+    fn number(&mut self, top_level: bool) -> Result<(), Stop> {
         let number;
-        (number, self.pos) = literal::number(self.text, self.pos, alone)?;
-        if matches!(number, Number::Float(_)) && self.out.spare() < NUMBER_MAX + ROOM {
-            // Only floats outgrow their text: make room for nothing but floats to come.
-            let most = 2 * ROOM + (self.text.len() - self.pos) * NUMBER_MAX / 4;
-            self.out.append(|out| out.reserve_exact(most));
+        (number, self.pos) = literal::number(self.json, self.pos, top_level)?;
+        if matches!(number, Number::Float(_)) && self.out.spare() < NUMBER_MAX + WINDOW {
+            // Only floats grow when converted. Reserve enough for the rest to be all floats.
+            let worst_case = 2 * WINDOW + (self.text.len() - self.pos) * NUMBER_MAX / 4;
+            self.out.append(|out| out.reserve_exact(worst_case));
         }
         self.out.piece(
             #[inline(always)]
-            |room| number.write(room),
+            |window| fill(window, |out| number.put(out)),
         );
         Ok(())
     }
-
-    /// Converts the numbers that come next in an array, if any do, and counts them.
-    #[inline(always)]
-    fn series(&mut self) -> u32 {
-        let Some(b'-' | b'0'..=b'9') = self.token() else { return 0 };
-        self.out.wish(series::WINDOW_ROOM);
-        let rest = &self.text[self.pos..];
-        let done = self.out.fill(|out, at| {
-            let done = series::to_msgpack(rest, &mut out[at..]);
-            (at + done.written, done)
-        });
-        self.pos += done.read;
-        done.numbers as u32
-    }
 }
 
-/// How many bytes `put` wrote into `room`.
+/// Runs `put` on `window` and returns the number of bytes written.
 #[inline(always)]
-fn fill(room: &mut Room, put: impl FnOnce(&mut &mut [u8])) -> usize {
-    let mut rest = &mut room[..];
+fn fill(window: &mut Window, put: impl FnOnce(&mut &mut [u8])) -> usize {
+    let mut rest = &mut window[..];
     put(&mut rest);
-    ROOM - rest.len()
+    WINDOW - rest.len()
 }
 
-/// Appends the string that begins at `pos`, behind its opening quote. Gives the position behind it.
+/// Appends the string that starts at `pos`, after its opening quote. Returns the position after its
+/// closing quote.
 #[inline(never)]
 fn put_string(text: &[u8], pos: usize, quote: u8, out: &mut Vec<u8>) -> Result<usize, Fault> {
     let rest = text.get(pos..).unwrap_or_default();
@@ -331,9 +322,9 @@ fn put_string(text: &[u8], pos: usize, quote: u8, out: &mut Vec<u8>) -> Result<u
     if rest.get(plain) == Some(&quote) {
         return Ok(pos + plain + 1);
     }
-    // Its length is known only after its escapes, and may need a longer header.
+    // The length is known only after unescaping, and may need a longer header.
     let end = unescape(text, pos + plain, quote, out)?;
-    let (mut header, len) = ([0; ROOM], out.len() - content);
+    let (mut header, len) = ([0; WINDOW], out.len() - content);
     let header_len = fill(&mut header, |header| put_str_header(header, len));
     if start + header_len > content {
         out.resize(start + header_len + len, 0);

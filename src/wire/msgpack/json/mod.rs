@@ -1,8 +1,7 @@
-//! JSON text ↔ MsgPack, each in one pass without a tree of values and without recursion
-//! (command-api §2.2, §2.3; gateway-behaviour §5).
+//! Conversion between JSON and MsgPack, in one pass, without a value tree or recursion (command-api
+//! §2.2, §2.3; gateway-behaviour §5).
 
 mod any_value;
-mod digits;
 mod duplicates;
 mod error;
 mod from_json;
@@ -12,8 +11,6 @@ mod output;
 mod patch;
 mod printer;
 mod scan;
-mod series;
-mod short_number;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -23,19 +20,19 @@ pub use error::JsonError;
 pub use from_json::{document_from_json, json_to_msgpack, leading_document};
 pub use to_json::{append_json, msgpack_to_json, write_json};
 
-/// How strict JSON is read.
+/// How strictly JSON is parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JsonDialect {
-    /// gRPC: blank text is the empty document, single quotes and a byte order mark are accepted,
-    /// duplicate names are all kept.
+    /// gRPC: blank input is the empty document, single quotes and a byte order mark are accepted,
+    /// and duplicate keys are preserved.
     Lenient,
-    /// REST: standard JSON, of duplicate names the last entry is kept.
+    /// REST: standard JSON. The last of several duplicate keys wins.
     Strict,
 }
 
 impl JsonDialect {
-    /// Deepest nesting that is followed. The JVM gateway has no limit for gRPC; for REST its
-    /// parser stops at 1000. No real document comes near either, and each level costs memory.
+    /// Maximum nesting depth. The JVM gateway has no limit for gRPC, and its REST parser stops at
+    /// 1000. No real document comes near either limit, and each level costs memory.
     #[must_use]
     pub const fn max_depth(self) -> usize {
         match self {

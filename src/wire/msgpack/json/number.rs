@@ -1,21 +1,18 @@
-//! Numbers as Java prints them (command-api §2.3).
+//! Number formatting that matches Java's (command-api §2.3).
 
 use std::fmt::Write;
 
-use super::digits::{NUMBER_ROOM, is_decimal, write_decimal, write_whole};
-
-/// Appends a whole number that MsgPack can hold.
 pub(super) fn push_integer(out: &mut Vec<u8>, value: i128) {
-    if value < 0 {
-        out.push(b'-');
-    }
-    let mut room = [0; NUMBER_ROOM];
-    // No integer of MsgPack is larger.
-    let len = write_whole(value.unsigned_abs() as u64, &mut room);
-    out.extend_from_slice(&room[..len]);
+    out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
-/// Appends `value`: `1.0`, `0.001`, `1.0E7`; infinities and NaN as quoted text.
+/// Whether `value` is in the range that both Java and `zmij` print without an exponent.
+#[inline]
+pub(super) fn is_plain(value: f64) -> bool {
+    value == 0.0 || (1e-3..1e7).contains(&value.abs())
+}
+
+/// Appends `value` as `1.0`, `0.001` or `1.0E7`. NaN and the infinities become strings.
 pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
     if value.is_nan() {
         return out.extend_from_slice(b"\"NaN\"");
@@ -24,19 +21,13 @@ pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
         let text = if value > 0.0 { "\"Infinity\"" } else { "\"-Infinity\"" };
         return out.extend_from_slice(text.as_bytes());
     }
+    if is_plain(value) {
+        return out.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
+    }
     if value.is_sign_negative() {
         out.push(b'-');
     }
-    let magnitude = value.abs();
-    if magnitude == 0.0 {
-        return out.extend_from_slice(b"0.0");
-    }
-    if is_decimal(magnitude) {
-        let mut room = [0; NUMBER_ROOM];
-        let len = write_decimal(magnitude, &mut room);
-        return out.extend_from_slice(&room[..len]);
-    }
-    let (digits, exponent) = shortest(magnitude);
+    let (digits, exponent) = shortest(value.abs());
     let (before, after) = digits.bytes[..digits.len].split_at(1);
     out.extend_from_slice(before);
     out.push(b'.');
@@ -45,7 +36,7 @@ pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
     push_integer(out, exponent.into());
 }
 
-/// Text of a number, without allocation. The longest is `d.dddddddddddddddde-ddd`.
+/// A stack buffer for a formatted number. The longest is `d.dddddddddddddddde-ddd`.
 #[derive(Default)]
 struct Buffer {
     bytes: [u8; 32],
@@ -61,21 +52,21 @@ impl Buffer {
 impl Write for Buffer {
     fn write_str(&mut self, text: &str) -> std::fmt::Result {
         let end = self.len + text.len();
-        let room = self.bytes.get_mut(self.len..end).ok_or(std::fmt::Error)?;
-        room.copy_from_slice(text.as_bytes());
+        let target = self.bytes.get_mut(self.len..end).ok_or(std::fmt::Error)?;
+        target.copy_from_slice(text.as_bytes());
         self.len = end;
         Ok(())
     }
 }
 
-/// The decimal digits that identify `magnitude`, without trailing zeros, and the power of ten of
-/// the first one.
+/// Returns the shortest digits that identify `magnitude`, without trailing zeros, and the exponent
+/// of the first digit.
 fn shortest(magnitude: f64) -> (Buffer, i32) {
     let mut text = Buffer::default();
     _ = write!(text, "{magnitude:e}");
     if text.bytes.get(1) == Some(&b'e') {
-        // Java looks for the nearest among numbers of two digits where one would do:
-        // the smallest double is 4.9E-324, not 5.0E-324.
+        // Where one digit would do, Java picks the nearest two-digit number: the smallest double is
+        // 4.9E-324, not 5.0E-324.
         text = Buffer::default();
         _ = write!(text, "{magnitude:.1e}");
     }
@@ -102,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn as_java_prints_them() {
+    fn doubles_are_formatted_like_java() {
         let cases = [
             (1.0, "1.0"),
             (-0.0, "-0.0"),
@@ -126,24 +117,11 @@ mod tests {
         }
     }
 
-    #[test]
-    fn integers_of_any_length() {
-        let mut value = 1_i128;
-        while value <= u64::MAX.into() {
-            for near in [value - 1, value, value + 1, -value] {
-                let mut out = Vec::new();
-                push_integer(&mut out, near);
-                assert_eq!(String::from_utf8(out).unwrap(), near.to_string());
-            }
-            value *= 10;
-        }
-    }
-
     proptest::proptest! {
-        /// Numbers as people write them have a quick way, which must print the same digits.
+        /// `zmij` formats the plain range and std the rest. Both must choose the same digits.
         #[test]
-        fn short_decimals_are_printed_as_they_are_written(whole in 0..20_000_000_u32, after in 0..100_000_u32) {
-            let written: f64 = format!("{whole}.{after:05}").parse().unwrap();
+        fn short_decimals_are_printed_as_they_are_written(integer in 0..20_000_000_u32, after in 0..100_000_u32) {
+            let written: f64 = format!("{integer}.{after:05}").parse().unwrap();
             let (digits, exponent) = if written == 0.0 { return Ok(()) } else { shortest(written) };
             let printed = text(written);
             let plain: String = printed.split('E').next().unwrap().chars().filter(|c| *c != '.').collect();

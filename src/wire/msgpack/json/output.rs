@@ -1,30 +1,32 @@
-//! Appends small pieces to a vector with one check of bounds each.
+//! An output buffer that appends small pieces with one bounds check each.
 //!
-//! A piece is written into room of a fixed size, whatever its own, so copies need no loop and no call.
+//! Each piece is written into a fixed-size window, whatever its length, so copies need no loop or
+//! call.
 
-/// Bytes that one piece may touch.
-pub(super) const ROOM: usize = 48;
-/// Least and most bytes that room is made for at a time. It has to be zeroed, so it grows with what was needed.
+/// Size of the window that one piece may write to.
+pub(super) const WINDOW: usize = 48;
+/// Minimum and maximum bytes by which the vector is extended at a time. New bytes must be zeroed,
+/// so the step grows with the output.
 const STEP_MIN: usize = 256;
 const STEP_MAX: usize = 1536;
 
-pub(super) type Room = [u8; ROOM];
+pub(super) type Window = [u8; WINDOW];
 
-/// See the module. The vector is longer than what was written until [`Output::finish`].
+/// Appends to a vector, which is longer than the written data until [`Output::finish`].
 pub(super) struct Output<'a> {
     bytes: &'a mut Vec<u8>,
     len: usize,
-    /// Where the last [`Output::append`] ended, which gave all room up.
+    /// End of the last [`Output::append`], which truncated the vector.
     appended: usize,
 }
 
-// All is inlined, so that the length stays in a register.
+// Everything is inlined so that the length stays in a register.
 impl<'a> Output<'a> {
-    /// With room for the bytes that are `expected`.
+    /// Prepares `bytes` for about `expected` more bytes.
     #[inline(always)]
     pub fn new(bytes: &'a mut Vec<u8>, expected: usize) -> Self {
         let len = bytes.len();
-        grow(bytes, len, ROOM, expected);
+        grow(bytes, len, WINDOW, expected);
         Self { bytes, len, appended: len }
     }
 
@@ -33,7 +35,7 @@ impl<'a> Output<'a> {
         self.len
     }
 
-    /// Bytes that can be written before the vector has to be moved.
+    /// Bytes that can be written before the vector must be reallocated.
     #[inline(always)]
     pub fn spare(&self) -> usize {
         self.bytes.capacity() - self.len
@@ -44,26 +46,26 @@ impl<'a> Output<'a> {
         &mut self.bytes[..self.len]
     }
 
-    /// Lets `write` fill the room behind what was written, and keeps as many bytes as it says.
+    /// Passes the next window to `write`, which returns the number of bytes it wrote.
     #[inline(always)]
-    pub fn piece(&mut self, write: impl FnOnce(&mut Room) -> usize) {
-        let room = match self.bytes.get_mut(self.len..).and_then(<[u8]>::first_chunk_mut) {
-            Some(room) => room,
-            None => make_room(self.bytes, self.len, self.appended),
+    pub fn piece(&mut self, write: impl FnOnce(&mut Window) -> usize) {
+        let window = match self.bytes.get_mut(self.len..).and_then(<[u8]>::first_chunk_mut) {
+            Some(window) => window,
+            None => next_window(self.bytes, self.len, self.appended),
         };
-        self.len += write(room);
+        self.len += write(window);
     }
 
     #[inline(always)]
     pub fn push(&mut self, byte: u8) {
         match self.bytes.get_mut(self.len) {
-            Some(place) => *place = byte,
-            None => make_room(self.bytes, self.len, self.appended)[0] = byte,
+            Some(slot) => *slot = byte,
+            None => next_window(self.bytes, self.len, self.appended)[0] = byte,
         }
         self.len += 1;
     }
 
-    /// Gives `write` all that was written and the room behind it, and where they meet. It says where they do afterwards.
+    /// Passes the whole buffer and the current length to `write`, which returns the new length.
     #[inline(always)]
     pub fn fill<T>(&mut self, write: impl FnOnce(&mut [u8], usize) -> (usize, T)) -> T {
         let result;
@@ -71,7 +73,7 @@ impl<'a> Output<'a> {
         result
     }
 
-    /// Sees to it that there is room for so many bytes.
+    /// Makes sure that `needed` more bytes can be written.
     #[inline(always)]
     pub fn ensure(&mut self, needed: usize) {
         if self.bytes.len() - self.len < needed {
@@ -79,19 +81,13 @@ impl<'a> Output<'a> {
         }
     }
 
-    /// The same as far as the vector need not be moved for it. It is a call, which leaves the converter its registers.
+    /// Removes the last byte if it equals `byte`.
     #[inline(always)]
-    pub fn wish(&mut self, wanted: usize) {
-        grow_in_place(self.bytes, self.len, wanted);
-    }
-
-    /// Removes the last byte if it is this one.
-    #[inline(always)]
-    pub fn take_back(&mut self, byte: u8) {
+    pub fn pop_if(&mut self, byte: u8) {
         self.len -= usize::from(self.written().last() == Some(&byte));
     }
 
-    /// For what is large or rare: lets `write` append to the vector itself.
+    /// Lets `write` append to the vector directly. For large or rare values.
     #[inline(always)]
     pub fn append<T>(&mut self, write: impl FnOnce(&mut Vec<u8>) -> T) -> T {
         self.bytes.truncate(self.len);
@@ -107,20 +103,13 @@ impl<'a> Output<'a> {
 }
 
 #[cold]
-fn make_room(bytes: &mut Vec<u8>, at: usize, appended: usize) -> &mut Room {
-    grow(bytes, at, ROOM, STEP_MIN + at - appended);
-    bytes[at..].first_chunk_mut().expect("it was just made")
+fn next_window(bytes: &mut Vec<u8>, at: usize, appended: usize) -> &mut Window {
+    grow(bytes, at, WINDOW, STEP_MIN + at - appended);
+    bytes[at..].first_chunk_mut().expect("the vector was just extended")
 }
 
-#[inline(never)]
-fn grow_in_place(bytes: &mut Vec<u8>, at: usize, wanted: usize) {
-    if bytes.len() - at < wanted {
-        bytes.resize(bytes.capacity().min(at + STEP_MAX), 0);
-    }
-}
-
-/// The vector is moved for what is `needed`, never for what is `wanted` besides.
+/// Reallocates only for the `needed` bytes. The `wanted` bytes are added as capacity allows.
 fn grow(bytes: &mut Vec<u8>, at: usize, needed: usize, wanted: usize) {
-    let least = at + needed;
-    bytes.resize(bytes.capacity().clamp(least, least + wanted.min(STEP_MAX)), 0);
+    let min = at + needed;
+    bytes.resize(bytes.capacity().clamp(min, min + wanted.min(STEP_MAX)), 0);
 }

@@ -1,13 +1,13 @@
-//! Putting right what one pass cannot know: sizes of big containers, and duplicate entries.
+//! Fixes for what a single pass cannot know: the sizes of large containers, and duplicate keys.
 //!
-//! The converter writes a one-byte header for every container and fills in its size at the end.
-//! Sizes from 16 on need a longer header; those and removed entries are noted here and applied at
-//! once, so that each byte moves at most twice whatever the nesting.
+//! The converter writes a one-byte header for every container and fills in the size when it closes.
+//! Sizes of 16 or more need a longer header. These headers and the removed entries are recorded
+//! here and applied together, so each byte moves at most twice regardless of nesting.
 
 /// Header of a map before its size is known.
 pub(super) const EMPTY_MAP: u8 = 0x80;
 
-/// Changes to make to converted MsgPack. Offsets are those of the unpatched bytes.
+/// Pending changes to converted MsgPack. Offsets refer to the unpatched bytes.
 #[derive(Default)]
 pub(super) struct Patches {
     /// Offset and size of containers whose header is too short.
@@ -17,19 +17,19 @@ pub(super) struct Patches {
 }
 
 impl Patches {
-    /// The container whose header is at `at` has 16 entries or more.
+    /// Records that the container with its header at `at` has 16 or more entries.
     pub fn enlarge(&mut self, at: u32, size: u32) {
         self.large.push((at, size));
     }
 
-    /// The bytes `start..end` are superseded.
+    /// Records that the bytes `start..end` are to be removed.
     pub fn remove(&mut self, start: u32, end: u32) {
         self.dead.push((start, end));
     }
 
-    /// Makes the changes.
+    /// Applies the changes.
     pub fn apply(mut self, out: &mut Vec<u8>) {
-        // Noted at the end of each container, so inner ones come before outer ones.
+        // Containers are recorded when they close, so inner ones precede outer ones.
         self.large.sort_unstable();
         if !self.dead.is_empty() {
             self.dead.sort_unstable();
@@ -40,9 +40,9 @@ impl Patches {
         }
     }
 
-    /// Moves what stays over what goes, front to back, and the noted headers with it.
+    /// Removes the dead ranges, front to back, and adjusts the offsets of recorded headers.
     fn compact(&mut self, out: &mut Vec<u8>) {
-        let mut kept = 0;
+        let mut write = 0;
         let mut read = 0;
         let mut headers = std::mem::take(&mut self.large).into_iter().peekable();
         let end = out.len() as u32;
@@ -51,17 +51,17 @@ impl Patches {
                 continue;
             }
             while let Some((at, size)) = headers.next_if(|(at, _)| *at < start) {
-                self.large.push((at - read + kept, size));
+                self.large.push((at - read + write, size));
             }
-            out.copy_within(read as usize..start as usize, kept as usize);
-            kept += start - read;
+            out.copy_within(read as usize..start as usize, write as usize);
+            write += start - read;
             read = stop;
             while headers.next_if(|(at, _)| *at < stop).is_some() {}
         }
-        out.truncate(kept as usize);
+        out.truncate(write as usize);
     }
 
-    /// Makes room for long headers, back to front.
+    /// Inserts the long headers, back to front.
     fn expand(&self, out: &mut Vec<u8>) {
         let mut read_end = out.len();
         let extra: usize = self.large.iter().map(|(_, size)| header_len(*size) - 1).sum();

@@ -1,29 +1,30 @@
-//! The loop that prints entries of frequent kinds.
+//! The fast path of MsgPack to JSON conversion, for common kinds of values.
 //!
-//! It checks bounds once for each entry, makes no room and reports no errors. So its state stays in registers.
+//! The loop checks bounds once per entry, never grows the output and reports no errors, so its
+//! state stays in registers.
 //!
-//! Every value is printed with a comma behind it. The end of a container takes the last one's place.
+//! Every value is printed with a trailing comma. A closing bracket overwrites the last one.
 
-use super::digits::{NUMBER_ROOM, cents, copy_digits, is_decimal, write_decimal, write_whole};
 use super::literal::NUMBER_MAX;
+use super::number::is_plain;
 use super::scan::{BLOCK, ascii_in};
 use super::text;
 
-/// Bytes of a key or value that are looked at.
+/// Input bytes examined for one key or value.
 const TOKEN: usize = 1 + BLOCK;
-/// Bytes that must be left of the input for one more entry, and of the output.
+/// Input and output bytes that must remain to print one more entry.
 pub(super) const ENTRY: usize = 2 * TOKEN;
-pub(super) const ENTRY_ROOM: usize = TOKEN + 2 + NUMBER_ROOM;
-/// Containers that the loop opens before it leaves that to its caller.
+pub(super) const ENTRY_SPACE: usize = TOKEN + 2 + NUMBER_SPACE;
+/// Maximum nesting that the loop handles. Deeper containers are left to the caller.
 const DEPTH: usize = 16;
-/// Long doubles that are printed together.
-const DOUBLES: usize = 4;
+/// Output bytes that a number and its comma may need.
+const NUMBER_SPACE: usize = 32;
 
 /// A container that is being printed.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Open {
     pub is_map: bool,
-    /// Entries that are not begun.
+    /// Entries not yet started.
     pub left: u32,
 }
 
@@ -39,10 +40,11 @@ impl Open {
     }
 }
 
-/// The containers around the next entry.
+/// The stack of containers that enclose the next entry.
 pub(super) struct Nesting {
     pub inner: Open,
-    /// The outermost ones, and those within them. Around the document there is the default.
+    /// The first [`DEPTH`] levels; `deep` holds the rest. The default value stands for the top
+    /// level.
     shallow: [Open; DEPTH],
     deep: Vec<Open>,
     depth: usize,
@@ -59,37 +61,38 @@ impl Nesting {
     }
 
     pub fn open(&mut self, opened: Open) {
-        let around = std::mem::replace(&mut self.inner, opened);
+        let parent = std::mem::replace(&mut self.inner, opened);
         match self.shallow.get_mut(self.depth) {
-            Some(place) => *place = around,
-            None => self.deep.push(around),
+            Some(slot) => *slot = parent,
+            None => self.deep.push(parent),
         }
         self.depth += 1;
     }
 
-    /// Gives the container that ends; none at the end of the document.
+    /// Returns the container that closes, or `None` at the end of the document.
     pub fn close(&mut self) -> Option<Open> {
         self.depth = self.depth.checked_sub(1)?;
-        let around = self.deep.pop().unwrap_or_else(|| self.shallow[self.depth]);
-        Some(std::mem::replace(&mut self.inner, around))
+        let parent = self.deep.pop().unwrap_or_else(|| self.shallow[self.depth]);
+        Some(std::mem::replace(&mut self.inner, parent))
     }
 }
 
-/// What the loop leaves to its caller.
+/// The reason why the loop returned to its caller.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Pause {
-    /// Input or room are short.
+    /// Too little input or output space remains.
     Short,
-    /// A key of another kind; its entry is not counted yet.
+    /// An uncommon key. Its entry has not been counted yet.
     Key,
-    /// A value whose entry is counted already.
+    /// An uncommon value. Its entry has been counted.
     Value,
-    /// The end of the document, or of a container that is empty or deep.
+    /// The end of the document, or of an empty or deeply nested container.
     End,
 }
 
-/// Prints entries, and gives the bytes read and written. The last `padding` bytes of `msgpack` are not its own, and
-/// are the byte that MsgPack never uses. `out` begins with the last byte that was written.
+/// Prints entries and returns the number of bytes read and written. The last `padding` bytes of
+/// `msgpack` are filler: the byte that MsgPack never uses. `out` starts with the last byte already
+/// written.
 #[inline(never)]
 pub(super) fn print(
     msgpack: &[u8],
@@ -100,15 +103,15 @@ pub(super) fn print(
     let (size, mut inner) = (out.len(), nesting.inner);
     let mut at = Cursor { rest: msgpack, out };
     let pause = loop {
-        if at.out.len() <= ENTRY_ROOM {
+        if at.out.len() <= ENTRY_SPACE {
             break Pause::Short;
         }
         if inner.left == 0 {
             match nesting.shallow.get(nesting.depth.wrapping_sub(1)) {
-                Some(around) if at.out[0] == b',' => {
+                Some(parent) if at.out[0] == b',' => {
                     at.out[..2].copy_from_slice(&[inner.closing(), b',']);
                     at.advance(0, 1);
-                    (inner, nesting.depth) = (*around, nesting.depth - 1);
+                    (inner, nesting.depth) = (*parent, nesting.depth - 1);
                     continue;
                 }
                 _ => break Pause::End,
@@ -117,16 +120,16 @@ pub(super) fn print(
         if at.rest.len() < ENTRY {
             break Pause::Short;
         }
-        if inner.is_map && !at.short_text(b':') {
-            if !at.text(b':') {
+        if inner.is_map && !at.short_string(b':') {
+            if !at.string(b':') {
                 break Pause::Key;
-            } else if at.rest.len() < TOKEN || at.out.len() <= NUMBER_ROOM {
+            } else if at.rest.len() < TOKEN || at.out.len() <= NUMBER_SPACE {
                 inner.left -= 1;
                 break Pause::Value;
             }
         }
         inner.left -= 1;
-        if at.short_text(b',') {
+        if at.short_string(b',') {
             continue;
         }
         let first = at.rest[0];
@@ -135,10 +138,10 @@ pub(super) fn print(
         }
         match first {
             0x80..=0x9f => {
-                let Some(place) = nesting.shallow.get_mut(nesting.depth) else {
+                let Some(slot) = nesting.shallow.get_mut(nesting.depth) else {
                     break Pause::Value;
                 };
-                *place = inner;
+                *slot = inner;
                 inner = Open { is_map: first < 0x90, left: u32::from(first & 0x0f) };
                 nesting.depth += 1;
                 at.word(&[inner.opening()]);
@@ -146,7 +149,7 @@ pub(super) fn print(
             0xc0 => at.word(b"null,"),
             0xc2 => at.word(b"false,"),
             0xc3 => at.word(b"true,"),
-            _ if at.text(b',') => {}
+            _ if at.string(b',') => {}
             _ => break Pause::Value,
         }
     };
@@ -154,20 +157,7 @@ pub(super) fn print(
     (msgpack.len() - at.rest.len(), size - at.out.len(), pause)
 }
 
-/// The same for up to `most` numbers of an array, in a loop that looks for nothing else. Counts them, too.
-#[inline(never)]
-pub(super) fn print_numbers(msgpack: &[u8], most: u32, out: &mut [u8]) -> (usize, usize, u32) {
-    let (size, mut left, mut at) = (out.len(), most, Cursor { rest: msgpack, out });
-    while left >= DOUBLES as u32 && at.long_doubles() {
-        left -= DOUBLES as u32;
-    }
-    while left > 0 && at.out.len() > NUMBER_ROOM && at.number() {
-        left -= 1;
-    }
-    (msgpack.len() - at.rest.len(), size - at.out.len(), most - left)
-}
-
-/// What is left of the input, and of the output from its last byte on.
+/// The remaining input, and the output starting at the last byte written.
 struct Cursor<'a> {
     rest: &'a [u8],
     out: &'a mut [u8],
@@ -180,37 +170,38 @@ impl Cursor<'_> {
         self.out = &mut std::mem::take(&mut self.out)[written..];
     }
 
-    /// Prints a text of up to one block that needs no escapes, and says whether it was one.
+    /// Prints a string of at most one block that needs no escapes. Returns `false` for anything
+    /// else.
     #[inline(always)]
-    fn short_text(&mut self, behind: u8) -> bool {
+    fn short_string(&mut self, suffix: u8) -> bool {
         let Some([first, text @ ..]) = self.rest.first_chunk::<TOKEN>() else { return false };
         let len = usize::from(*first).wrapping_sub(0xa0);
         if len > BLOCK || ascii_in(text) < len {
             return false;
         }
-        let room = &mut self.out[1..][..TOKEN + 2];
-        room[0] = b'"';
-        room[1..TOKEN].copy_from_slice(text);
-        room[1 + len..][..2].copy_from_slice(&[b'"', behind]);
+        let window = &mut self.out[1..][..TOKEN + 2];
+        window[0] = b'"';
+        window[1..TOKEN].copy_from_slice(text);
+        window[1 + len..][..2].copy_from_slice(&[b'"', suffix]);
         self.advance(1 + len, len + 3);
         true
     }
 
-    /// The same for one that [`text::quote`] takes.
+    /// Prints a string that [`text::quote`] supports. Returns `false` for anything else.
     #[inline(always)]
-    fn text(&mut self, behind: u8) -> bool {
-        let printed = text::quote(self.rest, behind, &mut self.out[1..]);
+    fn string(&mut self, suffix: u8) -> bool {
+        let printed = text::quote(self.rest, suffix, &mut self.out[1..]);
         printed.map(|(read, written)| self.advance(read, written)).is_some()
     }
 
-    /// Prints what one byte stands for.
+    /// Prints `word` for a one-byte value.
     #[inline(always)]
     fn word<const N: usize>(&mut self, word: &[u8; N]) {
         self.out[1..=N].copy_from_slice(word);
         self.advance(1, N);
     }
 
-    /// Prints a number of a frequent kind, and says whether it was one.
+    /// Prints an integer, or a double that needs no exponent. Returns `false` for anything else.
     #[inline(always)]
     fn number(&mut self) -> bool {
         let Some(&[first, ref after @ ..]) = self.rest.first_chunk::<NUMBER_MAX>() else {
@@ -218,82 +209,38 @@ impl Cursor<'_> {
         };
         let [one, two, three, four, ..] = *after;
         match first {
-            0x00..=0x7f => self.whole(1, first.into()),
+            0x00..=0x7f => self.integer(1, first),
             0xcb => {
                 let value = f64::from_be_bytes(*after);
-                if is_decimal(value) {
-                    self.digits(NUMBER_MAX, |room| write_decimal(value, room));
-                } else if is_decimal(-value) {
-                    self.digits(NUMBER_MAX, |room| {
-                        room[0] = b'-';
-                        1 + write_decimal(-value, &mut room[1..])
-                    });
-                } else {
+                if !is_plain(value) {
                     return false;
                 }
+                self.digits(NUMBER_MAX, zmij::Buffer::new().format_finite(value));
             }
-            0xcc => self.whole(2, one.into()),
-            0xcd => self.whole(3, u16::from_be_bytes([one, two]).into()),
-            0xce => self.whole(5, u32::from_be_bytes([one, two, three, four]).into()),
-            0xcf => self.whole(NUMBER_MAX, u64::from_be_bytes(*after)),
-            0xe0.. => self.signed(1, first.cast_signed().into()),
+            0xcc => self.integer(2, one),
+            0xcd => self.integer(3, u16::from_be_bytes([one, two])),
+            0xce => self.integer(5, u32::from_be_bytes([one, two, three, four])),
+            0xcf => self.integer(NUMBER_MAX, u64::from_be_bytes(*after)),
+            0xe0.. => self.integer(1, first.cast_signed()),
             0xd0..=0xd3 => {
                 let width = 1 << (first & 3);
-                self.signed(1 + width, i64::from_be_bytes(*after) >> (64 - 8 * width));
+                self.integer(1 + width, i64::from_be_bytes(*after) >> (64 - 8 * width));
             }
             _ => return false,
         }
         true
     }
 
-    /// Prints the next [`DOUBLES`] values if they are decimals and the first is no price, and says whether it did.
     #[inline(always)]
-    fn long_doubles(&mut self) -> bool {
-        let Some(next) = self.rest.as_chunks::<NUMBER_MAX>().0.first_chunk::<DOUBLES>() else {
-            return false;
-        };
-        let values = next.map(|[_, bits @ ..]| f64::from_be_bytes(bits));
-        if next.iter().any(|[first, ..]| *first != 0xcb)
-            || !values.iter().all(|value| is_decimal(value.abs()))
-            || cents(values[0].abs()).is_some()
-            || self.out.len() <= DOUBLES * NUMBER_ROOM
-        {
-            return false;
-        }
-        // All are formatted first: to copy digits that were just written, the processor has to wait.
-        let (mut buffers, mut texts) = ([(); DOUBLES].map(|()| zmij::Buffer::new()), [""; DOUBLES]);
-        for ((text, buffer), value) in texts.iter_mut().zip(&mut buffers).zip(values) {
-            *text = buffer.format_finite(value);
-        }
-        for text in texts {
-            self.digits(NUMBER_MAX, |room| copy_digits(text.as_bytes(), room));
-        }
-        true
+    fn integer(&mut self, size: usize, value: impl itoa::Integer) {
+        self.digits(size, itoa::Buffer::new().format(value));
     }
 
+    /// Prints `digits` for a number that is encoded in `size` bytes.
     #[inline(always)]
-    fn whole(&mut self, size: usize, value: u64) {
-        self.digits(
-            size,
-            #[inline(always)]
-            |room| write_whole(value, room),
-        );
-    }
-
-    #[inline(always)]
-    fn signed(&mut self, size: usize, value: i64) {
-        self.digits(size, |room| {
-            let sign = usize::from(value < 0);
-            room[0] = b'-';
-            sign + write_whole(value.unsigned_abs(), &mut room[sign..])
-        });
-    }
-
-    #[inline(always)]
-    fn digits(&mut self, size: usize, write: impl FnOnce(&mut [u8]) -> usize) {
-        let room = &mut self.out[1..][..NUMBER_ROOM];
-        let len = write(room);
-        room[len] = b',';
-        self.advance(size, len + 1);
+    fn digits(&mut self, size: usize, digits: &str) {
+        self.out[1..=digits.len()].copy_from_slice(digits.as_bytes());
+        self.out[1 + digits.len()] = b',';
+        self.advance(size, digits.len() + 1);
     }
 }

@@ -1,11 +1,11 @@
-//! Finds the next byte of a text that needs attention, sixteen bytes at a time.
+//! SIMD search for the next byte of a string that needs special handling.
 
 use wide::{CmpEq as _, CmpLt as _, i8x16};
 
-/// Bytes that are looked at together.
+/// Bytes examined at once.
 pub(super) const BLOCK: usize = 16;
 
-/// The same in longer texts.
+/// Bytes examined at once in longer strings.
 pub(super) const STRIDE: usize = 2 * BLOCK;
 
 type Block = [u8; BLOCK];
@@ -20,7 +20,7 @@ fn all(byte: u8) -> i8x16 {
     i8x16::splat(byte.cast_signed())
 }
 
-/// How many bytes come before the first that was found.
+/// Number of bytes before the first match.
 #[inline(always)]
 fn before(found: i8x16) -> usize {
     (found.move_mask() | 1 << BLOCK).trailing_zeros() as usize
@@ -38,36 +38,37 @@ pub(super) fn plain_in(block: &Block, quote: u8) -> usize {
     before(special(load(block), quote))
 }
 
-/// What is special or not ASCII.
+/// Special and non-ASCII bytes.
 #[inline(always)]
-fn special_or_wide(bytes: i8x16) -> i8x16 {
-    // With a sign, what is not ASCII is below a blank, too. One bit makes the quote the next above those.
+fn special_or_non_ascii(bytes: i8x16) -> i8x16 {
+    // As signed bytes, non-ASCII bytes are less than a space too. Flipping one bit moves the quote
+    // directly above that range.
     (bytes ^ all(2)).cmp_lt(all(b' ' + 1)) | bytes.cmp_eq(all(b'\\'))
 }
 
-/// What is special, or begins a character of four bytes.
+/// Special bytes, and the first bytes of four-byte characters.
 #[inline(always)]
-fn special_or_longest(bytes: i8x16) -> i8x16 {
+fn special_or_four_byte(bytes: i8x16) -> i8x16 {
     special(bytes, b'"') | (bytes & all(0xf0)).cmp_eq(all(0xf0))
 }
 
 /// [`ascii_prefix`] of one block.
 #[inline(always)]
 pub(super) fn ascii_in(block: &Block) -> usize {
-    before(special_or_wide(load(block)))
+    before(special_or_non_ascii(load(block)))
 }
 
-/// Copies the [`ascii_prefix`], and gives its length. Both sides are used in whole strides: more may be copied, and
-/// the prefix ends with the last one.
+/// Copies the [`ascii_prefix`] and returns its length. Works in whole strides, so it may copy more,
+/// and it stops at the last whole stride.
 #[inline(always)]
 pub(super) fn copy_ascii(from: &[u8], to: &mut [u8]) -> usize {
-    copy_prefix(from, to, special_or_wide)
+    copy_prefix(from, to, special_or_non_ascii)
 }
 
-/// The same for the [`unescaped_prefix`].
+/// Like [`copy_ascii`], for the [`unescaped_prefix`].
 #[inline(always)]
 pub(super) fn copy_unescaped(from: &[u8], to: &mut [u8]) -> usize {
-    copy_prefix(from, to, special_or_longest)
+    copy_prefix(from, to, special_or_four_byte)
 }
 
 #[inline(always)]
@@ -84,26 +85,19 @@ fn copy_prefix(from: &[u8], to: &mut [u8], find: impl Fn(i8x16) -> i8x16) -> usi
     len
 }
 
-/// A bit for each comma, the first byte's being the lowest.
-#[inline(always)]
-pub(super) fn commas(bytes: &[u8; 4 * BLOCK]) -> u64 {
-    let in_block = |block| u64::from(load(block).cmp_eq(all(b',')).move_mask() as u16);
-    bytes.as_chunks().0.iter().rfold(0, |later, block| later << BLOCK | in_block(block))
-}
-
 /// Length of the prefix of `bytes` without `quote`, backslash and control characters.
 pub(super) fn plain_prefix(bytes: &[u8], quote: u8) -> usize {
     prefix(bytes, |block| plain_in(block, quote))
 }
 
-/// Length of the prefix of `bytes` that JSON output takes unchanged, and that is ASCII.
+/// Length of the ASCII prefix of `bytes` that needs no escaping in JSON.
 pub(super) fn ascii_prefix(bytes: &[u8]) -> usize {
     prefix(bytes, ascii_in)
 }
 
-/// Length of the prefix of `text` that JSON output takes unchanged. Characters of four bytes are escaped.
+/// Length of the prefix of `text` that needs no escaping in JSON. Four-byte characters are escaped.
 pub(super) fn unescaped_prefix(text: &[u8]) -> usize {
-    prefix(text, |block| before(special_or_longest(load(block))))
+    prefix(text, |block| before(special_or_four_byte(load(block))))
 }
 
 #[inline(always)]
@@ -117,7 +111,7 @@ fn prefix(bytes: &[u8], in_block: impl Fn(&Block) -> usize) -> usize {
     if let Some(last) = bytes.last_chunk() {
         return bytes.len() - BLOCK + in_block(last);
     }
-    // Zeros end every prefix.
+    // The zero padding ends every prefix.
     let mut padded = [0; BLOCK];
     padded[..rest.len()].copy_from_slice(rest);
     in_block(&padded)
@@ -128,12 +122,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prefixes_end_at_every_special_byte_in_every_place() {
+    fn prefixes_end_at_every_special_byte_at_every_index() {
         for len in [1, 15, 16, 17, 32, 40] {
-            for (place, byte) in (0..len).flat_map(|place| (0..=255).map(move |b| (place, b))) {
+            for (index, byte) in (0..len).flat_map(|index| (0..=255).map(move |b| (index, b))) {
                 let mut bytes = vec![b'a'; len];
-                bytes[place] = byte;
-                let ends = |special| if special { place } else { len };
+                bytes[index] = byte;
+                let ends = |special| if special { index } else { len };
                 let quoted = byte < 0x20 || byte == b'"' || byte == b'\\';
                 assert_eq!(plain_prefix(&bytes, b'"'), ends(quoted));
                 assert_eq!(ascii_prefix(&bytes), ends(quoted || byte >= 0x80));

@@ -1,4 +1,4 @@
-//! The quick loops against references, with values at every distance from the ends of input and room.
+//! Compares the transcoder with serde, with values at every distance from the ends of both buffers.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{JsonDialect, json_to_msgpack, msgpack_to_json, write_json};
 use crate::msgpack::Reader;
 
-/// Values that Java and serde print alike.
+/// Values that Java and serde print identically.
 fn value() -> impl Strategy<Value = Value> {
     let text = || {
         prop_oneof![
@@ -16,7 +16,7 @@ fn value() -> impl Strategy<Value = Value> {
             1 => r#"[a-z]{200,260}["\t\nü]{0,3}"#,
         ]
     };
-    let whole = || (any::<u64>(), 0..64).prop_map(|(value, cut)| Value::from(value >> cut));
+    let unsigned = || (any::<u64>(), 0..64).prop_map(|(value, cut)| Value::from(value >> cut));
     let decimal = || {
         (1..10_000_000_i32, 0..7_u32, 0..4, any::<bool>()).prop_map(
             |(digits, cut, places, negative)| {
@@ -29,10 +29,10 @@ fn value() -> impl Strategy<Value = Value> {
     let scalar = prop_oneof![
         any::<Option<bool>>().prop_map(Value::from),
         (any::<i64>(), 0..64).prop_map(|(value, cut)| Value::from(value >> cut)),
-        whole(),
+        unsigned(),
         decimal(),
         text().prop_map(Value::from),
-        prop::collection::vec(prop_oneof![whole(), decimal()], 14..40).prop_map(Value::from),
+        prop::collection::vec(prop_oneof![unsigned(), decimal()], 14..40).prop_map(Value::from),
     ];
     scalar.prop_recursive(3, 80, 20, move |inner| {
         prop_oneof![
@@ -47,21 +47,21 @@ fn value() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn a_value_is_what_serde_makes_of_it_both_ways(value in value(), room in 0..600_usize) {
+    fn both_directions_match_serde(value in value(), capacity in 0..600_usize) {
         let (text, msgpack) = (value.to_string(), Bytes::from(rmp_serde::to_vec(&value).unwrap()));
         for text in [&text, &format!("{value:#}")] {
             for dialect in [JsonDialect::Lenient, JsonDialect::Strict] {
                 prop_assert_eq!(&json_to_msgpack(text, dialect).unwrap(), &msgpack);
             }
         }
-        let mut out = Vec::with_capacity(room);
+        let mut out = Vec::with_capacity(capacity);
         out.push(b',');
         write_json(&msgpack, &mut out).unwrap();
         prop_assert_eq!(String::from_utf8(out).unwrap(), format!(",{text}"));
     }
 
     #[test]
-    fn a_value_that_is_cut_off_is_an_error_and_prints_nothing_wrong(value in value(), cut in 1..50_usize) {
+    fn truncated_input_fails_after_printing_a_correct_prefix(value in value(), cut in 1..50_usize) {
         let msgpack = Bytes::from(rmp_serde::to_vec(&value).unwrap());
         let (short, mut out) = (msgpack.slice(..msgpack.len().saturating_sub(cut)), Vec::new());
         prop_assert_eq!(write_json(&short, &mut out), Reader::new(&short).skip());

@@ -1,23 +1,24 @@
-//! Strings of JSON text: their escapes.
+//! Escaping and unescaping of JSON strings.
 
 use super::scan::{STRIDE, copy_ascii, copy_unescaped, plain_prefix};
 
-/// What is wrong, and at which byte of the text.
+/// A syntax error and its byte offset.
 #[derive(Debug)]
 pub(super) struct Fault {
     pub at: usize,
     pub what: &'static str,
 }
 
-/// A longer text is copied faster in one piece.
+/// Longer strings are faster to copy in one piece.
 const QUOTED_MAX: usize = 0xff;
-/// Room that [`quote`] needs for a text without escapes.
-pub(super) const TEXT_ROOM: usize = 2 + QUOTED_MAX + STRIDE;
+/// Output space that [`quote`] needs for a string without escapes.
+pub(super) const STRING_SPACE: usize = 2 + QUOTED_MAX + STRIDE;
 
-/// Prints the text at the start of `msgpack` and the byte `behind` it. Gives the bytes read and written. None if it
-/// is too long, not UTF-8 or has a rare escape, and if either side has less than a stride to spare.
+/// Prints the string at the start of `msgpack`, followed by `suffix`, and returns the number of
+/// bytes read and written. Returns `None` if the string is too long, is not UTF-8 or needs a rare
+/// escape, or if either buffer has less than a stride to spare.
 #[inline(never)]
-pub(super) fn quote(msgpack: &[u8], behind: u8, out: &mut [u8]) -> Option<(usize, usize)> {
+pub(super) fn quote(msgpack: &[u8], suffix: u8, out: &mut [u8]) -> Option<(usize, usize)> {
     let (mut read, end) = match *msgpack {
         [first @ 0xa0..=0xbf, ..] => (1, 1 + usize::from(first & 0x1f)),
         [0xd9, len, ..] => (2, 2 + usize::from(len)),
@@ -26,16 +27,17 @@ pub(super) fn quote(msgpack: &[u8], behind: u8, out: &mut [u8]) -> Option<(usize
     let (text, mut written) = (msgpack.get(..end + STRIDE - 1)?, 1);
     let mut is_checked = false;
     loop {
-        let (rest, room) = (&text[read..], out.get_mut(written..)?);
-        let plain = if is_checked { copy_unescaped(rest, room) } else { copy_ascii(rest, room) };
+        let (rest, window) = (&text[read..], out.get_mut(written..)?);
+        let plain =
+            if is_checked { copy_unescaped(rest, window) } else { copy_ascii(rest, window) };
         let plain = plain.min(end - read);
         (read, written) = (read + plain, written + plain);
-        let room = out.get_mut(written..)?.first_chunk_mut()?;
+        let window = out.get_mut(written..)?.first_chunk_mut()?;
         if read == end {
-            (*room, out[0]) = ([b'"', behind], b'"');
+            (*window, out[0]) = ([b'"', suffix], b'"');
             return Some((end, written + 2));
         }
-        *room = match text[read] {
+        *window = match text[read] {
             same @ (b'"' | b'\\') => [b'\\', same],
             b'\n' => *b"\\n",
             0x80.. if !is_checked && std::str::from_utf8(&text[read..end]).is_ok() => {
@@ -48,8 +50,8 @@ pub(super) fn quote(msgpack: &[u8], behind: u8, out: &mut [u8]) -> Option<(usize
     }
 }
 
-/// Appends the string that begins at `pos`, after its opening `quote`, without the quotes and with
-/// its escapes resolved. Gives the position after the closing quote.
+/// Appends the unescaped content of the string that starts at `pos`, after its opening `quote`.
+/// Returns the position after the closing quote.
 pub(super) fn unescape(
     text: &[u8],
     mut pos: usize,
@@ -70,7 +72,7 @@ pub(super) fn unescape(
     }
 }
 
-/// Appends the character of the escape whose letter is at `pos`; gives the position after it.
+/// Appends the character for the escape whose letter is at `pos`. Returns the position after it.
 fn escape(text: &[u8], pos: usize, quote: u8, out: &mut Vec<u8>) -> Result<usize, Fault> {
     let letter = text.get(pos).copied();
     out.push(match letter {
@@ -91,8 +93,8 @@ fn escape(text: &[u8], pos: usize, quote: u8, out: &mut Vec<u8>) -> Result<usize
     Ok(pos + 1)
 }
 
-/// The character of a `\u` escape whose digits begin at `pos`, and the position after it. Half of
-/// a surrogate pair becomes a question mark (command-api §2.2).
+/// Returns the character for a `\u` escape whose digits start at `pos`, and the position after it.
+/// An unpaired surrogate becomes `?` (command-api §2.2).
 fn unicode(text: &[u8], pos: usize) -> Result<(char, usize), Fault> {
     let unit = hex4(text, pos).ok_or(Fault { at: pos, what: "four hex digits expected" })?;
     if let Some(char) = char::from_u32(unit) {

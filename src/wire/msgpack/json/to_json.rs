@@ -1,13 +1,13 @@
-//! MsgPack → JSON text, as the JVM gateway prints it (command-api §2.3).
+//! MsgPack to JSON conversion, formatted like the JVM gateway's (command-api §2.3).
 
 use bytes::Bytes;
 
 use super::JsonDialect;
 use super::any_value::AnyValue;
-use super::output::{Output, ROOM};
+use super::output::{Output, WINDOW};
 use super::patch::EMPTY_MAP;
-use super::printer::{self, ENTRY, ENTRY_ROOM, Nesting, Open, Pause};
-use super::text::{self, TEXT_ROOM};
+use super::printer::{self, ENTRY, ENTRY_SPACE, Nesting, Open, Pause};
+use super::text::{self, STRING_SPACE};
 use crate::DecodeError;
 use crate::msgpack::reader::{NEVER_USED, Reader};
 
@@ -20,7 +20,7 @@ pub fn msgpack_to_json(bytes: &Bytes) -> Result<String, DecodeError> {
     result.map(|()| out)
 }
 
-/// Like [`msgpack_to_json`], at the end of `out`, which keeps what was printed before an error.
+/// Like [`msgpack_to_json`], but appends to `out`. On error, `out` contains the partial output.
 ///
 /// # Errors
 /// A [`DecodeError`].
@@ -34,16 +34,16 @@ pub fn append_json(bytes: &Bytes, out: &mut String) -> Result<(), DecodeError> {
     result
 }
 
-/// What was printed, up to an error if there is one.
+/// Returns the output, which is partial on error.
 fn print(bytes: &Bytes) -> (String, Result<(), DecodeError>) {
-    let mut out = Vec::with_capacity(bytes.len() + bytes.len() / 2 + ROOM);
+    let mut out = Vec::with_capacity(bytes.len() + bytes.len() / 2 + WINDOW);
     let result = write_json(bytes, &mut out);
-    // All that is written is ASCII or was checked. Looking at it once more, as a whole, costs less than
-    // keeping it a string all the time.
-    (String::from_utf8(out).expect("only text is printed"), result)
+    // Everything written is ASCII or has been validated. Validating once more here is cheaper than
+    // working on a `String` throughout.
+    (String::from_utf8(out).expect("the printer writes only UTF-8"), result)
 }
 
-/// Like [`append_json`], for a buffer of bytes. What it appends is UTF-8.
+/// Like [`append_json`], for a byte buffer. The appended bytes are UTF-8.
 ///
 /// # Errors
 /// A [`DecodeError`].
@@ -54,7 +54,7 @@ pub fn write_json(bytes: &Bytes, out: &mut Vec<u8>) -> Result<(), DecodeError> {
     result
 }
 
-/// A document that is being printed. The [`printer`] does most; this does what that leaves.
+/// A document being printed. [`printer`] handles the common cases, and this type the rest.
 struct Document<'a, 'o> {
     bytes: &'a Bytes,
     read: usize,
@@ -66,11 +66,10 @@ impl Document<'_, '_> {
     fn print(mut self) -> Result<(), DecodeError> {
         self.value()?;
         loop {
-            while self.numbers() > 0 {}
-            match self.frequent() {
+            match self.fast_path() {
                 Pause::Short => {}
                 Pause::Key => {
-                    if !self.text(b':') {
+                    if !self.string(b':') {
                         self.any(|any| any.key())?;
                         self.out.push(b':');
                     }
@@ -79,7 +78,7 @@ impl Document<'_, '_> {
                 }
                 Pause::Value => self.value()?,
                 Pause::End => {
-                    self.out.take_back(b',');
+                    self.out.pop_if(b',');
                     let Some(closed) = self.nesting.close() else { return Ok(()) };
                     self.out.push(closed.closing());
                     self.out.push(b',');
@@ -88,28 +87,14 @@ impl Document<'_, '_> {
         }
     }
 
-    /// Prints numbers that come next in a long array, and counts them.
-    fn numbers(&mut self) -> u32 {
-        let Open { is_map: false, left: most @ 16.. } = self.nesting.inner else { return 0 };
-        let rest @ [0x00..=0x7f | 0xcb..=0xd3 | 0xe0..=0xff, ..] = &self.bytes[self.read..] else {
-            return 0;
-        };
-        self.out.ensure(ROOM);
-        self.out.fill(|out, at| {
-            let (read, written, count) = printer::print_numbers(rest, most, &mut out[at - 1..]);
-            (self.read, self.nesting.inner.left) = (self.read + read, most - count);
-            (at + written, count)
-        })
-    }
-
-    fn frequent(&mut self) -> Pause {
+    fn fast_path(&mut self) -> Pause {
         let (mut rest, mut padding, mut padded) =
             (&self.bytes[self.read..], 0, [NEVER_USED; 2 * ENTRY]);
         if rest.len() < ENTRY {
             padded[..rest.len()].copy_from_slice(rest);
             (rest, padding) = (&padded[..rest.len() + ENTRY], ENTRY);
         }
-        self.out.ensure(ENTRY_ROOM);
+        self.out.ensure(ENTRY_SPACE);
         self.out.fill(|out, at| {
             let (read, written, pause) =
                 printer::print(rest, padding, &mut self.nesting, &mut out[at - 1..]);
@@ -125,7 +110,7 @@ impl Document<'_, '_> {
                 self.read += 1;
                 Some(Open { is_map: true, left: u32::from(first & 0x0f) })
             }
-            _ if self.text(b',') => return Ok(()),
+            _ if self.string(b',') => return Ok(()),
             _ => self.any(|any| any.value())?,
         };
         let limit = JsonDialect::Lenient.max_depth();
@@ -142,13 +127,14 @@ impl Document<'_, '_> {
         Ok(())
     }
 
-    /// Prints a text that [`text::quote`] takes and the byte `behind` it, and says whether it was one.
+    /// Prints a string that [`text::quote`] supports, followed by `suffix`. Returns `false` for
+    /// anything else.
     #[inline(always)]
-    fn text(&mut self, behind: u8) -> bool {
-        self.out.ensure(TEXT_ROOM.min(self.out.spare()));
+    fn string(&mut self, suffix: u8) -> bool {
+        self.out.ensure(STRING_SPACE.min(self.out.spare()));
         self.out.fill(|out, at| {
             let rest = &self.bytes[self.read..];
-            let (read, written) = text::quote(rest, behind, &mut out[at..]).unwrap_or_default();
+            let (read, written) = text::quote(rest, suffix, &mut out[at..]).unwrap_or_default();
             self.read += read;
             (at + written, read > 0)
         })
