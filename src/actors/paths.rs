@@ -14,11 +14,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
 
-use super::idempotency::Idempotency;
-use super::job_stream;
-use super::jobs::Jobs;
-use super::shared::{BrokerEvent, Shared};
-use super::submitter::Submitter;
+use crate::idempotency::Idempotency;
+use crate::jobs::Jobs;
+use crate::jobs::streams;
+use crate::shared::{BrokerEvent, Shared};
+use crate::submitter::Submitter;
 use beegate_model::ClusterView;
 use beegate_net::{Handlers, Message, Responder};
 use beegate_wire::sbe::Message as _;
@@ -169,7 +169,7 @@ impl Paths {
     /// of all groups under one name.
     pub fn register(&self, handlers: &mut Handlers, default: &Jobs) {
         let (paths, default) = (self.clone(), default.clone());
-        handlers.on(job_stream::PUSH, move |message: Message, responder: Responder| {
+        handlers.on(streams::PUSH, move |message: Message, responder: Responder| {
             match paths.pushed_to(&message) {
                 Some(path) => path.jobs.push(message, responder),
                 None => default.push(message, responder),
@@ -193,7 +193,7 @@ impl Paths {
             return None;
         }
         let stream = PushStreamRequest::decode(&message.payload).ok()?.id;
-        let owner = found.iter().find(|(group, _)| job_stream::is_of_group(stream, group));
+        let owner = found.iter().find(|(group, _)| streams::is_of_group(stream, group));
         owner.map(|(_, other)| Arc::clone(&other.path))
     }
 }

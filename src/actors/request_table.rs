@@ -1,6 +1,6 @@
 //! Requests waiting for their replies on one connection: id → who waits.
 //!
-//! Sans-IO: time is an input. Used by [`leader`](super::leader), which owns one table per
+//! Sans-IO: time is an input. Used by [`leader`](crate::leader), which owns one table per
 //! connection. Every request leaves the table exactly once: with its reply, at its deadline, when
 //! nobody waits any more, or when the connection ends.
 //!

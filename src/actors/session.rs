@@ -10,14 +10,14 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use actix::{Actor, ActorContext, Context, Handler, Supervised};
 use serde_json::{Value, json};
 
-use super::budget::{Budget, Permit};
-use super::cell::Observe;
-pub use super::client::SessionInfo;
-use super::mailbox::{Mail, Mailbox};
-use super::quotas::Seat;
-use super::shared::Shared;
-use super::supervise::{self, Policy};
-use super::usage::Open;
+use crate::admission::budget::{Budget, Permit};
+use crate::admission::quotas::Seat;
+pub use crate::client::SessionInfo;
+use crate::runtime::cell::Observe;
+use crate::runtime::counter::Counted;
+use crate::runtime::mailbox::{Mail, Mailbox};
+use crate::runtime::supervise::{self, Policy};
+use crate::shared::Shared;
 use beegate_error::GatewayError;
 use beegate_model::Frontend;
 use beegate_request_log::Client;
@@ -44,7 +44,7 @@ pub(super) struct SessionState {
     pub open_streams: Arc<AtomicU64>,
     _place: Permit,
     /// Counts a gRPC connection.
-    _connection: Option<Open>,
+    _connection: Option<Counted>,
 }
 
 impl Observe for SessionState {
@@ -97,7 +97,7 @@ pub(super) fn open(
 ) -> Result<(Mailbox<Session>, Arc<SessionState>), GatewayError> {
     let place = shared.admission().admit_session()?;
     let connections = &shared.usage().connections;
-    let connection = (info.frontend == Frontend::Grpc).then(|| Open::count(connections));
+    let connection = (info.frontend == Frontend::Grpc).then(|| Counted::count(connections));
     let state = Arc::new(SessionState {
         id,
         client: Client::new(id, info.peer, info.principal.clone()),

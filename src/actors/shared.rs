@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 
-use super::admission::Admission;
-use super::budget::Budget;
-use super::cell::{ActorCell, Observe, Registry};
-use super::queue_time::QueueRefusals;
-use super::quotas::Quotas;
-use super::spawner::Spawner;
-use super::supervise::{Fatal, Policy, Supervision};
-use super::usage::Usage;
+use crate::admission::budget::Budget;
+use crate::admission::permits::Admission;
+use crate::admission::queue_time::QueueRefusals;
+use crate::admission::quotas::Quotas;
+use crate::admission::usage::Usage;
+use crate::runtime::cell::{ActorCell, Observe, Registry};
+use crate::runtime::spawner::Spawner;
+use crate::runtime::supervise::{Fatal, Policy, Supervision};
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_gossip::Change;

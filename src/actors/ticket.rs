@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
-use super::admission::Permits;
-use super::budget::{Budget, Purpose};
+use crate::admission::budget::{Budget, Purpose};
+use crate::admission::permits::Permits;
 use beegate_error::GatewayError;
 use beegate_model::{BrokerId, ClusterView, Command, DispatchInfo, Millis, PartitionId, Reply};
 use beegate_routing::{Candidates, Next, Throttle, after_failure, versions};
@@ -314,7 +314,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::admission::Admission;
+    use crate::admission::permits::Admission;
     use beegate_config::{Compatibility, Config};
     use beegate_model::{CommandKind, Key, Route, ValueType};
 

@@ -16,9 +16,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
+use beegate_actors::gateway::Fatal;
+use beegate_actors::gateway::Shutdown;
 use beegate_actors::gateway::{FleetHandle, Gateway, MemberOptions, StartError};
-use beegate_actors::start::Shutdown;
-use beegate_actors::supervise::Fatal;
 use beegate_api::admin::{
     AuthMetrics, EVENTS, Lifecycle, Observation, TestBroker, Time, serve_admin,
     serve_monitoring_in_force,

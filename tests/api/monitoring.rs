@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use beegate::actors::Gateway;
-use beegate::actors::session::SessionInfo;
+use beegate::actors::gateway::SessionInfo;
 use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
 use beegate::model::Frontend;
 use serde_json::Value;

@@ -7,7 +7,7 @@ use arc_swap::ArcSwapOption;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::cell::Observe;
+use crate::runtime::cell::Observe;
 use beegate_fleet::FleetView;
 
 /// Where clients reach this gateway, each as `host:port`.

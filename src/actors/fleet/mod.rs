@@ -2,13 +2,13 @@
 //!
 //! Beside the path of a command: the members' properties come from gossip, what this gateway is and has
 //! to do from the frontends and the sessions' counts; the view goes out through the
-//! [door](door::FleetDoor), our announcement as a property of our gossip member. Rules:
+//! [door](handle::FleetDoor), our announcement as a property of our gossip member. Rules:
 //! [`beegate_fleet`].
 //!
 //! Invariant: the view follows from the members' properties, so a restarted actor comes to the same.
 
 mod board;
-mod door;
+mod handle;
 #[cfg(test)]
 mod tests;
 
@@ -18,12 +18,13 @@ use std::sync::atomic::Ordering::{AcqRel, Relaxed};
 use actix::{Actor, Context, Handler, Supervised};
 
 pub use board::Listeners;
-pub use door::{FleetHandle, Leaving};
+pub use handle::{FleetHandle, Leaving};
 
-use super::alarm::Alarm;
-use super::mailbox::{Mail, Mailbox};
-use super::shared::Shared;
-use super::{FLEET, supervise};
+use crate::runtime::alarm::Alarm;
+use crate::runtime::mailbox::{Mail, Mailbox};
+use crate::runtime::policy::FLEET;
+use crate::runtime::supervise;
+use crate::shared::Shared;
 use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, seal_context};
 use beegate_model::{MemberId, Millis};
 use beegate_net::membership::Membership;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::gateway::{Gateway, MemberOptions, SessionHandle, SessionInfo, Shutdown};
-use crate::supervise::Fatal;
+use crate::runtime::supervise::Fatal;
 use crate::tests::{PATIENCE, eventually};
 use beegate_config::Config;
 use beegate_metrics as metrics;

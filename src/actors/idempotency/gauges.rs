@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use serde_json::{Value, json};
 
-use crate::cell::Observe;
+use crate::runtime::cell::Observe;
 use beegate_metrics::{Exposition, Kind, Source};
 
 /// Of one actor.

@@ -11,8 +11,8 @@
 //! Where there is room for many keys, they are spread over several actors, each on a data thread of its own.
 
 mod gauges;
+mod mac;
 mod peers;
-mod proof;
 mod relay;
 
 use std::collections::BTreeSet;
@@ -23,21 +23,22 @@ use std::time::Duration;
 use actix::{Actor, Context, Handler, Supervised};
 use bytes::Bytes;
 use gauges::{Gauges, Totals};
+use mac::{Proof, Question};
 use peers::{Changes, Peers};
-use proof::{Proof, Question};
 use relay::{Asked, encode_answer};
 use tokio::sync::oneshot;
 
-use crate::admission::Permits;
-use crate::alarm::Alarm;
-use crate::cell::Observe;
+use crate::admission::permits::Permits;
 use crate::fleet::FleetHandle;
-use crate::mailbox::{Mail, Mailbox};
+use crate::runtime::alarm::Alarm;
+use crate::runtime::cell::Observe;
+use crate::runtime::mailbox::{Mail, Mailbox};
+use crate::runtime::policy::IDEMPOTENCY;
+use crate::runtime::spawner::of_thread;
+use crate::runtime::supervise;
 use crate::shared::Shared;
-use crate::spawner::of_thread;
 use crate::submitter::Submitter;
 use crate::ticket::{CommandResult, ReplyTo};
-use crate::{IDEMPOTENCY, supervise};
 use beegate_config as config;
 use beegate_error::GatewayError;
 use beegate_model::{Command, Millis};

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
-use super::proof::{Proof, Question};
+use super::mac::{Proof, Question};
 use super::relay::{Asked, decode_answer};
 use crate::fleet::FleetHandle;
 use crate::shared::Shared;

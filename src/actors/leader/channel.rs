@@ -17,8 +17,8 @@ use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::mux::{BURST_BYTES, Mux};
-use crate::cell::ActorCell;
-use crate::supervise::guarded;
+use crate::runtime::cell::ActorCell;
+use crate::runtime::supervise::guarded;
 use beegate_model::Millis;
 use beegate_net::keep_alive::{Due, HEARTBEAT_TIMEOUT};
 use beegate_net::{

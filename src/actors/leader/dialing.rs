@@ -9,7 +9,7 @@ use super::connection::{Ending, OpenConnection};
 use super::pool::Dialed;
 use super::target::Target;
 use super::{ConnectionLost, LeaderConnection, STEADY, State};
-use crate::RECONNECT;
+use crate::runtime::policy::RECONNECT;
 use beegate_error::GatewayError;
 use beegate_net::DialError;
 use beegate_routing::Fault;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde_json::{Value, json};
 
-use crate::cell::Observe;
+use crate::runtime::cell::Observe;
 use beegate_model::Millis;
 use beegate_routing::{CircuitBreaker, Throttle};
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::connector::{Connector, Evidence, LeaderHint};
 use super::gauges::Gauges;
 use super::target::Target;
-use crate::cell::ActorCell;
+use crate::runtime::cell::ActorCell;
 use crate::shared::Shared;
 use crate::ticket::{CommandResult, Ticket};
 use beegate_error::GatewayError;

@@ -24,10 +24,11 @@ use futures::StreamExt;
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
-use super::cell::Observe;
-use super::mailbox::{Mail, Mailbox};
-use super::shared::Shared;
-use super::{MANAGEMENT, supervise};
+use crate::runtime::cell::Observe;
+use crate::runtime::mailbox::{Mail, Mailbox};
+use crate::runtime::policy::MANAGEMENT;
+use crate::runtime::supervise;
+use crate::shared::Shared;
 use beegate_model::management::{ManagementOperation, ManagementOutcome};
 use beegate_net::Messenger;
 use beegate_routing::management::{

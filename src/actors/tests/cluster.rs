@@ -155,7 +155,7 @@ async fn a_gateway_joins_finds_the_leader_and_shows_what_it_knows() {
         })
         .collect();
     eventually("calls before it", || calls.load(Ordering::Relaxed) > 16).await;
-    test_panic::topology("panics").send(test_panic::Panic);
+    shutdown.topology().send(test_panic::Panic);
     eventually("restarted and running", || {
         let topology = gateway.actors().into_iter().find(|a| a.kind == "topology").unwrap();
         topology.restarts.panic == 1 && topology.state == ActorState::Running

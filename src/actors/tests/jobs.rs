@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::broker::{endpoint, view};
 use super::*;
-use crate::gateway::{JobDeliveries, JobDelivery};
+use crate::gateway::JobDeliveries;
 use crate::test_panic::Panic;
 use beegate_model::{ActorState, StreamErrorCode, StreamJobs};
 use beegate_net::{
@@ -334,63 +334,24 @@ impl Crowd {
     fn shown(&self, name: &str) -> serde_json::Value {
         self.stage.gateway.actors_of(|kind| kind == "job-streams")[0].observed[name].clone()
     }
-
-    /// Pushes a job and lets `take` have it. Gives its client's number, and whether the push was accepted.
-    async fn push(&mut self, key: i64, take: impl FnOnce(JobDelivery)) -> (usize, bool) {
-        let arrives = async {
-            let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
-            let (delivery, client, _) = futures::future::select_all(next).await;
-            take(delivery.unwrap().unwrap());
-            client
-        };
-        let (reply, client) = tokio::join!(self.stage.push(self.stream, key), arrives);
-        (client, PushStreamResponse::decode(&reply).is_ok())
-    }
-}
-
-#[tokio::test]
-async fn the_jobs_of_many_clients_go_past_the_actor_in_turn() {
-    let mut crowd = Crowd::gather().await;
-    for turn in 0..32 {
-        assert_eq!(crowd.push(7, JobDelivery::delivered).await, (turn % 16, true));
-    }
-    assert_eq!(crowd.push(8, drop).await, (0, false), "the broker keeps what is not taken");
-    assert_eq!(["bypassed", "pushed", "accepted"].map(|name| crowd.shown(name)), [33, 33, 32]);
-
-    crowd.stage.shutdown.jobs().end();
-    for client in &mut crowd.clients {
-        assert!(tokio::time::timeout(PATIENCE, client.next()).await.expect("an end").is_none());
-    }
-}
-
-#[tokio::test]
-async fn a_client_that_keeps_its_job_is_passed_over_and_the_job_is_ours_to_give_back() {
-    let (mut crowd, mut kept) = (Crowd::gather().await, None);
-    let Key(key) = Key::new(PartitionId(1), 7);
-    assert_eq!(
-        crowd.push(key, |job| kept = Some(job)).await,
-        (0, true),
-        "before the broker gives up"
-    );
-    for turn in 0..30 {
-        assert_eq!(crowd.push(8, JobDelivery::delivered).await, (1 + turn % 15, true));
-    }
-    drop(kept);
-    let given_back = tokio::time::timeout(PATIENCE, crowd.stage.given_back.recv()).await;
-    assert_eq!(given_back, Ok(Some(key)));
-    assert_eq!(crowd.push(9, JobDelivery::delivered).await, (0, true));
 }
 
 #[tokio::test]
 async fn many_clients_that_do_not_read_hold_their_windows_and_no_more() {
-    let Crowd { stage, stream, mut clients } = Crowd::gather().await;
-    let replies = futures::future::join_all((0..40).map(|key| stage.push(stream, key))).await;
+    let Crowd { mut stage, stream, mut clients } = Crowd::gather().await;
+    let pushes = (0..40).map(|n| stage.push(stream, Key::new(PartitionId(1), n).0));
+    let replies = futures::future::join_all(pushes).await;
     assert_eq!(
         replies.iter().filter(|reply| PushStreamResponse::decode(reply).is_ok()).count(),
         32
     );
     for client in &mut clients {
         assert_eq!(std::iter::from_fn(|| client.try_next()).collect::<Vec<_>>().len(), 2);
+    }
+    // The broker was sent a success for these jobs, so the gateway has to return them.
+    let mut returned = std::collections::BTreeSet::new();
+    while returned.len() < 32 {
+        returned.extend(tokio::time::timeout(PATIENCE, stage.given_back.recv()).await.unwrap());
     }
 }
 

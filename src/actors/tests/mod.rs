@@ -19,7 +19,7 @@ use bytes::Bytes;
 
 use self::broker::endpoint;
 use super::gateway::{Gateway, SessionHandle, SessionInfo, Shutdown};
-use super::supervise::Fatal;
+use super::runtime::supervise::Fatal;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, Command, CommandKind, Frontend, Key, PartitionId, Reply, Route};

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::{Configuration, Gossip, Refresh, Topology};
-use crate::mailbox::Mailbox;
+use crate::runtime::mailbox::Mailbox;
 use beegate_config::{self as config, Config};
 use beegate_model::MemberId;
 use beegate_net::membership::swim_config;

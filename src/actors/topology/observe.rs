@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::cell::Observe;
+use crate::runtime::cell::Observe;
 use crate::shared::Shared;
 use beegate_model::PartitionView;
 use beegate_net::membership::Membership;

@@ -24,7 +24,6 @@ use std::sync::atomic::AtomicUsize;
 use uuid::Uuid;
 
 pub use state::{ClientId, Effect, JobStreams, PushId, Routed, Window};
-pub use windows::PUSH_RESPONSE_TIMEOUT;
 
 use beegate_model::{Millis, StreamJobs};
 use state::{Client, Registration, Stream};

@@ -135,8 +135,6 @@ pub struct Window {
 pub(super) struct Client {
     pub(super) stream: Uuid,
     window: Window,
-    /// Bytes that were set aside from its window, together with one job.
-    aside: Option<usize>,
     /// Its place among those whose windows have room.
     pub(super) turn: Option<u64>,
     pub(super) jobs: usize,
@@ -147,22 +145,11 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(stream: Uuid, window: Window) -> Self {
-        Self { stream, window, aside: None, turn: None, jobs: 0, bytes: 0, moved: Millis(0) }
+        Self { stream, window, turn: None, jobs: 0, bytes: 0, moved: Millis(0) }
     }
 
     pub(super) fn has_room(&self) -> bool {
         self.jobs == 0 || (self.jobs < self.window.jobs && self.bytes < self.window.bytes)
-    }
-
-    /// See [`JobStreams::set_aside`].
-    pub(super) fn set_aside(&mut self) -> Option<usize> {
-        let bytes = self.window.bytes / 4;
-        let rest =
-            Window { jobs: self.window.jobs.saturating_sub(1), bytes: self.window.bytes - bytes };
-        if self.aside.is_none() && self.jobs.max(1) <= rest.jobs && self.bytes <= rest.bytes {
-            (self.window, self.aside) = (rest, Some(bytes));
-        }
-        self.aside
     }
 
     /// Whether it is likely to take the next job soon.

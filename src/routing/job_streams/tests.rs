@@ -2,6 +2,7 @@
 
 use super::brokers::RETRY;
 use super::room::WAITING_BYTES;
+use super::windows::PUSH_RESPONSE_TIMEOUT;
 use super::*;
 use beegate_model::MemberId;
 
@@ -284,20 +285,4 @@ fn registries_share_the_room_for_jobs_that_wait() {
     assert_eq!(other.push(id(1), 1, Millis(0)), Routed::Blocked(1));
     drop(one);
     assert!(matches!(other.push(id(1), WAITING_BYTES, Millis(0)), Routed::Waits(_)));
-}
-
-#[test]
-fn a_place_is_set_aside_once_and_only_where_the_window_can_spare_it() {
-    let (mut streams, now) = (JobStreams::default(), Millis(0));
-    let client = streams.open(shape("w"), id(1), WINDOW, now, &mut Vec::new());
-    let pushes = [(); 3].map(|()| streams.push(id(1), 10, now));
-    assert_eq!(streams.set_aside(client), None, "the window is full");
-    let Routed::To(_, first) = pushes[0] else { panic!("{pushes:?}") };
-    streams.settled(first, true, now, &mut Vec::new());
-    assert_eq!([streams.set_aside(client), streams.set_aside(client)], [Some(250); 2]);
-    assert!(matches!(streams.push(id(1), 10, now), Routed::Waits(_)), "two places are left");
-
-    let narrow =
-        streams.open(shape("x"), id(2), Window { jobs: 1, ..WINDOW }, now, &mut Vec::new());
-    assert_eq!(streams.set_aside(narrow), None);
 }

@@ -6,7 +6,7 @@ use super::state::{ClientId, Effect, JobStreams, Push, PushId, Routed};
 use beegate_model::Millis;
 
 /// When a push must be answered: brokers wait 5 s (cluster-protocol §8.5).
-pub const PUSH_RESPONSE_TIMEOUT: Millis = Millis(4_000);
+pub(super) const PUSH_RESPONSE_TIMEOUT: Millis = Millis(4_000);
 /// How many clients are looked at to find one that reads.
 const LOOKED_AT: usize = 8;
 
@@ -35,26 +35,6 @@ impl JobStreams {
             known.waiting.push_back(push);
         }
         Routed::Waits(push)
-    }
-
-    /// The clients of streams that have at least so many.
-    pub fn clients_among(&self, least: usize) -> impl Iterator<Item = (Uuid, ClientId)> {
-        let is_crowded = move |stream: &Uuid| {
-            self.streams.get(stream).is_some_and(|known| known.clients >= least)
-        };
-        let all = self.clients.iter().map(|(id, client)| (client.stream, *id));
-        all.filter(move |(stream, _)| is_crowded(stream))
-    }
-
-    /// Takes the place of one job out of a client's window for good, for the caller to fill. Gives the bytes that
-    /// such a job may have; none while the window cannot spare them.
-    pub fn set_aside(&mut self, id: ClientId) -> Option<usize> {
-        let client = self.clients.get_mut(&id)?;
-        let bytes = client.set_aside()?;
-        if !client.has_room() {
-            self.queue(id);
-        }
-        Some(bytes)
     }
 
     /// The next client that reads, among the first; the others go to the end.

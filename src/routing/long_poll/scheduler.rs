@@ -13,8 +13,6 @@ const GRACE: Millis = Millis(500);
 const UNANNOUNCED: Millis = Millis(60_000);
 /// How often a partition is asked again in one pass when it left out jobs for size and sent none.
 const MAX_EMPTY_TRUNCATIONS: u32 = 3;
-/// Full answers in a row from which a partition counts as having a backlog.
-const BACKLOG: u32 = 16;
 /// How long a poll waits for one partition before it goes on without it.
 pub(super) const PATIENCE: Millis = Millis(1_000);
 
@@ -92,24 +90,6 @@ impl LongPolls {
     #[must_use]
     pub fn parked(&self) -> usize {
         self.polls.values().filter(|poll| poll.is_parked()).count()
-    }
-
-    /// Polls of any state in this queue.
-    #[must_use]
-    pub fn len_of(&self, queue: &QueueKey) -> usize {
-        self.queues.get(queue).map_or(0, |queue| queue.polls)
-    }
-
-    /// Whether every partition keeps having more jobs of this queue than it is asked for.
-    #[must_use]
-    pub fn has_backlog(&self, queue: &QueueKey) -> bool {
-        let Some(queue) = self.queues.get(queue) else { return false };
-        let is_full = |known: &Knowledge| known.full_answers >= BACKLOG;
-        !self.ring.is_empty()
-            && self
-                .ring
-                .iter()
-                .all(|partition| queue.partitions.get(partition).is_some_and(is_full))
     }
 
     /// When [`LongPolls::handle_timeout`] is due next.

@@ -59,28 +59,6 @@ fn answer_all_empty(polls: &mut LongPolls, mut out: Vec<Output>, now: i64) -> us
 }
 
 #[test]
-fn a_backlog_takes_many_full_answers_of_each_partition_and_ends_with_one_that_is_not() {
-    let mut polls = scheduler(2);
-    let mut answer = |count| {
-        let (id, mut out) = arrive(&mut polls, 5, Wait::Never, 0);
-        let Some(Output::Activate { activation: ask, .. }) = out.pop() else {
-            panic!("no question")
-        };
-        polls.responded(
-            ask,
-            PartitionResponse::Jobs { count, truncated: false },
-            Millis(0),
-            &mut out,
-        );
-        polls.cancel(id, Millis(0), &mut out);
-        assert!(!polls.has_backlog(&queue("other")));
-        polls.has_backlog(&queue("t"))
-    };
-    assert_eq!((1..100).find(|_| answer(5)), Some(32));
-    assert!(!answer(4));
-}
-
-#[test]
 fn a_pass_asks_every_partition_once_and_then_the_clock_starts() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 5, Wait::For(Millis(700)), 0);

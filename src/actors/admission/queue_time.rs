@@ -1,0 +1,55 @@
+//! Refuses commands that waited too long to be sent, and counts them. The rule is
+//! [`routing::queue_time`](beegate_routing::queue_time); the queues are those in front of the dispatcher
+//! and of each leader connection, with the time that their threads were busy.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use beegate_error::GatewayError;
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::{CommandKind, Millis};
+use beegate_routing::{Class, QueueTime};
+
+/// Refused commands, by class.
+#[derive(Debug, Default)]
+pub(crate) struct QueueRefusals([AtomicU64; 3]);
+
+impl Source for QueueRefusals {
+    fn expose(&self, out: &mut Exposition) {
+        const REFUSED: &str = "beegate_queue_time_refused_total";
+        out.family(
+            REFUSED,
+            Kind::Counter,
+            "Commands refused because they waited too long to be sent.",
+        );
+        for (class, count) in ["poll", "creation", "progress"].into_iter().zip(&self.0) {
+            out.sample(REFUSED, &[("class", class)], count.load(Relaxed));
+        }
+    }
+}
+
+impl QueueRefusals {
+    /// Lets a command out of a queue in which it `waited` until `now`; `most` is how long polls may wait.
+    ///
+    /// # Errors
+    /// [`GatewayError::Overloaded`] when it waited too long.
+    pub(crate) fn pass(
+        &self,
+        queue: &mut QueueTime,
+        kind: CommandKind,
+        waited: Duration,
+        most: Duration,
+        now: Millis,
+    ) -> Result<(), GatewayError> {
+        let class = Class::of(kind);
+        queue.pass(class, waited, most, now).map_err(|allowed| {
+            if let Some(count) = self.0.get(class as usize) {
+                count.fetch_add(1, Relaxed);
+            }
+            let (waited, allowed) = (waited.as_millis(), allowed.as_millis());
+            let detail =
+                format!("waited {waited} ms to be sent, {allowed} ms allowed while all wait");
+            GatewayError::Overloaded { limit: "limits.max_queue_time", detail }
+        })
+    }
+}

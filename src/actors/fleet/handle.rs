@@ -1,0 +1,140 @@
+//! What the frontends may ask of the fleet.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{AcqRel, Relaxed};
+
+use tokio::sync::watch;
+
+use super::board::{Board, Listeners};
+use crate::runtime::counter::Counted;
+use crate::shared::Shared;
+use beegate_config::{Advertised, BrokerRacks};
+use beegate_fleet::{self as fleet, FleetView, PartitionMapping};
+use beegate_model::{BrokerId, BrokerView, Millis};
+
+/// A client's connection that was told to go, until this is dropped: it is no load that stays.
+#[derive(Debug)]
+pub struct Leaving {
+    _counted: Counted,
+}
+
+/// The fleet, for frontends. Cheap to clone; never waits for the actor.
+#[derive(Clone)]
+pub struct FleetHandle {
+    shared: Shared,
+    board: Arc<Board>,
+    /// Has the actor look at what changed.
+    look: Arc<dyn Fn() + Send + Sync>,
+    racks: Arc<BrokerRacks>,
+    advertised_host: Arc<str>,
+}
+
+impl fmt::Debug for FleetHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FleetDoor").field("board", &self.board).finish_non_exhaustive()
+    }
+}
+
+impl FleetHandle {
+    pub(super) fn new(
+        shared: Shared,
+        board: Arc<Board>,
+        look: impl Fn() + Send + Sync + 'static,
+        advertised_host: &str,
+    ) -> Self {
+        let racks = Arc::new(shared.config().fleet.racks());
+        Self { shared, board, look: Arc::new(look), racks, advertised_host: advertised_host.into() }
+    }
+
+    /// The fleet as of now.
+    #[must_use]
+    pub fn view(&self) -> Arc<FleetView> {
+        self.board.view()
+    }
+
+    /// The fleet as of now and, whenever it is asked again, as of then.
+    #[must_use]
+    pub fn changes(&self) -> watch::Receiver<Arc<FleetView>> {
+        self.board.view.subscribe()
+    }
+
+    /// gRPC connections of this gateway that are here to stay.
+    #[must_use]
+    pub fn connections(&self) -> u32 {
+        self.shared.usage().staying()
+    }
+
+    /// One of them is about to go.
+    #[must_use]
+    pub fn leaving(&self) -> Leaving {
+        Leaving { _counted: Counted::count(&self.shared.usage().leaving) }
+    }
+
+    /// The wall clock that the view's times are by.
+    #[must_use]
+    pub fn now(&self) -> Millis {
+        self.shared.clock().now()
+    }
+
+    /// Announcements made so far.
+    #[must_use]
+    pub fn announced(&self) -> u64 {
+        self.board.announced.load(Relaxed)
+    }
+
+    /// Announcements of others that could not be used so far.
+    #[must_use]
+    pub fn refused(&self) -> u64 {
+        self.board.refused.load(Relaxed)
+    }
+
+    /// Clients can come from now on to these ports; the others are told. The hosts are as configured,
+    /// or the one that the other members know this gateway by.
+    pub fn serve(&self, grpc_port: u16, rest_port: Option<u16>) {
+        let default = || Advertised { host: self.advertised_host.to_string(), port: None };
+        let (grpc, rest) = {
+            let fleet = &self.shared.config().fleet;
+            (fleet.advertised_grpc(), fleet.advertised_rest())
+        };
+        let grpc = grpc.unwrap_or_else(default).with_port(grpc_port);
+        let rest = rest_port.map(|port| rest.unwrap_or_else(default).with_port(port));
+        let listeners = Listeners { grpc, rest: rest.unwrap_or_default() };
+        self.board.listeners.store(Some(Arc::new(listeners)));
+        (self.look)();
+    }
+
+    /// A session was opened.
+    pub(crate) fn client_came(&self) {
+        if self.board.resting.swap(false, AcqRel) {
+            (self.look)();
+        }
+    }
+
+    /// This gateway is about to end; the others are told.
+    pub fn leave(&self) {
+        self.board.leaving.store(true, Relaxed);
+        (self.look)();
+    }
+
+    /// Where a broker runs, by `fleet.broker_racks`.
+    #[must_use]
+    pub fn rack_of(&self, broker: &BrokerView) -> Option<&str> {
+        let host = broker.command_address.rsplit_once(':').map_or("", |(host, _)| host);
+        self.racks.rack_of(broker.id.0, host)
+    }
+
+    /// The best gateway for each partition, for this client.
+    #[must_use]
+    pub fn mapping(&self, client: &str, rack: Option<&str>) -> Vec<PartitionMapping> {
+        let cluster = self.shared.view();
+        fleet::partitions(&self.view(), &cluster, &|broker| self.rack_of(broker), client, rack)
+    }
+
+    /// The best gateway for each broker, for this client.
+    #[must_use]
+    pub fn broker_mapping(&self, client: &str) -> Vec<(BrokerId, String)> {
+        let cluster = self.shared.view();
+        fleet::brokers(&self.view(), &cluster, &|broker| self.rack_of(broker), client)
+    }
+}

@@ -1,0 +1,258 @@
+//! Starts a gateway: who comes before whom, and how it ends.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
+
+use super::handle::Gateway;
+use crate::dispatcher;
+use crate::fleet::{self, FleetHandle};
+use crate::idempotency;
+use crate::jobs::Jobs;
+use crate::leader::{Connector, LeaderHint};
+use crate::management;
+use crate::paths::{DataPath, Paths};
+use crate::runtime::spawner::Spawner;
+use crate::runtime::supervise::{Fatal, install_panic_hook};
+use crate::runtime::watchdog;
+use crate::shared::{Shared, ViewChanged};
+use crate::submitter::Submitter;
+use crate::topology::{self, Joined, MemberOptions, StartError};
+use beegate_config::{self as config, Config};
+use beegate_metrics as metrics;
+use beegate_model::ClusterView;
+use beegate_net::{Endpoint, Handlers, Membership, Messenger, MessengerOptions};
+
+/// Pause between two looks at what is still in flight while stopping.
+const DRAIN_POLL: Duration = Duration::from_millis(5);
+
+/// Ends a gateway. Dropping it without [`Shutdown::stop`] leaves the gateway running.
+#[derive(Debug)]
+pub struct Shutdown {
+    shared: Shared,
+    stop: CancellationToken,
+    jobs: Jobs,
+    /// The same of the other partition groups.
+    paths: Paths,
+    /// `None` if the view is fixed.
+    cluster: Option<Cluster>,
+}
+
+/// This gateway's membership in the cluster.
+#[derive(Debug)]
+struct Cluster {
+    membership: Membership,
+    #[cfg(test)]
+    topology: crate::runtime::mailbox::Mailbox<topology::Topology>,
+}
+
+impl Gateway {
+    /// Joins the cluster as a member and starts all actors. Works on any tokio runtime; the actors
+    /// have threads of their own. `fatal` is called with the reason when the gateway cannot go on:
+    /// the process must then end with a failure.
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn start(
+        config: Config,
+        member: MemberOptions,
+        metrics: metrics::Registry,
+        fatal: Fatal,
+    ) -> Result<(Gateway, Shutdown), StartError> {
+        let shared = share(config, metrics, fatal).map_err(StartError::Threads)?;
+        let control = shared.spawner().control().clone();
+        let (report, started) = oneshot::channel();
+        // The sockets belong to the runtime of the thread that serves them.
+        control.spawn(move || async move {
+            // Fails only if the starter went away, and then there is nobody to tell.
+            let _gone = report.send(start_on(shared, member).await);
+        });
+        started.await.map_err(|_| StartError::Ended)?
+    }
+
+    /// Like [`Gateway::start`], but without any thread: all actors run on the
+    /// [`LocalSet`](tokio::task::LocalSet) that this is called on, and sessions must be opened there.
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn start_here(
+        config: Config,
+        member: MemberOptions,
+        metrics: metrics::Registry,
+        fatal: Fatal,
+    ) -> Result<(Gateway, Shutdown), StartError> {
+        install_panic_hook();
+        start_on(Shared::new(config, metrics, Spawner::here(), fatal), member).await
+    }
+
+    /// Starts the actors of the data path over a fixed view, without gossip: for
+    /// benches and tests of the path itself. [`Gateway::publish`] changes the view.
+    ///
+    /// # Errors
+    /// The system refuses a thread.
+    pub fn detached(
+        config: Config,
+        endpoint: Endpoint,
+        view: ClusterView,
+        fatal: Fatal,
+    ) -> io::Result<(Gateway, Shutdown)> {
+        let shared = share(config, metrics::Registry::default(), fatal)?;
+        shared.publish(Arc::new(view));
+        let leader_hint = Arc::new(|hint: LeaderHint| log::debug!("event=leader_hint {hint:?}"));
+        let messenger = Messenger::new(endpoint.clone(), MessengerOptions::default());
+        let (connector, paths) = (Connector { endpoint, leader_hint }, Paths::default());
+        let (gateway, jobs) = over(&shared, connector, messenger, None, &paths);
+        let stop = CancellationToken::new();
+        Ok((gateway, Shutdown { shared, stop, jobs, paths, cluster: None }))
+    }
+}
+
+/// On the control arbiter.
+async fn start_on(
+    shared: Shared,
+    member: MemberOptions,
+) -> Result<(Gateway, Shutdown), StartError> {
+    let runtimes = shared.spawner().other_cluster_runtimes().await;
+    let joined = topology::join(&shared.config(), member).await?;
+    let Joined { endpoint, messenger, membership, tls, .. } = &joined;
+    if let Some(tls) = tls.clone() {
+        shared.metrics().tls().add("cluster", move || tls.not_after());
+    }
+    let ours = Some(membership.clone());
+    let paths = Paths::default();
+    let topology = topology::start(&shared, membership.clone(), paths.clone());
+    let hints = topology.clone();
+    let leader_hint = Arc::new(move |hint: LeaderHint| hints.send(hint));
+    let connector = Connector { endpoint: endpoint.clone(), leader_hint };
+    let (gateway, jobs) = over(&shared, connector, messenger.clone(), ours, &paths);
+    let cluster = Cluster {
+        membership: membership.clone(),
+        #[cfg(test)]
+        topology: topology.clone(),
+    };
+    // What peers send besides gossip and configuration is for job activation.
+    let mut handlers = Handlers::new();
+    gateway.register(&mut handlers);
+    paths.register(&mut handlers, &jobs);
+    let stop = CancellationToken::new();
+    topology::serve(&shared.config(), joined, handlers, topology, runtimes, stop.clone());
+    Ok((gateway, Shutdown { shared, stop, jobs, paths, cluster: Some(cluster) }))
+}
+
+fn share(config: Config, metrics: metrics::Registry, fatal: Fatal) -> io::Result<Shared> {
+    install_panic_hook();
+    let config::Threads { grpc, http, data } = config.threads;
+    let data = match data.max(grpc).max(http) {
+        0 => Spawner::default_data_arbiters(),
+        configured => configured,
+    };
+    let spawner = Spawner::start(data)?;
+    let shared = Shared::new(config, metrics, spawner, fatal);
+    watchdog::start(shared.registry())?;
+    Ok(shared)
+}
+
+fn over(
+    shared: &Shared,
+    connector: Connector,
+    messenger: Messenger,
+    membership: Option<Membership>,
+    paths: &Paths,
+) -> (Gateway, Jobs) {
+    let advertised = connector.endpoint.advertised().host.to_string();
+    let traffic = Arc::clone(connector.endpoint.traffic());
+    shared.metrics().add(traffic);
+    let (submitter, jobs) = commands(shared, &connector, &messenger);
+    let management = management::start(shared, messenger.clone());
+    let fleet = fleet::start(shared, membership.clone(), &advertised);
+    let around = Around { connector, messenger, fleet: fleet.clone() };
+    let path = around.data_path(shared.clone(), submitter, jobs.clone());
+    let gateway = Gateway::new(path, management, fleet, paths.clone());
+    if let Some(membership) = membership {
+        gateway.joined(membership);
+    }
+    let shared = shared.clone();
+    paths.started_by(move |group| {
+        let shared = shared.for_group(group);
+        let (submitter, jobs) = commands(&shared, &around.connector, &around.messenger);
+        around.data_path(shared, submitter, jobs)
+    });
+    (gateway, jobs)
+}
+
+/// Starts what the commands of one partition group go through.
+fn commands(shared: &Shared, connector: &Connector, messenger: &Messenger) -> (Submitter, Jobs) {
+    let dispatchers = dispatcher::start(shared, connector);
+    let followers = dispatchers.clone();
+    shared.on_view(move |_| followers.iter().for_each(|follower| follower.send(ViewChanged)));
+    let submitter = Submitter::new(shared.clone(), dispatchers);
+    let jobs = Jobs::start(shared, submitter.clone(), messenger.clone());
+    (submitter, jobs)
+}
+
+/// What the actors of all partition groups use.
+struct Around {
+    connector: Connector,
+    messenger: Messenger,
+    fleet: FleetHandle,
+}
+
+impl Around {
+    fn data_path(&self, shared: Shared, submitter: Submitter, jobs: Jobs) -> DataPath {
+        let (messenger, fleet) = (self.messenger.clone(), self.fleet.clone());
+        let creations = idempotency::start(&shared, &submitter, messenger, fleet);
+        DataPath { shared, submitter, creations, jobs }
+    }
+}
+
+impl Shutdown {
+    #[cfg(test)]
+    pub(crate) fn topology(&self) -> &crate::runtime::mailbox::Mailbox<topology::Topology> {
+        &self.cluster.as_ref().expect("the gateway joined a cluster").topology
+    }
+
+    /// The job actors, for tests that act as brokers.
+    #[cfg(test)]
+    pub(crate) fn jobs(&self) -> &Jobs {
+        &self.jobs
+    }
+
+    /// Ends polls and job streams, those that come later, too, without an error: their clients ask again, and by
+    /// then another gateway. Everything else goes on.
+    pub fn retire(&self) {
+        self.jobs.retire();
+        self.paths.retire();
+    }
+
+    /// Stops: refuses new calls at once, waits up to `grace` for the commands in flight and for
+    /// job streams, which end in batches, leaves the cluster, ends all actors; what is still in flight is answered with
+    /// [`GatewayError::ShuttingDown`](beegate_error::GatewayError::ShuttingDown). Gives back how many
+    /// commands that were.
+    pub async fn stop(self, grace: Duration) -> usize {
+        let admission = self.shared.admission();
+        admission.stop();
+        self.retire();
+        let drained = async {
+            let streams = || self.jobs.open_streams() + self.paths.open_streams();
+            while admission.in_flight() > 0 || streams() > 0 {
+                tokio::time::sleep(DRAIN_POLL).await;
+            }
+        };
+        let _late = tokio::time::timeout(grace, drained).await;
+        let left = admission.in_flight();
+        if let Some(cluster) = &self.cluster {
+            cluster.membership.leave().await;
+        }
+        self.stop.cancel();
+        let spawner = self.shared.spawner().clone();
+        if !spawner.has_threads() {
+            spawner.stop();
+        } else if let Err(error) = tokio::task::spawn_blocking(move || spawner.stop()).await {
+            log::error!("event=actors_not_stopped cause=\"{error}\"");
+        }
+        left
+    }
+}

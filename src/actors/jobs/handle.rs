@@ -1,0 +1,121 @@
+//! The job half of the gateway: starts its actors, and brings them what clients and brokers send.
+
+use std::sync::Arc;
+
+use crate::jobs::caller::{DeliverySender, JobCaller};
+use crate::jobs::deliveries::Server;
+use crate::jobs::give_back::GiveBack;
+use crate::jobs::polling::{self, Activate, JobsAvailable};
+use crate::jobs::streams::{self, Open, Recreate};
+use crate::shared::{Retire, Shared};
+use crate::submitter::Submitter;
+use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
+use beegate_net::{Handlers, Message, Messenger, Responder};
+use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
+
+/// The job actors. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Jobs {
+    activation: polling::Shards,
+    streams: streams::Shards,
+    /// The partition group whose jobs they are.
+    group: Arc<str>,
+}
+
+impl Jobs {
+    /// Starts the job actors. They follow the cluster view on their own.
+    #[must_use]
+    pub fn start(shared: &Shared, submitter: Submitter, messenger: Messenger) -> Self {
+        let give_back = GiveBack::new(submitter.clone());
+        let activation = polling::Shards::start(shared, &submitter, &give_back);
+        let streams = streams::Shards::start(shared, &messenger, &give_back);
+        Self { activation, streams, group: Arc::clone(shared.group()) }
+    }
+
+    /// The actors that answer polls.
+    #[cfg(test)]
+    pub(crate) fn activation(&self) -> &polling::Shards {
+        &self.activation
+    }
+
+    /// The actors that keep streams.
+    #[cfg(test)]
+    pub(crate) fn streams(&self) -> &streams::Shards {
+        &self.streams
+    }
+
+    /// Takes what brokers send about jobs of the group. Those of the default one have both names for it.
+    pub fn register(&self, handlers: &mut Handlers) {
+        let of_group = |name: &str| format!("{}-{name}", self.group);
+        let (available, recreate) = (of_group(JOBS_AVAILABLE), of_group("stream-recreate"));
+        let (available, recreate) = match &*self.group == DEFAULT_GROUP {
+            true => (JOBS_AVAILABLE, vec!["stream-recreate", &recreate]),
+            false => (available.as_str(), vec![recreate.as_str()]),
+        };
+        let activation = self.activation.clone();
+        handlers.on(available, move |message: Message, responder: Responder| {
+            match decode_jobs_available(&message.payload) {
+                Ok(job_type) => {
+                    activation
+                        .of(&job_type)
+                        .send(JobsAvailable { job_type, sender: message.sender });
+                    responder.reply(bytes::Bytes::new());
+                }
+                Err(error) => responder.error(format!("unreadable event: {error}")),
+            }
+        });
+        let this = self.clone();
+        handlers.on(streams::PUSH, move |message: Message, responder: Responder| {
+            this.push(message, responder);
+        });
+        for subject in recreate {
+            let streams = self.streams.clone();
+            handlers.on(subject, move |message: Message, responder: Responder| {
+                streams.all().for_each(|one| one.send(Recreate { sender: message.sender.clone() }));
+                responder.reply(bytes::Bytes::new());
+            });
+        }
+    }
+
+    /// Takes a job that a broker pushes.
+    pub fn push(&self, message: Message, responder: Responder) {
+        self.streams.push(&message.payload, responder);
+    }
+
+    /// Clients with a job stream. A moment behind while streams are opened.
+    #[must_use]
+    pub fn open_streams(&self) -> usize {
+        self.streams.open()
+    }
+
+    /// Ends all polls at once and all streams in batches, and tells the brokers to forget these.
+    pub fn retire(&self) {
+        self.tell(Retire { for_good: true });
+    }
+
+    /// Ends the polls and streams that there are, all at once.
+    pub fn end(&self) {
+        self.tell(Retire { for_good: false });
+    }
+
+    fn tell(&self, retire: Retire) {
+        self.activation.all().for_each(|one| one.send(retire));
+        self.streams.all().for_each(|one| one.send(retire));
+    }
+
+    /// Begins a poll of a client on this data thread. It is over when the sender is dropped, given up when it is
+    /// closed.
+    pub(crate) fn activate(&self, poll: ActivateJobs, thread: usize, to: DeliverySender) -> Server {
+        let caller = JobCaller::new(to, polling::KIND);
+        let actor = self.activation.of(&poll.job_type);
+        actor.send(Activate { poll, thread, caller });
+        Server::Activation(actor.clone())
+    }
+
+    /// Opens a stream of pushed jobs. It is over when the sender is closed.
+    pub(crate) fn stream(&self, stream: StreamJobs, to: DeliverySender) -> Server {
+        let actor = self.streams.of(&stream.job_type);
+        actor.send(Open { stream, caller: JobCaller::new(to, streams::KIND) });
+        Server::Streams(actor.clone())
+    }
+}

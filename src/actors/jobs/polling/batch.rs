@@ -1,0 +1,51 @@
+//! The ActivateJobs command and its answer, between polls and brokers.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use bytes::Bytes;
+
+use crate::jobs::delivery::ActivatedJob;
+use beegate_error::GatewayError;
+use beegate_model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
+use beegate_wire::record::{JobBatchRecord, Record as _, with_properties};
+
+/// The jobs in a reply, and whether the broker left some out for size.
+pub(super) fn read(reply: &Reply) -> Result<(Vec<ActivatedJob>, bool), GatewayError> {
+    let batch = JobBatchRecord::from_bytes(&reply.value)
+        .map_err(|e| GatewayError::Internal(format!("unreadable job batch: {e}")))?;
+    let jobs = batch.job_keys.into_iter().zip(batch.jobs);
+    let jobs = jobs.map(|(key, record)| ActivatedJob { key: Key(key), record }).collect();
+    Ok((jobs, batch.truncated))
+}
+
+/// The record and the authorization of the command (command-api §2.7).
+pub(super) fn command(request: &ActivateJobs, max_jobs: i32) -> (Bytes, Authorization) {
+    let record = JobBatchRecord {
+        job_type: request.job_type.clone(),
+        worker: request.worker.clone(),
+        timeout: request.timeout_ms,
+        max_jobs_to_activate: max_jobs,
+        variables: request.fetch_variables.clone(),
+        tenant_ids: request.tenant_ids.clone(),
+        ..Default::default()
+    };
+    let record = with_properties(&record.to_bytes(), &request.newer).expect("a record");
+    (record, request.authorization.clone())
+}
+
+/// Equal for polls that may get each other's jobs.
+pub(super) fn terms(request: &ActivateJobs) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    let ActivateJobs { worker, timeout_ms, fetch_variables, authorization, newer, .. } = request;
+    (worker, timeout_ms, fetch_variables, authorization, newer).hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Whether a partition is overloaded rather than unreachable.
+pub(super) fn is_exhausted(error: &GatewayError) -> bool {
+    matches!(
+        error,
+        GatewayError::Broker { code: ErrorCode::ResourceExhausted, .. }
+            | GatewayError::Overloaded { .. }
+    )
+}

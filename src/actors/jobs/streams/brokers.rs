@@ -1,0 +1,206 @@
+//! What job streams ask of brokers.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use uuid::Uuid;
+
+use super::actor::{Ended, JobStreamActor, Peer, Readiness};
+use super::messages::{ADD, REMOVE, REMOVE_ALL, encoded};
+use beegate_model::{BrokerId, MemberId, Millis};
+use beegate_net::RequestError;
+use beegate_routing::job_streams::Effect;
+use beegate_routing::versions;
+use beegate_runtime::task;
+use beegate_wire::Address;
+use beegate_wire::address::InvalidAddress;
+use beegate_wire::record::{JobStreamMetadata, with_properties};
+use beegate_wire::sbe::Message as _;
+use beegate_wire::sbe::stream::{AddStreamRequest, AddStreamResponse, RemoveStreamRequest};
+
+/// How long a broker has to answer a request (cluster-protocol §8.1).
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a broker has to forget what an earlier gateway of our name left there. Brokers need not
+/// answer this message.
+const CLEAN_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How often brokers that may not know us yet are looked at, and when they are asked all the same: the
+/// others have told them of us by then.
+const LOOK: Millis = Millis(250);
+const INTRODUCED: Millis = Millis(2_000);
+
+impl JobStreamActor {
+    /// A broker appeared. Until it knows us it refuses what we ask of it, and says so in its log.
+    pub(super) fn meet(&mut self, broker: BrokerId) -> Vec<Effect> {
+        if self.knows_us(broker) {
+            return self.join(broker);
+        }
+        let now = self.now();
+        self.strangers.insert(broker, now + INTRODUCED);
+        self.next_look = now + LOOK;
+        Vec::new()
+    }
+
+    /// Whether the broker has talked with us: then it keeps us as a member.
+    fn knows_us(&self, broker: BrokerId) -> bool {
+        let (view, id) = (self.parts.shared.view(), broker.to_string());
+        let member = view.members.iter().find(|member| member.id.as_str() == id);
+        member.is_none_or(|member| member.last_seen > Millis(0))
+    }
+
+    /// Goes on with those that know us by now.
+    pub(super) fn join_introduced(&mut self, now: Millis) -> Vec<Effect> {
+        if self.strangers.is_empty() || now < self.next_look {
+            return Vec::new();
+        }
+        self.next_look = now + LOOK;
+        let waiting = self.strangers.iter();
+        let known = waiting.filter(|(broker, until)| **until <= now || self.knows_us(**broker));
+        let known: Vec<BrokerId> = known.map(|(broker, _)| *broker).collect();
+        let mut out = Vec::new();
+        for broker in known {
+            self.strangers.remove(&broker);
+            out.extend(self.join(broker));
+        }
+        out
+    }
+
+    fn join(&mut self, broker: BrokerId) -> Vec<Effect> {
+        let view = self.parts.shared.view();
+        let peer = view.broker(broker).map(|known| {
+            let address = known.internal_address.parse::<Address>()?;
+            Ok::<_, InvalidAddress>(Peer { address, release: known.release() })
+        });
+        let mut out = Vec::new();
+        match peer {
+            Some(Ok(peer)) => {
+                let member = MemberId::new(broker.to_string());
+                self.brokers.insert(member.clone(), peer);
+                // It may be a new process with the id of one we knew.
+                self.streams.broker_left(&member);
+                self.tell_followers(&member, None);
+                self.streams.broker_joined(member, &mut out);
+            }
+            Some(Err(error)) => {
+                log::warn!("event=broker_without_streams broker={broker} cause=\"{error}\"");
+            }
+            None => {}
+        }
+        out
+    }
+
+    pub(super) fn leave(&mut self, broker: BrokerId) {
+        let member = MemberId::new(broker.to_string());
+        self.strangers.remove(&broker);
+        self.brokers.remove(&member);
+        self.streams.broker_left(&member);
+        self.tell_followers(&member, None);
+    }
+
+    pub(super) fn tell_followers(&self, broker: &MemberId, ready: Option<&Peer>) {
+        for follower in &self.parts.followers {
+            follower.send(Readiness(broker.clone(), ready.cloned()));
+        }
+    }
+
+    /// Only the first actor has a broker forget old streams: that would take the others' along.
+    pub(super) fn follow(&mut self, Readiness(broker, ready): Readiness) -> Vec<Effect> {
+        let mut out = Vec::new();
+        self.brokers.remove(&broker);
+        self.streams.broker_left(&broker);
+        if let Some(peer) = ready {
+            self.brokers.insert(broker.clone(), peer);
+            self.streams.clean_broker_joined(&broker, &mut out);
+        }
+        out
+    }
+
+    pub(super) fn clean(&self, broker: MemberId) {
+        // Only a configured member id can be that of an earlier gateway; others are random.
+        if self.parts.shared.config().cluster.member_id.is_empty() {
+            return self.parts.mailbox.send(Ended::Cleaned(broker));
+        }
+        self.request(&broker.clone(), REMOVE_ALL, Bytes::new(), CLEAN_TIMEOUT, move |_| {
+            Ended::Cleaned(broker)
+        });
+    }
+
+    pub(super) fn add(&self, stream: Uuid, broker: MemberId) {
+        let Some(shape) = self.streams.shape(stream) else { return };
+        let metadata = JobStreamMetadata {
+            worker: shape.worker.clone(),
+            timeout: shape.timeout_ms,
+            variables: shape.fetch_variables.clone(),
+            tenant_ids: shape.tenant_ids.clone(),
+        };
+        let Some(peer) = self.brokers.get(&broker) else { return };
+        let metadata = match metadata.for_release(&shape.authorization, peer.release) {
+            Ok(metadata) => with_properties(&metadata, &shape.newer).expect("a record"),
+            Err(error) => return log::error!("event=stream_not_told cause=\"{error}\""),
+        };
+        let request = AddStreamRequest {
+            id: stream,
+            stream_type: Bytes::copy_from_slice(shape.job_type.as_bytes()),
+            metadata,
+        };
+        self.request(&broker.clone(), ADD, encoded(&request), REQUEST_TIMEOUT, move |result| {
+            let success = match &result {
+                Ok(reply) => reply.is_empty() || AddStreamResponse::decode(reply).is_ok(),
+                Err(_) => false,
+            };
+            if !success {
+                log::debug!("event=stream_not_added stream={stream} broker={broker}");
+            }
+            Ended::Added(stream, broker, success)
+        });
+    }
+
+    pub(super) fn remove(&self, stream: Uuid, broker: MemberId) {
+        let request = encoded(&RemoveStreamRequest { id: stream });
+        self.request(&broker.clone(), REMOVE, request, REQUEST_TIMEOUT, move |result| {
+            // An answer of any kind is final; silence is not (cluster-protocol §8.3).
+            let done = match result {
+                Ok(_) => true,
+                Err(error) => matches!(
+                    error,
+                    RequestError::Remote(_)
+                        | RequestError::Protocol
+                        | RequestError::NoHandler { .. }
+                        | RequestError::TooLarge(_)
+                ),
+            };
+            Ended::Removed(stream, broker, done)
+        });
+    }
+
+    /// Sends a request and mails its outcome. Runs on this actor's thread.
+    fn request(
+        &self,
+        broker: &MemberId,
+        subject: &'static str,
+        payload: Bytes,
+        timeout: Duration,
+        ended: impl FnOnce(Result<Bytes, RequestError>) -> Ended + 'static,
+    ) {
+        let Some(Peer { address, release }) = self.brokers.get(broker).cloned() else { return };
+        let subject = versions::subject(self.parts.shared.group(), subject, release);
+        let (messenger, mailbox) = (self.parts.messenger.clone(), self.parts.mailbox.clone());
+        self.parts.mailbox.cell().sent();
+        task::spawn_here(async move {
+            let result = messenger.request(&address, &subject, payload, timeout).await;
+            mailbox.send(ended(result));
+        });
+    }
+
+    pub(super) fn tell_all(&self, subject: &str, payload: &Bytes) {
+        let group = self.parts.shared.group();
+        for (broker, Peer { address, release }) in &self.brokers {
+            let subject = &versions::subject(group, subject, *release);
+            if let Err(error) = self.parts.messenger.send(address, subject, payload.clone()) {
+                log::debug!(
+                    "event=broker_not_told subject={subject} broker={broker} cause=\"{error}\""
+                );
+            }
+        }
+    }
+}

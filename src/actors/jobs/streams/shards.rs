@@ -1,0 +1,108 @@
+//! The job stream actors, one on each cluster thread.
+//!
+//! All streams of a job type meet in one actor, because their clients take turns. The first actor also follows the brokers, and tells the others when one is ready for
+//! their streams.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use bytes::Bytes;
+
+use super::actor::{JobStreamActor, JobStreamParts, KIND, Published};
+use super::delivery::Pushed;
+use super::ids::shard_of;
+use super::messages::failure;
+use super::status::Totals;
+use crate::jobs::give_back::GiveBack;
+use crate::runtime::cell::Observe;
+use crate::runtime::mailbox::Mailbox;
+use crate::runtime::policy::JOB_ACTIVATION;
+use crate::runtime::spawner::{by_name, of_thread};
+use crate::runtime::supervise;
+use crate::shared::Shared;
+use beegate_model::StreamErrorCode;
+use beegate_net::{Messenger, Responder};
+use beegate_wire::record::{JobPush, Record as _};
+use beegate_wire::sbe::Message as _;
+use beegate_wire::sbe::stream::PushStreamRequest;
+
+/// See the module. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Shards {
+    actors: Arc<[Mailbox<JobStreamActor>]>,
+    open: Arc<AtomicU64>,
+}
+
+impl Shards {
+    /// Starts them.
+    #[must_use]
+    pub fn start(shared: &Shared, messenger: &Messenger, give_back: &GiveBack) -> Self {
+        let places = shared.spawner().cluster();
+        let published: Vec<Published> = places.iter().map(|_| Arc::default()).collect();
+        let (open, waiting_bytes) = (Arc::default(), Arc::default());
+        let start = |shard: usize, followers, shown: Arc<dyn Observe>| {
+            let cell = shared.register(KIND, &of_thread(shard), shown);
+            let supervision = shared.supervision(JOB_ACTIVATION);
+            let (shared, messenger, give_back) =
+                (shared.clone(), messenger.clone(), give_back.apart());
+            let (observed, open) = (Arc::clone(&published[shard]), Arc::clone(&open));
+            let waiting_bytes = Arc::clone(&waiting_bytes);
+            supervise::start(&places[shard], cell, supervision, move |mailbox| {
+                let lives = Arc::default();
+                JobStreamActor::new(JobStreamParts {
+                    shard,
+                    followers,
+                    mailbox,
+                    shared,
+                    messenger,
+                    give_back,
+                    observed,
+                    lives,
+                    open,
+                    waiting_bytes,
+                })
+            })
+        };
+        let mut actors: Vec<_> =
+            (1..places.len()).map(|shard| start(shard, Vec::new(), Arc::new(()))).collect();
+        let first = start(0, actors.clone(), Arc::new(Totals(published.clone())));
+        actors.insert(0, first.clone());
+        shared.on_broker(move |event| first.send(event.clone()));
+        Self { actors: actors.into(), open }
+    }
+
+    /// The actor that has the streams of this job type.
+    #[must_use]
+    pub fn of(&self, job_type: &str) -> &Mailbox<JobStreamActor> {
+        by_name(&self.actors, job_type)
+    }
+
+    /// Reads a push, on the thread of its connection, and brings it to the actor that has its stream.
+    pub fn push(&self, payload: &Bytes, responder: Responder) {
+        let PushStreamRequest { id: stream, payload } = match PushStreamRequest::decode(payload) {
+            Ok(request) => request,
+            Err(error) => return responder.error(format!("unreadable push: {error}")),
+        };
+        match JobPush::from_bytes(&payload) {
+            Ok(job) => {
+                let shard = shard_of(stream) % self.actors.len();
+                self.actors[shard].send(Pushed { stream, job, bytes: payload.len(), responder });
+            }
+            Err(error) => {
+                let text = format!("unreadable job: {error}");
+                responder.reply(failure(StreamErrorCode::Malformed, text, 0));
+            }
+        }
+    }
+
+    /// Each of them.
+    pub fn all(&self) -> impl Iterator<Item = &Mailbox<JobStreamActor>> {
+        self.actors.iter()
+    }
+
+    /// Clients with a job stream.
+    #[must_use]
+    pub fn open(&self) -> usize {
+        self.open.load(Relaxed) as usize
+    }
+}

@@ -1,0 +1,30 @@
+//! A guard that counts itself in a shared counter while it is alive.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+/// One of something that is open, until it is dropped.
+#[derive(Debug)]
+pub struct Counted(Arc<AtomicU64>);
+
+impl Counted {
+    /// Counts in `count`.
+    #[must_use]
+    pub fn count(count: &Arc<AtomicU64>) -> Self {
+        count.fetch_add(1, Relaxed);
+        Self(Arc::clone(count))
+    }
+
+    /// The same, unless there are `limit` already.
+    #[must_use]
+    pub fn count_up_to(count: &Arc<AtomicU64>, limit: u64) -> Option<Self> {
+        count.fetch_update(Relaxed, Relaxed, |open| (open < limit).then_some(open + 1)).ok()?;
+        Some(Self(Arc::clone(count)))
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
+}

@@ -1,0 +1,29 @@
+//! The supervision policy of each kind of actor.
+
+use std::time::Duration;
+
+use super::supervise::{Backoff, Policy};
+
+/// Pause before an actor is restarted.
+const RESTART: Backoff = Backoff { first: Duration::from_millis(20), max: Duration::from_secs(1) };
+/// Pause before a connection is opened again.
+pub(crate) const RECONNECT: Backoff =
+    Backoff { first: Duration::from_millis(50), max: Duration::from_secs(5) };
+/// For actors of which there is one: without it the process is of no use.
+const ESSENTIAL: Policy =
+    Policy::Escalate { backoff: RESTART, failures: 5, within: Duration::from_secs(60) };
+
+/// Policy of the dispatcher.
+pub const DISPATCHER: Policy = ESSENTIAL;
+/// Policy of the topology.
+pub const TOPOLOGY: Policy = ESSENTIAL;
+/// Policy of job activation.
+pub const JOB_ACTIVATION: Policy = ESSENTIAL;
+/// Policy of idempotent creations.
+pub const IDEMPOTENCY: Policy = ESSENTIAL;
+/// Policy of management: commands do not need it.
+pub const MANAGEMENT: Policy = Policy::Always(RESTART);
+/// Policy of the fleet: commands do not need it.
+pub const FLEET: Policy = Policy::Always(RESTART);
+/// Policy of leader connections.
+pub const LEADER_CONNECTION: Policy = Policy::Always(RECONNECT);
