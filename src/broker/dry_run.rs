@@ -1,6 +1,6 @@
 //! What a deployment would answer, without a broker.
 
-use super::engine::{
+use beegate_engine::{
     CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response, Tenants,
 };
 use beegate_model::{CommandKind, Key, Millis, PartitionId};

@@ -3,7 +3,7 @@
 use std::io;
 
 use super::export::ExportError;
-use super::led::LeadError;
+use super::partition::LeadError;
 use beegate_config as config;
 use beegate_tls::TlsError;
 use beegate_wire::address::Address;

@@ -2,7 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::engine::Response;
+use beegate_engine::Response;
 use beegate_model::{ErrorCode, PartitionId, RecordType, RejectionType};
 use beegate_net as net;
 use beegate_wire::sbe::{ErrorResponse, ExecuteCommandResponse, Message};

@@ -2,23 +2,26 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 
 use rand::RngExt as _;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::command_api::CommandApi;
+use super::cluster::{Node, configuration, member, siblings};
+use super::commands::management::{Kind, Management};
+use super::commands::{CommandApi, Context, batches};
 use super::error::BrokerError;
-use super::export::Exporters;
-use super::exporting::ExportingMode;
-use super::hub::Hub;
-use super::leadership::Leadership;
-use super::led::{LeadError, Processor};
+use super::export::{Exporters, ExportingMode, Subscribers};
+use super::jobs::Jobs;
 use super::limits::Limits;
-use super::management::{Kind, Management};
-use super::partition::{Engines, PartitionTask};
+use super::outputs::{ClusterOutput, Sinks};
+use super::partition::{
+    Engines, Environment, Inbox, LeadError, Leadership, Partition, PartitionTask, Partitions,
+    Processor,
+};
 use super::search::{Retention, Search};
-use super::{batches, configuration, member, siblings};
+use super::time::Time;
 use beegate_config as config;
 use beegate_gossip::Event;
 use beegate_model::{MemberId, PartitionId};
@@ -87,10 +90,59 @@ impl Sockets {
     }
 }
 
+/// The components of a broker that its handle exposes.
+#[derive(Clone, Debug)]
+pub struct Components {
+    /// The node, the search database and the clock.
+    pub context: Arc<Context>,
+    /// Job delivery.
+    pub jobs: Arc<Jobs>,
+    /// The consumers of records.
+    pub sinks: Arc<Sinks>,
+    /// The mode of the exporters.
+    pub exporting: Arc<ExportingMode>,
+}
+
+impl Components {
+    fn start(node: Node, config: &config::Broker, limits: &Limits) -> Result<Self, BrokerError> {
+        let jobs = Jobs::new(
+            node.partitions.clone(),
+            node.membership.clone(),
+            node.messenger.clone(),
+            limits,
+        );
+        let search = search(config)?;
+        let exporting = Arc::new(ExportingMode::default());
+        let data = (!config.data.is_empty()).then(|| Path::new(&config.data));
+        let exporters = Exporters::start(&config.export_to, data, &exporting)?;
+        let sinks =
+            Sinks { exporters, subscribers: Subscribers::default(), search: search.clone() };
+        let context = Context { node: Arc::new(node), search, time: Time::system() };
+        Ok(Self {
+            context: Arc::new(context),
+            jobs: Arc::new(jobs),
+            sinks: Arc::new(sinks),
+            exporting,
+        })
+    }
+
+    fn environment<P>(&self, engines: Engines<P>, limits: Limits) -> Environment<P> {
+        let node = Arc::clone(&self.context.node);
+        Environment {
+            engines,
+            limits,
+            clock: self.context.time.clone(),
+            leadership: node.leadership.clone(),
+            output: Box::new(ClusterOutput { node, jobs: Arc::clone(&self.jobs) }),
+            sink: self.sinks.clone(),
+        }
+    }
+}
+
 /// A broker that is complete but does not run yet.
 pub struct Server<P> {
     sockets: Sockets,
-    hub: Arc<Hub>,
+    components: Components,
     tasks: Vec<PartitionTask<P>>,
     candidate: Candidate,
     membership: MembershipOptions,
@@ -124,39 +176,38 @@ impl<P: Processor> Server<P> {
         let internal_endpoint = endpoint(&sockets.internal_address);
         let messenger = Messenger::new(internal_endpoint, MessengerOptions::default());
         let candidate = Candidate::new();
-        let leadership = Leadership::new(config);
-        let node = leadership.node();
-        let hub = Arc::new(Hub::new(
-            leadership,
-            sockets.command_address.clone(),
-            candidate.membership(),
+        let (partitions, inboxes): (_, Vec<Inbox>) =
+            (1..=config.partitions).map(|id| Partition::new(PartitionId(id), limits)).unzip();
+        let node = Node {
+            leadership: Leadership::new(config),
+            partitions: Partitions::new(partitions),
+            command_address: sockets.command_address.clone(),
+            membership: candidate.membership(),
             messenger,
-            &limits,
-            search(config)?,
-            exporters(config)?,
-        ));
-        let partition =
-            |id| PartitionTask::new(PartitionId(id), Arc::clone(engines), limits, Arc::clone(&hub));
-        let both = match config.data.is_empty() {
-            true => (1..=config.partitions).map(partition).collect::<Result<Vec<_>, _>>()?,
-            // Each has to read what it kept.
-            false => at_once(1..=config.partitions, partition)?,
+            last_change: AtomicI64::default(),
         };
-        let (partitions, tasks) = both.into_iter().unzip();
-        hub.set_partitions(partitions);
+        let components = Components::start(node, config, &limits)?;
+        let environment = Arc::new(components.environment(Arc::clone(engines), limits));
+        let task = |inbox| PartitionTask::new(inbox, Arc::clone(&environment));
+        let tasks = match config.data.is_empty() {
+            true => inboxes.into_iter().map(task).collect::<Result<Vec<_>, _>>()?,
+            // Each partition has to replay its log.
+            false => map_in_parallel(inboxes, task)?,
+        };
+        let node = &components.context.node;
         let announcement =
-            hub.announcement().map_err(|_| BrokerError::Partitions(config.partitions))?;
+            node.announcement().map_err(|_| BrokerError::Partitions(config.partitions))?;
         let mut internal_handlers = Handlers::new();
         candidate.register(&mut internal_handlers);
-        configuration::register(&mut internal_handlers, &hub);
-        siblings::register(&mut internal_handlers, &hub);
-        register_streams(&mut internal_handlers, &hub);
+        configuration::register(&mut internal_handlers, node);
+        siblings::register(&mut internal_handlers, node, Arc::clone(&components.jobs));
+        register_streams(&mut internal_handlers, &components.jobs);
         Ok(Self {
             command_endpoint: endpoint(&sockets.command_address),
-            command_handlers: command_handlers(&hub, limits),
+            command_handlers: command_handlers(&components, limits),
             internal_handlers,
             membership: MembershipOptions {
-                id: MemberId::new(node.to_string()),
+                id: MemberId::new(node.leadership.node().to_string()),
                 version: Version::new(8, 6, 0),
                 properties: Properties::from([(PROPERTY.to_owned(), announcement)]),
                 config: swim_config(&cluster.membership, limits.members),
@@ -164,7 +215,7 @@ impl<P: Processor> Server<P> {
                 seed: random::rng().random(),
             },
             sockets,
-            hub,
+            components,
             tasks,
             candidate,
             serving: ServeOptions {
@@ -177,22 +228,23 @@ impl<P: Processor> Server<P> {
 
     /// What its parts share.
     #[must_use]
-    pub fn hub(&self) -> &Arc<Hub> {
-        &self.hub
+    pub fn components(&self) -> &Components {
+        &self.components
     }
 
     /// Runs until `stop`.
     pub async fn run(self, stop: CancellationToken) {
-        // Before anything is executed.
-        self.hub.tell_engines().await;
+        let Components { context, jobs, .. } = self.components;
+        // Engines need the cluster variables and listeners before they execute anything.
+        context.publish_cluster_wide().await;
         for task in self.tasks {
             task::spawn(task.run());
         }
         let (events, reactions) = mpsc::channel::<Event>(EVENTS_MAX);
-        task::spawn(member::follow(Arc::clone(&self.hub), reactions));
-        let batches = batches::run(Arc::clone(&self.hub));
+        task::spawn(member::follow(Arc::clone(&context.node), jobs, reactions));
+        let batches = batches::run(Arc::clone(&context));
         task::spawn(stop.clone().run_until_cancelled_owned(batches));
-        let messenger = self.hub.messenger().clone();
+        let messenger = context.node.messenger.clone();
         let internal_endpoint = messenger.endpoint().clone();
         task::spawn(self.candidate.run(self.membership, messenger, self.sockets.udp, events));
         let command = self.sockets.command.serve(
@@ -211,13 +263,6 @@ impl<P: Processor> Server<P> {
     }
 }
 
-fn exporters(config: &config::Broker) -> Result<(Arc<ExportingMode>, Exporters), BrokerError> {
-    let mode = Arc::new(ExportingMode::default());
-    let data = (!config.data.is_empty()).then(|| Path::new(&config.data));
-    let exporters = Exporters::start(&config.export_to, data, &mode)?;
-    Ok((mode, exporters))
-}
-
 /// What can be searched, where one broker has everything.
 fn search(config: &config::Broker) -> Result<Option<Arc<Search>>, BrokerError> {
     if !config.is_searched() {
@@ -230,59 +275,56 @@ fn search(config: &config::Broker) -> Result<Option<Arc<Search>>, BrokerError> {
     Ok(Some(Arc::new(Search::open(path.as_deref(), retention).map_err(LeadError::from)?)))
 }
 
-fn command_handlers(hub: &Arc<Hub>, limits: Limits) -> Handlers {
+fn command_handlers(components: &Components, limits: Limits) -> Handlers {
+    let Components { context, exporting, .. } = components;
     let mut handlers = Handlers::new();
-    for (partition, group) in hub.partitions().iter().flat_map(|it| GROUPS.map(|group| (it, group)))
+    for (partition, group) in
+        context.node.partitions.iter().flat_map(|it| GROUPS.map(|group| (it, group)))
     {
         let id = partition.id();
-        let command = CommandApi { partition: partition.clone(), limits, hub: Arc::clone(hub) };
+        let command =
+            CommandApi { partition: partition.clone(), limits, context: Arc::clone(context) };
         handlers.on(&format!("{group}command-api-{id}"), command);
         for (name, kind) in
             [("query", Kind::Query), ("admin", Kind::Admin), ("backup", Kind::Backup)]
         {
-            let management =
-                Management { kind, partition: partition.clone(), hub: Arc::clone(hub) };
+            let management = Management {
+                kind,
+                partition: partition.clone(),
+                node: Arc::clone(&context.node),
+                exporting: Arc::clone(exporting),
+            };
             handlers.on(&format!("{group}{name}-api-{id}"), management);
         }
     }
     handlers
 }
 
-fn register_streams(handlers: &mut Handlers, hub: &Arc<Hub>) {
+fn register_streams(handlers: &mut Handlers, jobs: &Arc<Jobs>) {
+    type Method = fn(&Jobs, &Message, Responder);
+    let methods: [(&str, Method); 3] =
+        [("add", Jobs::add), ("remove", Jobs::remove), ("remove-all", Jobs::remove_all)];
     for group in GROUPS {
-        let shared = Arc::clone(hub);
-        handlers.on(
-            &format!("{group}stream-add"),
-            move |message: Message, responder: Responder| {
-                shared.streams_changed(shared.jobs().add(&message, responder));
-            },
-        );
-        let shared = Arc::clone(hub);
-        handlers.on(
-            &format!("{group}stream-remove"),
-            move |message: Message, responder: Responder| {
-                shared.streams_changed(shared.jobs().remove(&message, responder));
-            },
-        );
-        let shared = Arc::clone(hub);
-        handlers.on(
-            &format!("{group}stream-remove-all"),
-            move |message: Message, responder: Responder| {
-                shared.streams_changed(shared.jobs().remove_all(&message, responder));
-            },
-        );
+        for (name, method) in methods {
+            let jobs = Arc::clone(jobs);
+            let handler = move |message: Message, responder| method(&jobs, &message, responder);
+            handlers.on(&format!("{group}stream-{name}"), handler);
+        }
     }
 }
 
-/// Does this with each number, on a thread of its own.
-fn at_once<T: Send, E: Send>(
-    numbers: impl Iterator<Item = u16>,
-    work: impl Fn(u16) -> Result<T, E> + Sync,
+/// Maps each item on a thread of its own.
+fn map_in_parallel<I: Send, T: Send, E: Send>(
+    items: Vec<I>,
+    work: impl Fn(I) -> Result<T, E> + Sync,
 ) -> Result<Vec<T>, E> {
     std::thread::scope(|scope| {
         let work = &work;
-        let threads: Vec<_> = numbers.map(|number| scope.spawn(move || work(number))).collect();
-        let done = threads.into_iter().map(|thread| thread.join());
-        done.map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+        let threads: Vec<_> =
+            items.into_iter().map(|item| scope.spawn(move || work(item))).collect();
+        let joined = threads.into_iter().map(|thread| thread.join());
+        joined
+            .map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
     })
 }

@@ -51,7 +51,7 @@ pub use cluster_variables::ClusterVariables;
 pub use cluster_wide::{ClusterWide, TaskListener};
 pub use event::{Event, Moment};
 pub use export::{Awaited, Change, JobStep, Place, Record};
-pub use journal::{JournalError, Restoration, write as write_history};
+pub use journal::{CodecError, Restoration, write as write_history};
 pub use remote::{PartitionMessage, RemoteCommand, partition_of_correlation_key};
 pub use state::{
     Definition, Entries, Incident, Job, JobState, ListenerEvent, MessageWait, Name, Resource,

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::engine::{
+use crate::version::VERSION;
+use beegate_engine::{
     Change, Incident, Job, JobStep, Name, Place, Record, Resource, Subscription, UserTask,
 };
-use crate::member::VERSION;
 use beegate_model::{Key, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{DecisionEvaluationRecord, Document, EvaluatedDecision};

@@ -6,9 +6,11 @@
 
 mod file;
 mod json;
+mod mode;
 mod opensearch;
 mod progress;
 mod server;
+mod subscribers;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -19,12 +21,12 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 
-use super::engine::Record;
-use super::management::ExportingMode;
+use beegate_engine::Record;
 use beegate_model::PartitionId;
 use beegate_runtime::clock::Clock;
-pub use json::records;
+pub use mode::ExportingMode;
 use progress::Progress;
+pub use subscribers::Subscribers;
 use target::Target;
 use worker::{Shared, Told, Worker};
 
@@ -93,7 +95,7 @@ impl Exporters {
     }
 
     /// Takes what happened at a partition.
-    pub fn happened(&self, partition: PartitionId, records: &[Record]) {
+    pub fn publish(&self, partition: PartitionId, records: &[Record]) {
         for exporter in &self.0 {
             exporter.shared.waiting.fetch_add(records.len(), Ordering::Relaxed);
             let queue = exporter.queue.lock().unwrap_or_else(PoisonError::into_inner);

@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::json;
-use crate::engine::Record;
 use crate::time::since_2024;
+use beegate_engine::Record;
 use beegate_model::{Millis, PartitionId};
 
 /// Raise it when older releases cannot read what is written, and read the older one, too. The first one had no
@@ -107,7 +107,7 @@ impl Progress {
         let file = path(folder, number);
         let draft = file.with_extension("draft");
         let (to, partitions) = (name.to_owned(), self.partitions.clone());
-        let kept = Kept { format: FORMAT, to, first: self.first, partitions };
+        let kept = ProgressFile { format: FORMAT, to, first: self.first, partitions };
         fs::write(&draft, serde_json::to_vec(&kept)?).and_then(|()| fs::rename(&draft, file))
     }
 }
@@ -131,7 +131,7 @@ fn path(folder: &Path, number: usize) -> PathBuf {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Kept {
+struct ProgressFile {
     format: u32,
     to: String,
     /// What is told again has the same numbers as before.
@@ -140,11 +140,16 @@ struct Kept {
     partitions: BTreeMap<u16, Partition>,
 }
 
-fn read(bytes: &[u8]) -> Result<Kept, String> {
+fn read(bytes: &[u8]) -> Result<ProgressFile, String> {
     if let Ok((to, positions)) = serde_json::from_slice(bytes) {
-        return Ok(Kept { format: 1, to, first: 0, partitions: of_first_format(positions) });
+        return Ok(ProgressFile {
+            format: 1,
+            to,
+            first: 0,
+            partitions: of_first_format(positions),
+        });
     }
-    let kept: Kept = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    let kept: ProgressFile = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     let format = kept.format;
     if format != FORMAT {
         return Err(format!("format {format} is of a later release; this one reads {FORMAT}"));

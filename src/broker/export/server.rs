@@ -16,7 +16,7 @@ use super::progress::Exported;
 use beegate_tls as tls;
 
 /// How long a server may take for a request.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Most records of one request.
 const BATCH: usize = 1000;
 /// Bytes of a request after which no further record is added.
@@ -103,7 +103,7 @@ impl Server {
             let body = Limited::new(answer.into_body(), ANSWER_BYTES).collect().await;
             Ok::<_, String>((status, body.map_err(|error| error.to_string())?.to_bytes()))
         };
-        let answer = self.runtime.block_on(async { tokio::time::timeout(PATIENCE, answer).await });
+        let answer = self.runtime.block_on(async { tokio::time::timeout(TIMEOUT, answer).await });
         let (status, body) = answer.map_err(|_| "no answer in time".to_owned())??;
         if status.is_success() { Ok(body) } else { Err(told(status, &body)) }
     }

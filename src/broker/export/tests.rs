@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::opensearch;
 use super::progress::{Exported, Progress};
 use super::target::Target;
-use crate::engine::{Change, Record};
+use beegate_engine::{Change, Record};
 use beegate_model::{Key, Millis, PartitionId};
 
 const NOW: Millis = Millis(1_800_000_000_000);

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use super::mode::ExportingMode;
 use super::progress::{Exported, Progress};
 use super::target::Target;
-use crate::engine::Record;
-use crate::management::ExportingMode;
+use beegate_engine::Record;
 use beegate_model::PartitionId;
 
 /// Time before something is tried again.

@@ -1,229 +1,34 @@
-//! One partition: its engine, the queue before it and the requests it has not answered.
+//! A partition: its engine, its input queue, its pending requests and its log.
 //!
 //! ```text
-//! command API ─┐
-//! other engines ├─▶ queue ─▶ [ engine ] ─▶ answers, messages to partitions, jobs
-//! job pushes ──┘      ▲─ next_due timer
+//! command API ──┐
+//! other engines ├─▶ queue ─▶ [ engine ] ─▶ log ─▶ responses, PartitionOutput, RecordSink
+//! job pushes ───┘      ▲─ next_due timer
 //! ```
 //!
-//! Invariants: the engine sees one input at a time; every command gets exactly one answer; a panic
-//! of the engine ends this partition only: it answers INTERNAL_ERROR from then on, because a state
-//! that a panic left half changed must not be built upon. A partition that another broker leads has no
-//! engine here, and answers PARTITION_LEADER_MISMATCH. Where a journal is kept, what the engine puts out
-//! goes out once that has what the engine did.
+//! Invariants:
+//!
+//! - The engine processes one input at a time, and every command gets exactly one response.
+//! - An engine panic fails this partition only. It responds with INTERNAL_ERROR from then on,
+//!   because the panic may have left the state half updated.
+//! - A partition that another broker leads has no engine here, and responds with
+//!   PARTITION_LEADER_MISMATCH.
+//! - With a data directory, outputs are released only after their events are in the log.
 
+mod handle;
+mod leader;
+mod leadership;
+mod log;
+mod output;
+mod processor;
+mod set;
+pub mod store;
 mod task;
 
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-
-use tokio::sync::{Barrier, mpsc};
-
-use super::engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
-use super::limits::Limits;
-use super::reply;
-use beegate_model::intent::{deployment, job, process_instance};
-use beegate_model::{BrokerId, ErrorCode, Key, PartitionId, ValueType};
-use beegate_net::Responder;
-
-pub use task::PartitionTask;
-
-/// Makes the engine of a partition, without any history.
-pub type Engines<P> = Arc<dyn Fn(PartitionId) -> P + Send + Sync>;
-
-/// A command as it came in, before it has a number.
-#[derive(Debug)]
-pub struct Submission {
-    /// The command; its `request` is set by the partition.
-    pub input: CommandInput,
-    /// Where the answer goes.
-    pub responder: Responder,
-}
-
-#[derive(Debug)]
-enum Request {
-    Command(Box<Submission>),
-    Remote { from: PartitionId, message: PartitionMessage },
-    PushFailed(Key),
-    Streams(Vec<JobStream>),
-    ClusterWide(Arc<ClusterWide>),
-    Lead(Vec<JobStream>),
-    HandOver(BrokerId),
-    Wake,
-    Purge(Arc<Barrier>),
-}
-
-/// How the rest of the broker talks to a partition. Cheap to clone.
-#[derive(Clone, Debug)]
-pub struct Partition {
-    id: PartitionId,
-    limits: Limits,
-    work: mpsc::UnboundedSender<Request>,
-    shared: Arc<Shared>,
-}
-
-#[derive(Debug, Default)]
-struct Shared {
-    /// Commands that may wait for the engine.
-    command_limit: AtomicUsize,
-    queued_commands: AtomicUsize,
-    queued_bytes: AtomicUsize,
-    queued_messages: AtomicUsize,
-    dead: AtomicBool,
-    /// The term in which this broker leads it; 0 when it does not.
-    term: AtomicI64,
-    stats: Mutex<PartitionStats>,
-}
-
-/// What is known of a partition from outside.
-#[derive(Clone, Debug, Default, serde::Serialize)]
-pub struct PartitionStats {
-    /// Commands taken since the start.
-    pub commands: u64,
-    /// Commands refused because of a limit, or because the journal cannot be written.
-    pub refused: u64,
-    /// Requests whose answer waits for something to happen.
-    pub held_requests: usize,
-    /// Why the engine ended, if it did.
-    pub failure: Option<String>,
-    /// The engine's own counts, at most 100 ms old.
-    pub engine: EngineStats,
-}
-
-impl Partition {
-    /// Its number.
-    #[must_use]
-    pub const fn id(&self) -> PartitionId {
-        self.id
-    }
-
-    /// Whether its engine works.
-    #[must_use]
-    pub fn is_healthy(&self) -> bool {
-        !self.shared.dead.load(Ordering::Relaxed)
-    }
-
-    /// The term in which this broker leads it, if it does.
-    #[must_use]
-    pub fn term(&self) -> Option<i64> {
-        Some(self.shared.term.load(Ordering::Relaxed)).filter(|term| *term > 0)
-    }
-
-    /// Commands that wait for the engine.
-    #[must_use]
-    pub fn queued_commands(&self) -> usize {
-        self.shared.queued_commands.load(Ordering::Relaxed)
-    }
-
-    /// How many commands may wait for the engine.
-    #[must_use]
-    pub fn command_limit(&self) -> usize {
-        self.shared.command_limit.load(Ordering::Relaxed)
-    }
-
-    /// Sets [`Partition::command_limit`], or the one it began with.
-    pub fn limit_commands(&self, most: Option<usize>) {
-        let most = most.unwrap_or(self.limits.queued_commands);
-        self.shared.command_limit.store(most, Ordering::Relaxed);
-    }
-
-    /// Its counts.
-    #[must_use]
-    pub fn stats(&self) -> PartitionStats {
-        self.shared.stats().clone()
-    }
-
-    /// Queues a command, or answers it at once when a limit is reached.
-    pub fn submit(&self, submission: Submission) {
-        let bytes = submission.input.value.len();
-        let commands = self.shared.queued_commands.load(Ordering::Relaxed);
-        let queued = self.shared.queued_bytes.load(Ordering::Relaxed);
-        let limit = if queued.saturating_add(bytes) > self.limits.queued_bytes {
-            "write"
-        } else if commands >= self.command_limit() && !finishes_work(&submission.input) {
-            "request"
-        } else {
-            self.shared.queued_commands.fetch_add(1, Ordering::Relaxed);
-            self.shared.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-            self.send(Request::Command(Box::new(submission)));
-            return;
-        };
-        self.shared.stats().refused += 1;
-        submission.responder.reply(exhausted(self.id, limit));
-    }
-
-    /// Queues a message of another partition; drops it when too many wait.
-    pub fn deliver(&self, from: PartitionId, message: PartitionMessage) {
-        if self.shared.queued_messages.load(Ordering::Relaxed) >= self.limits.queued_messages {
-            log::warn!("event=partition_message_dropped partition={} from={from}", self.id);
-            return;
-        }
-        self.shared.queued_messages.fetch_add(1, Ordering::Relaxed);
-        self.send(Request::Remote { from, message });
-    }
-
-    /// Nobody took the pushed job.
-    pub fn push_failed(&self, key: Key) {
-        self.send(Request::PushFailed(key));
-    }
-
-    /// The job streams are these now.
-    pub fn streams_changed(&self, streams: Vec<JobStream>) {
-        self.send(Request::Streams(streams));
-    }
-
-    /// This holds for all processes now.
-    pub fn cluster_wide_changed(&self, all: Arc<ClusterWide>) {
-        self.send(Request::ClusterWide(all));
-    }
-
-    /// This broker leads it from now on, with these job streams.
-    pub fn lead(&self, streams: Vec<JobStream>) {
-        self.send(Request::Lead(streams));
-    }
-
-    /// Another broker leads it from now on, with all that it knows.
-    pub fn hand_over(&self, to: BrokerId) {
-        self.send(Request::HandOver(to));
-    }
-
-    /// Looks at what is due.
-    pub fn wake(&self) {
-        self.send(Request::Wake);
-    }
-
-    /// Forgets everything: once all wait at the barrier, and before all do so again.
-    pub fn purge(&self, barrier: Arc<Barrier>) {
-        self.send(Request::Purge(barrier));
-    }
-
-    fn send(&self, work: Request) {
-        if self.work.send(work).is_err() {
-            log::debug!("event=partition_stopped partition={}", self.id);
-        }
-    }
-}
-
-impl Shared {
-    fn stats(&self) -> std::sync::MutexGuard<'_, PartitionStats> {
-        self.stats.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Commands that lighten the load pass the request limit (command-api §5.2).
-fn finishes_work(input: &CommandInput) -> bool {
-    matches!(
-        (input.value_type, input.intent),
-        (ValueType::Job, job::COMPLETE | job::FAIL)
-            | (ValueType::ProcessInstance, process_instance::CANCEL)
-            | (ValueType::Deployment, deployment::CREATE)
-    )
-}
-
-fn exhausted(partition: PartitionId, limit: &str) -> bytes::Bytes {
-    let text = format!(
-        "Failed to write client request to partition '{partition}', because the {limit} limit is \
-         exhausted."
-    );
-    reply::error(ErrorCode::ResourceExhausted, text)
-}
+pub use handle::{Inbox, Partition, Submission};
+pub use leader::LeadError;
+pub use leadership::{Leader, Leadership};
+pub use output::{PartitionOutput, RecordSink};
+pub use processor::{Engines, Processor};
+pub use set::Partitions;
+pub use task::{Environment, PartitionTask};

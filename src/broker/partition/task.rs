@@ -9,17 +9,19 @@ use std::time::Duration;
 use tokio::sync::{Barrier, mpsc};
 use tokio::time::{Instant, sleep_until};
 
-use super::{Engines, Partition, Request, Shared, Submission, exhausted, finishes_work};
-use crate::engine::{Input, JobStream, Output, Record, RequestId, Response};
-use crate::hub::Hub;
-use crate::journal::{Batch, Journal};
-use crate::led::{LeadError, Led, Processor};
+use super::handle::{Inbox, Request, Shared, Submission, exhausted, finishes_work};
+use super::leader::{LeadError, LeaderState};
+use super::leadership::Leadership;
+use super::log::{Batch, LogWriter};
+use super::output::{PartitionOutput, RecordSink};
+use super::processor::{Engines, Processor};
+use beegate_engine::{Input, JobStream, Output, Record, RequestId, Response};
+
 use crate::limits::Limits;
+use crate::reply;
 use crate::time::Time;
-use crate::{reply, siblings};
 use beegate_model::{BrokerId, ErrorCode, Millis, PartitionId};
 use beegate_net::Responder;
-use beegate_runtime::task;
 
 /// Inputs handled before other tasks get a turn.
 const BATCH: usize = 128;
@@ -28,32 +30,45 @@ const TICK_PAUSE: Duration = Duration::from_millis(5);
 /// Least time between two publications of the engine's counts.
 const STATS_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The dependencies that all partition tasks of a broker share.
+pub struct Environment<P> {
+    /// Creates engines.
+    pub engines: Engines<P>,
+    /// The broker's limits.
+    pub limits: Limits,
+    /// The broker's clock.
+    pub clock: Time,
+    /// Determines each partition's leader and log file.
+    pub leadership: Leadership,
+    /// Receives messages and notifications.
+    pub output: Box<dyn PartitionOutput>,
+    /// Receives records.
+    pub sink: Arc<dyn RecordSink>,
+}
+
 /// Runs the engine of one partition.
 pub struct PartitionTask<P> {
     id: PartitionId,
-    limits: Limits,
-    clock: Time,
+    env: Arc<Environment<P>>,
     queue: mpsc::UnboundedReceiver<Request>,
     /// None once it panicked, and while another broker leads.
-    led: Option<Led<P>>,
-    engines: Engines<P>,
+    leader: Option<LeaderState<P>>,
     requests: BTreeMap<u64, Responder>,
     /// Lower numbers are of earlier processes, whose clients were told that it ended.
     first_request: u64,
     next_request: u64,
-    hub: Arc<Hub>,
     shared: Arc<Shared>,
     outputs: Vec<Output>,
     written: mpsc::UnboundedSender<()>,
     writes: mpsc::UnboundedReceiver<()>,
     /// What waits for each batch on its way to the journal, oldest first.
-    unwritten: VecDeque<Waiting>,
+    unwritten: VecDeque<PendingOutput>,
     purge: Option<Arc<Barrier>>,
 }
 
 /// What a batch brought about.
 #[derive(Debug, Default)]
-struct Waiting {
+struct PendingOutput {
     records: Vec<Record>,
     outputs: Vec<Output>,
 }
@@ -63,40 +78,27 @@ impl<P: Processor> PartitionTask<P> {
     ///
     /// # Errors
     /// This broker leads it, but cannot read what it did so far.
-    pub fn new(
-        id: PartitionId,
-        engines: Engines<P>,
-        limits: Limits,
-        hub: Arc<Hub>,
-    ) -> Result<(Partition, Self), LeadError> {
-        let (work, queue) = mpsc::unbounded_channel();
-        let shared = Arc::new(Shared::default());
-        shared.command_limit.store(limits.queued_commands, Ordering::Relaxed);
-        let partition = Partition { id, limits, work, shared: Arc::clone(&shared) };
+    pub fn new(inbox: Inbox, env: Arc<Environment<P>>) -> Result<Self, LeadError> {
+        let Inbox { id, queue, shared } = inbox;
         let (written, writes) = mpsc::unbounded_channel();
-        let clock = hub.time().clone();
-        let mut led = Led::take(id, engines(id), hub.leadership(), clock.now())?;
-        if let Some(Led { processor, .. }) = &mut led {
-            let again = processor.records();
-            let all = (!hub.is_known(id)).then(|| {
+        let clock = &env.clock;
+        let mut leader = LeaderState::open(id, (env.engines)(id), &env.leadership, clock.now())?;
+        if let Some(LeaderState { processor, .. }) = &mut leader {
+            env.sink.replay(id, processor.records(), &mut || {
                 processor.record_all(clock.now());
                 processor.records()
             });
-            hub.restored(id, again, all);
         }
         let first_request = first_request(clock.now());
-        shared.term.store(led.as_ref().map_or(0, |led| led.term), Ordering::Relaxed);
+        shared.term.store(leader.as_ref().map_or(0, |leader| leader.term), Ordering::Relaxed);
         let task = Self {
             id,
-            limits,
-            clock,
+            env,
             queue,
             first_request,
             next_request: first_request,
-            led,
-            engines,
+            leader,
             requests: BTreeMap::new(),
-            hub,
             shared,
             outputs: Vec::new(),
             written,
@@ -106,20 +108,20 @@ impl<P: Processor> PartitionTask<P> {
         };
         // What it was led with is there before the first input.
         task.publish_stats();
-        Ok((partition, task))
+        Ok(task)
     }
 
-    /// Runs until every [`Partition`] handle is gone.
+    /// Runs until every handle is gone.
     pub async fn run(mut self) {
         let mut batch = Vec::with_capacity(BATCH);
         let mut stats_due: Option<Instant> = None;
         let mut pause = Duration::ZERO;
         loop {
-            while self.hub.is_behind() {
+            while self.env.sink.is_behind() {
                 tokio::time::sleep(TICK_PAUSE).await;
             }
             let due = self.due();
-            let wake = due.map(|due| Instant::now() + self.clock.until(due).max(pause));
+            let wake = due.map(|due| Instant::now() + self.env.clock.until(due).max(pause));
             tokio::select! {
                 biased;
                 count = self.queue.recv_many(&mut batch, BATCH) => {
@@ -131,7 +133,7 @@ impl<P: Processor> PartitionTask<P> {
                 () = sleep(wake) => {}
                 () = sleep(stats_due) => {}
             }
-            let ticks = self.due().is_some_and(|due| due <= self.clock.now());
+            let ticks = self.due().is_some_and(|due| due <= self.env.clock.now());
             if ticks || !batch.is_empty() {
                 stats_due.get_or_insert_with(|| Instant::now() + STATS_INTERVAL);
             }
@@ -142,7 +144,7 @@ impl<P: Processor> PartitionTask<P> {
             pause = self.tick();
             self.write();
             if let Some(barrier) = self.purge.take() {
-                self.forget_all(&barrier).await;
+                self.purge_state(&barrier).await;
             }
             if stats_due.is_some_and(|due| due <= Instant::now()) {
                 self.publish_stats();
@@ -153,12 +155,12 @@ impl<P: Processor> PartitionTask<P> {
     }
 
     fn due(&self) -> Option<Millis> {
-        self.led.as_ref().and_then(|led| led.processor.next_due())
+        self.leader.as_ref().and_then(|leader| leader.processor.next_due())
     }
 
     /// Ticks if it is due; gives the least time to wait for the next one.
     fn tick(&mut self) -> Duration {
-        let Some(due) = self.due().filter(|due| *due <= self.clock.now()) else {
+        let Some(due) = self.due().filter(|due| *due <= self.env.clock.now()) else {
             return Duration::ZERO;
         };
         self.handle(Input::Tick);
@@ -186,15 +188,15 @@ impl<P: Processor> PartitionTask<P> {
         let Submission { mut input, responder } = submission;
         self.shared.queued_commands.fetch_sub(1, Ordering::Relaxed);
         self.shared.queued_bytes.fetch_sub(input.value.len(), Ordering::Relaxed);
-        if self.led.is_none() {
-            return responder.reply(self.absent());
+        if self.leader.is_none() {
+            return responder.reply(self.unavailable());
         }
-        if self.requests.len() >= self.limits.held_requests && !finishes_work(&input) {
+        if self.requests.len() >= self.env.limits.held_requests && !finishes_work(&input) {
             self.shared.stats().refused += 1;
             return responder.reply(exhausted(self.id, "request"));
         }
-        let journal = self.led.as_ref().and_then(|led| led.journal.as_ref());
-        if let Some(reason) = journal.and_then(Journal::refusal) {
+        let log = self.leader.as_ref().and_then(|leader| leader.log.as_ref());
+        if let Some(reason) = log.and_then(LogWriter::failure) {
             self.shared.stats().refused += 1;
             return responder.reply(not_written(self.id, &reason));
         }
@@ -210,48 +212,49 @@ impl<P: Processor> PartitionTask<P> {
     }
 
     fn lead(&mut self, streams: Vec<JobStream>) {
-        if self.led.is_some() || self.shared.dead.load(Ordering::Relaxed) {
+        if self.leader.is_some() || self.shared.dead.load(Ordering::Relaxed) {
             return;
         }
-        match Led::take(self.id, (self.engines)(self.id), self.hub.leadership(), self.clock.now()) {
-            Ok(Some(led)) => {
-                log::info!("event=partition_led partition={} term={}", self.id, led.term);
-                self.shared.term.store(led.term, Ordering::Relaxed);
-                self.led = Some(led);
+        let engine = (self.env.engines)(self.id);
+        match LeaderState::open(self.id, engine, &self.env.leadership, self.env.clock.now()) {
+            Ok(Some(leader)) => {
+                log::info!("event=partition_led partition={} term={}", self.id, leader.term);
+                self.shared.term.store(leader.term, Ordering::Relaxed);
+                self.leader = Some(leader);
                 self.handle(Input::StreamsChanged { streams });
                 self.publish_stats();
-                self.hub.partitions_changed();
+                self.env.output.status_changed();
             }
             Ok(None) => {}
-            Err(error) => self.die(&error.to_string()),
+            Err(error) => self.fail(&error.to_string()),
         }
     }
 
     fn hand_over(&mut self, to: BrokerId) {
-        if self.led.is_none() || to == self.hub.leadership().node() {
+        if self.leader.is_none() || to == self.env.leadership.node() {
             return;
         }
         self.write();
         self.flush();
-        if let Err(error) = self.hub.leadership().hand_over(self.id, to) {
+        if let Err(error) = self.env.leadership.hand_over(self.id, to) {
             log::error!("event=partition_not_handed_over partition={} cause=\"{error}\"", self.id);
             return;
         }
         log::info!("event=partition_handed_over partition={} to={to}", self.id);
-        self.led = None;
+        self.leader = None;
         self.shared.term.store(0, Ordering::Relaxed);
         // They were executed: what they wait for will happen elsewhere.
-        let text =
+        let message =
             format!("Partition '{}' moved to broker {to} before the result was there", self.id);
-        let answer = reply::error(ErrorCode::InternalError, text);
+        let response = reply::error(ErrorCode::InternalError, message);
         for responder in std::mem::take(&mut self.requests).into_values() {
-            responder.reply(answer.clone());
+            responder.reply(response.clone());
         }
-        self.hub.partitions_changed();
-        task::spawn(siblings::tell(Arc::clone(&self.hub), self.id, to));
+        self.env.output.status_changed();
+        self.env.output.handed_over(self.id, to);
     }
 
-    async fn forget_all(&mut self, barrier: &Barrier) {
+    async fn purge_state(&mut self, barrier: &Barrier) {
         barrier.wait().await;
         let mut later = Vec::new();
         while let Ok(work) = self.queue.try_recv() {
@@ -263,13 +266,13 @@ impl<P: Processor> PartitionTask<P> {
             }
         }
         self.flush();
-        let text = format!("Partition '{}' was purged before the result was there", self.id);
-        let answer = reply::error(ErrorCode::InternalError, text);
+        let message = format!("Partition '{}' was purged before the result was there", self.id);
+        let response = reply::error(ErrorCode::InternalError, message);
         for responder in std::mem::take(&mut self.requests).into_values() {
-            responder.reply(answer.clone());
+            responder.reply(response.clone());
         }
-        if let Some(led) = &mut self.led {
-            led.processor.purge();
+        if let Some(leader) = &mut self.leader {
+            leader.processor.purge();
             self.write_snapshot();
         }
         self.publish_stats();
@@ -278,19 +281,19 @@ impl<P: Processor> PartitionTask<P> {
     }
 
     fn handle(&mut self, input: Input) {
-        let Some(mut led) = self.led.take() else { return };
-        let (now, outputs) = (self.clock.now(), &mut self.outputs);
+        let Some(mut leader) = self.leader.take() else { return };
+        let (now, outputs) = (self.env.clock.now(), &mut self.outputs);
         let handled = catch_unwind(AssertUnwindSafe(move || {
-            led.processor.handle(now, input, outputs);
-            led
+            leader.processor.handle(now, input, outputs);
+            leader
         }));
-        let led = match handled {
-            Ok(led) => self.led.insert(led),
-            Err(panic) => return self.die(&panic_text(&*panic)),
+        let leader = match handled {
+            Ok(leader) => self.leader.insert(leader),
+            Err(panic) => return self.fail(&panic_message(&*panic)),
         };
-        if led.journal.is_none() {
-            let records = led.processor.records();
-            self.tell(records);
+        if leader.log.is_none() {
+            let records = leader.processor.records();
+            self.publish(records);
             let mut outputs = std::mem::take(&mut self.outputs);
             outputs.drain(..).for_each(|output| self.emit(output));
             self.outputs = outputs;
@@ -299,15 +302,15 @@ impl<P: Processor> PartitionTask<P> {
 
     /// Has the journal keep what happened since the last call; what came of it waits for that.
     fn write(&mut self) {
-        let Some(Led { processor, journal: Some(journal), .. }) = &mut self.led else { return };
+        let Some(LeaderState { processor, log: Some(log), .. }) = &mut self.leader else { return };
         let outputs = std::mem::take(&mut self.outputs);
         match processor.history() {
             Ok(history) if !history.is_empty() => {
-                let written = told(&self.written);
-                journal.write(Batch { history, snapshot: None, written });
-                self.unwritten.push_back(Waiting { records: processor.records(), outputs });
+                let written = notifier(&self.written);
+                log.write(Batch { history, snapshot: None, written });
+                self.unwritten.push_back(PendingOutput { records: processor.records(), outputs });
                 // What exporters still wait for can only be told again from the history.
-                if self.hub.is_exported() && journal.wants_snapshot() {
+                if self.env.sink.is_exported() && log.wants_snapshot() {
                     self.write_snapshot();
                 }
             }
@@ -316,7 +319,7 @@ impl<P: Processor> PartitionTask<P> {
                 Some(before) => before.outputs.extend(outputs),
                 None => outputs.into_iter().for_each(|output| self.emit(output)),
             },
-            Err(error) => self.die(&error.to_string()),
+            Err(error) => self.fail(&error.to_string()),
         }
     }
 
@@ -324,22 +327,22 @@ impl<P: Processor> PartitionTask<P> {
     /// before, for nobody can tell them again.
     fn write_snapshot(&mut self) {
         self.flush();
-        self.hub.flush();
-        let Some(Led { processor, journal: Some(journal), .. }) = &self.led else { return };
+        self.env.sink.flush();
+        let Some(LeaderState { processor, log: Some(log), .. }) = &self.leader else { return };
         match processor.snapshot() {
             Ok(snapshot) => {
-                let (history, written) = (Vec::new(), told(&self.written));
-                journal.write(Batch { history, snapshot: Some(snapshot), written });
-                self.unwritten.push_back(Waiting::default());
+                let (history, written) = (Vec::new(), notifier(&self.written));
+                log.write(Batch { history, snapshot: Some(snapshot), written });
+                self.unwritten.push_back(PendingOutput::default());
             }
-            Err(error) => self.die(&error.to_string()),
+            Err(error) => self.fail(&error.to_string()),
         }
     }
 
     /// Waits until the journal has everything, and lets what waited for that go.
     fn flush(&mut self) {
-        if let Some(journal) = self.led.as_ref().and_then(|led| led.journal.as_ref()) {
-            journal.flush();
+        if let Some(log) = self.leader.as_ref().and_then(|leader| leader.log.as_ref()) {
+            log.flush();
         }
         while self.writes.try_recv().is_ok() {
             self.batch_written();
@@ -347,32 +350,32 @@ impl<P: Processor> PartitionTask<P> {
     }
 
     fn batch_written(&mut self) {
-        let Waiting { records, outputs } = self.unwritten.pop_front().unwrap_or_default();
-        self.tell(records);
+        let PendingOutput { records, outputs } = self.unwritten.pop_front().unwrap_or_default();
+        self.publish(records);
         outputs.into_iter().for_each(|output| self.emit(output));
     }
 
     /// Searches know of something before who asked for it does.
-    fn tell(&self, records: Vec<Record>) {
+    fn publish(&self, records: Vec<Record>) {
         if !records.is_empty() {
-            self.hub.happened(self.id, records);
+            self.env.sink.publish(self.id, records);
         }
     }
 
     fn emit(&mut self, output: Output) {
         match output {
-            Output::Reply { request, response } => self.answer(request, response),
+            Output::Reply { request, response } => self.respond(request, response),
             Output::ToPartition { to, message } => {
-                siblings::deliver(&self.hub, self.id, to, message);
+                self.env.output.send_message(self.id, to, message)
             }
-            Output::JobsAvailable { job_type } => self.hub.jobs_available(&job_type),
+            Output::JobsAvailable { job_type } => self.env.output.jobs_available(&job_type),
             Output::PushJob { stream, key, job } => {
-                self.hub.push_job(self.id, stream, key, job);
+                self.env.output.push_job(self.id, stream, key, job);
             }
         }
     }
 
-    fn answer(&mut self, request: RequestId, response: Response) {
+    fn respond(&mut self, request: RequestId, response: Response) {
         match self.requests.remove(&request.0) {
             Some(responder) => responder.reply(reply::response(self.id, response)),
             None if request.0 < self.first_request => {}
@@ -384,32 +387,32 @@ impl<P: Processor> PartitionTask<P> {
         }
     }
 
-    fn die(&mut self, failure: &str) {
+    fn fail(&mut self, failure: &str) {
         log::error!("event=partition_died partition={} cause=\"{failure}\"", self.id);
         self.outputs.clear();
         self.unwritten.clear();
         self.shared.dead.store(true, Ordering::Relaxed);
         self.shared.stats().failure = Some(failure.to_owned());
-        let answer = self.absent();
+        let response = self.unavailable();
         for responder in std::mem::take(&mut self.requests).into_values() {
-            responder.reply(answer.clone());
+            responder.reply(response.clone());
         }
-        self.hub.partitions_changed();
+        self.env.output.status_changed();
     }
 
     /// Why there is no engine.
-    fn absent(&self) -> bytes::Bytes {
+    fn unavailable(&self) -> bytes::Bytes {
         let id = self.id;
         if self.shared.dead.load(Ordering::Relaxed) {
-            let text = format!("Partition '{id}' failed and does not process commands any more");
-            return reply::error(ErrorCode::InternalError, text);
+            let message = format!("Partition '{id}' failed and does not process commands any more");
+            return reply::error(ErrorCode::InternalError, message);
         }
-        let text = format!("Another broker leads partition '{id}'");
-        reply::error(ErrorCode::PartitionLeaderMismatch, text)
+        let message = format!("Another broker leads partition '{id}'");
+        reply::error(ErrorCode::PartitionLeaderMismatch, message)
     }
 
     fn publish_stats(&self) {
-        let engine = self.led.as_ref().map(|led| led.processor.observe());
+        let engine = self.leader.as_ref().map(|leader| leader.processor.observe());
         let mut stats = self.shared.stats();
         stats.held_requests = self.requests.len();
         if let Some(engine) = engine {
@@ -419,11 +422,11 @@ impl<P: Processor> PartitionTask<P> {
 }
 
 fn not_written(partition: PartitionId, reason: &str) -> bytes::Bytes {
-    let text = format!(
+    let message = format!(
         "Failed to write client request to partition '{partition}', because its journal cannot be \
          written: {reason}"
     );
-    reply::error(ErrorCode::ResourceExhausted, text)
+    reply::error(ErrorCode::ResourceExhausted, message)
 }
 
 /// No process that begins later gives a number that this one gives.
@@ -432,7 +435,7 @@ fn first_request(now: Millis) -> u64 {
 }
 
 /// Tells the partition that a batch is written; it may have ended meanwhile.
-fn told(written: &mpsc::UnboundedSender<()>) -> Box<dyn FnOnce() + Send> {
+fn notifier(written: &mpsc::UnboundedSender<()>) -> Box<dyn FnOnce() + Send> {
     let written = written.clone();
     Box::new(move || written.send(()).unwrap_or_default())
 }
@@ -444,10 +447,10 @@ async fn sleep(until: Option<Instant>) {
     }
 }
 
-fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     panic
         .downcast_ref::<&str>()
-        .map(|text| (*text).to_owned())
+        .map(|message| (*message).to_owned())
         .or_else(|| panic.downcast_ref::<String>().cloned())
         .unwrap_or_else(|| "a panic without text".to_owned())
 }

@@ -10,11 +10,11 @@ use serde_json::{Map, Value as Json, json};
 use super::change::{Change, ElementMove, JobChanges, Migration};
 use super::columns::Table;
 use super::filter::condition;
-use super::forgetting;
 use super::keys;
 use super::progress::end_done;
 use super::query::{Condition, Failure, Found, Wrong};
-use super::question::Question;
+use super::request::ApiRequest;
+use super::retention;
 use super::tables::{DECISION_INSTANCES, JOBS, PROCESS_INSTANCES};
 use beegate_model::{Key, Millis};
 
@@ -142,7 +142,7 @@ impl Begun {
 ///
 /// # Errors
 /// The request cannot be.
-pub fn begin(database: &Connection, question: &Question, verb: &str) -> Found<Option<Json>> {
+pub fn begin(database: &Connection, question: &ApiRequest, verb: &str) -> Found<Option<Json>> {
     let mut request = read(question)?;
     match Change::asked(verb, &mut request)? {
         Some(change) => filtered(database, question, change, request, &PROCESS_INSTANCES).map(Some),
@@ -154,7 +154,7 @@ pub fn begin(database: &Connection, question: &Question, verb: &str) -> Found<Op
 ///
 /// # Errors
 /// The request cannot be.
-pub fn forget_decisions(database: &Connection, question: &Question) -> Found<Json> {
+pub fn forget_decisions(database: &Connection, question: &ApiRequest) -> Found<Json> {
     let mut request = read(question)?;
     // Refuses what belongs to other changes.
     Change::asked("deletion", &mut request)?;
@@ -165,7 +165,7 @@ pub fn forget_decisions(database: &Connection, question: &Question) -> Found<Jso
 ///
 /// # Errors
 /// The request cannot be.
-pub fn update_jobs(database: &Connection, question: &Question) -> Found<Json> {
+pub fn update_jobs(database: &Connection, question: &ApiRequest) -> Found<Json> {
     let mut request = read(question)?;
     let changes = request.changeset.take().ok_or_else(|| "No changeset provided.".to_owned())?;
     if matches!(changes, JobChanges { retries: None, timeout: None, priority: None }) {
@@ -183,7 +183,7 @@ pub fn update_jobs(database: &Connection, question: &Question) -> Found<Json> {
 ///
 /// # Errors
 /// The tables cannot be used.
-pub fn resolve(database: &Connection, question: &Question, instance: i64) -> Found<Option<Json>> {
+pub fn resolve(database: &Connection, question: &ApiRequest, instance: i64) -> Found<Option<Json>> {
     let known = "SELECT 1 FROM \"process-instances\" WHERE processInstanceKey = ?";
     if database.query_row(known, params![instance], |_| Ok(())).optional()?.is_none() {
         return Ok(None);
@@ -222,7 +222,7 @@ pub fn forget_history(
 pub fn forget_instance(database: &Connection, instance: i64) -> Found<Option<()>> {
     let sql = "SELECT endDate IS NOT NULL FROM \"process-instances\" WHERE processInstanceKey = ?";
     match database.query_row(sql, params![instance], |row| row.get(0)).optional()? {
-        Some(true) => Ok(Some(forgetting::forget(database, instance)?)),
+        Some(true) => Ok(Some(retention::forget(database, instance)?)),
         Some(false) => Err(Failure::Conflict(format!(
             "Process instance {instance} has not ended, so it cannot be deleted"
         ))),
@@ -235,10 +235,10 @@ pub fn forget_instance(database: &Connection, instance: i64) -> Found<Option<()>
 /// # Errors
 /// The tables cannot be used.
 pub fn forget_decision(database: &Connection, evaluation: i64) -> Found<Option<()>> {
-    Ok(forgetting::forget_decision(database, evaluation)?.then_some(()))
+    Ok(retention::forget_decision(database, evaluation)?.then_some(()))
 }
 
-fn read(Question { body, .. }: &Question) -> Result<Request, Wrong> {
+fn read(ApiRequest { body, .. }: &ApiRequest) -> Result<Request, Wrong> {
     let request: Request = serde_json::from_slice(if body.is_empty() { b"{}" } else { &body[..] })
         .map_err(|error| format!("the request cannot be read: {error}"))?;
     match request.operation_reference {
@@ -251,7 +251,7 @@ fn read(Question { body, .. }: &Question) -> Result<Request, Wrong> {
 
 fn filtered(
     database: &Connection,
-    question: &Question,
+    question: &ApiRequest,
     change: Change,
     request: Request,
     table: &Table,
@@ -273,7 +273,7 @@ struct By<'a> {
 }
 
 impl<'a> By<'a> {
-    fn of(question: &'a Question) -> Self {
+    fn of(question: &'a ApiRequest) -> Self {
         Self { now: question.now, caller: question.caller.as_deref() }
     }
 }

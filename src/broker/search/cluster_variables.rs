@@ -7,11 +7,11 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, params};
 use serde_json::{Map, Value as Json, json};
 
-use super::directory::{Deed, Refused};
+use super::directory::{DirectoryError, Operation};
 use super::paging;
 use super::query::Found;
 use super::tables::CLUSTER_VARIABLES;
-use crate::engine::ClusterVariables;
+use beegate_engine::ClusterVariables;
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 
 /// A variable; without a tenant it is everybody's.
@@ -36,19 +36,19 @@ fn place(tenant: Option<&str>, name: &str) -> String {
 /// The tables cannot be written.
 pub fn change(
     database: &Connection,
-    deed: Deed,
+    operation: Operation,
     variable: &ClusterVariable,
-) -> rusqlite::Result<Result<(), Refused>> {
+) -> rusqlite::Result<Result<(), DirectoryError>> {
     let ClusterVariable { name, tenant, value } = variable;
     let place = place(tenant.as_deref(), name);
-    let changed = match deed {
-        Deed::Create => {
+    let changed = match operation {
+        Operation::Create => {
             let scope = if tenant.is_some() { "TENANT" } else { "GLOBAL" };
             let sql = "INSERT INTO \"cluster-variables\" (place, name, scope, tenantId, value) \
                 VALUES (?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
             database.prepare_cached(sql)?.execute(params![place, name, scope, tenant, value])?
         }
-        Deed::Delete => {
+        Operation::Delete => {
             let sql = "DELETE FROM \"cluster-variables\" WHERE place = ?";
             database.prepare_cached(sql)?.execute(params![place])?
         }
@@ -57,10 +57,10 @@ pub fn change(
             database.prepare_cached(sql)?.execute(params![place, value])?
         }
     };
-    Ok(match (changed, deed) {
+    Ok(match (changed, operation) {
         (1.., _) => Ok(()),
-        (0, Deed::Create) => Err(Refused::Known),
-        (0, _) => Err(Refused::Unknown),
+        (0, Operation::Create) => Err(DirectoryError::Known),
+        (0, _) => Err(DirectoryError::Unknown),
     })
 }
 

@@ -13,11 +13,11 @@ use super::tables::{AUTHORIZATIONS, GROUPS, MAPPING_RULES, ROLES, TASK_LISTENERS
 use beegate_model::Key;
 
 /// What is known of somebody or something, by the names of the API.
-pub type Members = Map<String, Json>;
+pub type Fields = Map<String, Json>;
 
 /// What is done with an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Deed {
+pub enum Operation {
     /// It is new.
     Create,
     /// It has other members now.
@@ -32,7 +32,7 @@ pub enum Deed {
 
 /// Why a deed is not done.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refused {
+pub enum DirectoryError {
     /// There is no such entry.
     Unknown,
     /// There is one already.
@@ -60,28 +60,28 @@ const DEFAULT_TENANT: &str = "<default>";
 pub fn change(
     database: &Connection,
     kind: &str,
-    deed: Deed,
-    members: &Members,
-) -> rusqlite::Result<Result<Key, Refused>> {
+    operation: Operation,
+    members: &Fields,
+) -> rusqlite::Result<Result<Key, DirectoryError>> {
     let Some((_, table)) = KINDS.iter().find(|(name, _)| *name == kind) else {
-        return Ok(Err(Refused::Unknown));
+        return Ok(Err(DirectoryError::Unknown));
     };
     let change = database.unchecked_transaction()?;
-    let key = match (deed, table.name == AUTHORIZATIONS.name) {
-        (Deed::Create, true) => keys::next(&change)?,
+    let key = match (operation, table.name == AUTHORIZATIONS.name) {
+        (Operation::Create, true) => keys::next(&change)?,
         _ => Key::NONE,
     };
     let id = match key {
         Key::NONE => value(members.get(table.key)),
         key => Value::Integer(key.0),
     };
-    let done = match deed {
-        Deed::Create => create(&change, table, &id, members)?,
-        Deed::Update => update(&change, table, &id, members)?,
-        Deed::Delete => delete(&change, kind, table, &id)?,
-        Deed::AddMember | Deed::RemoveMember => {
+    let done = match operation {
+        Operation::Create => create(&change, table, &id, members)?,
+        Operation::Update => update(&change, table, &id, members)?,
+        Operation::Delete => delete(&change, kind, table, &id)?,
+        Operation::AddMember | Operation::RemoveMember => {
             let member = [members.get("entityType"), members.get("entityId")].map(value);
-            belongs(&change, (kind, table, &id), member, deed == Deed::AddMember)?
+            belongs(&change, (kind, table, &id), member, operation == Operation::AddMember)?
         }
     };
     change.commit()?;
@@ -108,8 +108,8 @@ fn create(
     database: &Connection,
     table: &Table,
     id: &Value,
-    members: &Members,
-) -> rusqlite::Result<Result<(), Refused>> {
+    members: &Fields,
+) -> rusqlite::Result<Result<(), DirectoryError>> {
     let names: Vec<_> = table.columns.iter().map(|column| column.name).collect();
     let sql = format!(
         "INSERT INTO \"{}\" (\"{}\") VALUES (?{}) ON CONFLICT DO NOTHING",
@@ -122,17 +122,17 @@ fn create(
         false => value(members.get(*name)),
     });
     let added = database.prepare_cached(&sql)?.execute(params_from_iter(values))?;
-    Ok(if added == 1 { Ok(()) } else { Err(Refused::Known) })
+    Ok(if added == 1 { Ok(()) } else { Err(DirectoryError::Known) })
 }
 
 fn update(
     database: &Connection,
     table: &Table,
     id: &Value,
-    members: &Members,
-) -> rusqlite::Result<Result<(), Refused>> {
+    members: &Fields,
+) -> rusqlite::Result<Result<(), DirectoryError>> {
     if !exists(database, table, id)? {
-        return Ok(Err(Refused::Unknown));
+        return Ok(Err(DirectoryError::Unknown));
     }
     for Column { name, .. } in table.columns {
         if let Some(given) = members.get(*name) {
@@ -149,10 +149,10 @@ fn delete(
     kind: &str,
     table: &Table,
     id: &Value,
-) -> rusqlite::Result<Result<(), Refused>> {
+) -> rusqlite::Result<Result<(), DirectoryError>> {
     let sql = format!("DELETE FROM \"{}\" WHERE \"{}\" = ?", table.name, table.key);
     if database.prepare_cached(&sql)?.execute([id])? == 0 {
-        return Ok(Err(Refused::Unknown));
+        return Ok(Err(DirectoryError::Unknown));
     }
     let members = "DELETE FROM members WHERE (ownerType = ?1 AND ownerId = ?2) OR \
         (entityType = ?1 AND entityId = ?2)";
@@ -165,18 +165,21 @@ fn belongs(
     (kind, table, id): (&str, &Table, &Value),
     [entity_type, entity]: [Value; 2],
     added: bool,
-) -> rusqlite::Result<Result<(), Refused>> {
+) -> rusqlite::Result<Result<(), DirectoryError>> {
     let is_default = kind == "TENANT" && *id == Value::Text(DEFAULT_TENANT.to_owned());
     if !is_default && !exists(database, table, id)? {
-        return Ok(Err(Refused::Unknown));
+        return Ok(Err(DirectoryError::Unknown));
     }
     let (sql, refused) = match added {
         true => (
             "INSERT INTO members (place, ownerType, ownerId, entityType, entityId) \
              VALUES (json_array(?1, ?2, ?3, ?4), ?1, ?2, ?3, ?4) ON CONFLICT DO NOTHING",
-            Refused::Known,
+            DirectoryError::Known,
         ),
-        false => ("DELETE FROM members WHERE place = json_array(?1, ?2, ?3, ?4)", Refused::Unknown),
+        false => (
+            "DELETE FROM members WHERE place = json_array(?1, ?2, ?3, ?4)",
+            DirectoryError::Unknown,
+        ),
     };
     let changed = database.prepare_cached(sql)?.execute(params![kind, id, entity_type, entity])?;
     Ok(if changed == 1 { Ok(()) } else { Err(refused) })
@@ -188,25 +191,25 @@ fn belongs(
 /// The request cannot be.
 pub fn user(database: &Connection, named: Option<&str>, body: &[u8]) -> Found<Option<Json>> {
     let read = serde_json::from_slice(body);
-    let mut members: Members =
+    let mut members: Fields =
         read.map_err(|error| format!("the request cannot be read: {error}"))?;
-    let deed = match named {
+    let operation = match named {
         Some(name) => {
             members.insert(USERS.key.to_owned(), name.into());
-            Deed::Update
+            Operation::Update
         }
-        None => Deed::Create,
+        None => Operation::Create,
     };
     let Some(name) = members.get(USERS.key).and_then(Json::as_str).map(str::to_owned) else {
         return Err(Failure::Wrong("No username provided.".to_owned()));
     };
-    match change(database, "USER", deed, &members)? {
+    match change(database, "USER", operation, &members)? {
         Ok(_) => {}
-        Err(Refused::Known) => {
+        Err(DirectoryError::Known) => {
             let why = format!("Expected to create user '{name}', but there is one already");
             return Err(Failure::Conflict(why));
         }
-        Err(Refused::Unknown) => return Ok(None),
+        Err(DirectoryError::Unknown) => return Ok(None),
     }
     paging::one(database, &USERS, Value::Text(name))
 }

@@ -13,14 +13,16 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use percent_encoding::percent_decode_str;
+use rand::RngExt as _;
 use tokio::net::TcpListener;
 
 use super::caller;
-use super::question::{Answer, BODY_BYTES, Question};
-use super::{Search, chance_text};
+use super::handle::Search;
+use super::request::{ApiRequest, ApiResponse, BODY_BYTES};
 use crate::time::Time;
 use beegate_model::{Millis, TENANTS_HEADER};
-use beegate_runtime::task;
+use beegate_runtime::{random, task};
 
 /// Serves until the runtime ends; gives the address before all paths. What changes is dated by `time`.
 ///
@@ -28,7 +30,7 @@ use beegate_runtime::task;
 /// There is no port.
 pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
-    let secret = format!("/{}", chance_text());
+    let secret = format!("/{}", random_secret());
     let base = format!("http://{}{secret}", listener.local_addr()?);
     task::spawn(async move {
         loop {
@@ -66,7 +68,7 @@ async fn respond(
     };
     let query = request.uri().query().unwrap_or_default();
     let query = query.split('&').filter_map(|one| one.split_once('='));
-    let query = query.map(|(name, value)| (name.to_owned(), decoded(value))).collect();
+    let query = query.map(|(name, value)| (name.to_owned(), decode_parameter(value))).collect();
     let posts = match *request.method() {
         Method::GET => false,
         // What is changed by a PUT has a path of its own.
@@ -80,34 +82,19 @@ async fn respond(
         Ok(body) => body.to_bytes().to_vec(),
         Err(error) => return problem(400, "INVALID_ARGUMENT", &error.to_string()),
     };
-    match search.ask(Question { posts, path, query, body, now, caller, tenants }).await {
-        Some(Answer::Json(json)) => response(200, "application/json", json.to_string()),
-        Some(Answer::Created(json)) => response(201, "application/json", json.to_string()),
-        Some(Answer::Xml(xml)) => response(200, "text/xml", xml),
-        Some(Answer::Nothing) => response(204, "application/json", String::new()),
-        Some(Answer::Problem(status, title, detail)) => problem(status, title, &detail),
+    match search.query(ApiRequest { posts, path, query, body, now, caller, tenants }).await {
+        Some(ApiResponse::Json(json)) => response(200, "application/json", json.to_string()),
+        Some(ApiResponse::Created(json)) => response(201, "application/json", json.to_string()),
+        Some(ApiResponse::Xml(xml)) => response(200, "text/xml", xml),
+        Some(ApiResponse::Nothing) => response(204, "application/json", String::new()),
+        Some(ApiResponse::Problem(status, title, detail)) => problem(status, title, &detail),
         None => problem(503, "UNAVAILABLE", "The embedded broker is being stopped"),
     }
 }
 
-/// The text that a value in a query stands for.
-fn decoded(value: &str) -> String {
-    let mut bytes = Vec::with_capacity(value.len());
-    let mut rest = value.as_bytes();
-    while let Some((byte, behind)) = rest.split_first() {
-        let digits = behind.get(..2).and_then(|digits| std::str::from_utf8(digits).ok());
-        let escaped = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        rest = behind;
-        bytes.push(match (byte, escaped) {
-            (b'%', Some(escaped)) => {
-                rest = &behind[2..];
-                escaped
-            }
-            (b'+', _) => b' ',
-            (byte, _) => *byte,
-        });
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+/// Decodes a query parameter, in which `+` is a space.
+fn decode_parameter(value: &str) -> String {
+    percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
 fn problem(status: u16, title: &str, detail: &str) -> Response<Full<Bytes>> {
@@ -125,4 +112,21 @@ fn response(status: u16, kind: &'static str, body: String) -> Response<Full<Byte
     *response.status_mut() = http::StatusCode::from_u16(status).unwrap_or_default();
     response.headers_mut().insert(CONTENT_TYPE, http::HeaderValue::from_static(kind));
     response
+}
+
+/// Text that nobody guesses.
+fn random_secret() -> String {
+    let bits: u128 = random::rng().random();
+    format!("{bits:032x}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn query_parameters_are_form_decoded() {
+        assert_eq!(decode_parameter("12%3A00%2B01+caf%C3%A9"), "12:00+01 café");
+        assert_eq!(decode_parameter("100%+%zz%"), "100% %zz%");
+    }
 }

@@ -8,7 +8,7 @@ use super::columns::{Kind, Shown, Table, date, json as object, made, number, tex
 use super::filter::needed;
 use super::paging::Rows;
 use super::query::{Condition, Found, Wrong, property};
-use super::question::{BODY_BYTES, Question};
+use super::request::{ApiRequest, BODY_BYTES};
 
 /// Each time that something happened to a job.
 const STEPS: &str = "(SELECT type AS jobType, worker, 'created' AS step, creationTime AS date FROM jobs \
@@ -138,7 +138,7 @@ fn resolution(given: Option<Json>, whole: i64) -> Result<i64, Wrong> {
 ///
 /// # Errors
 /// There is no time.
-pub fn all(database: &Connection, question: &Question) -> Found<Json> {
+pub fn all(database: &Connection, question: &ApiRequest) -> Found<Json> {
     let [from, to] = window(|name| question.given(name), ["from", "to"])?;
     let sql = format!(
         "SELECT {} FROM {STEPS} WHERE date BETWEEN ?1 AND ?2 AND (?3 IS NULL OR jobType = ?3)",

@@ -6,7 +6,7 @@ use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::change::Change;
-use super::forgetting;
+use super::retention;
 use beegate_model::{Key, Millis};
 
 /// A change to make.
@@ -70,10 +70,10 @@ pub fn next(
     for item in found {
         let gone = match item.change {
             Change::ForgetInstance => {
-                forgetting::forget(&transaction, item.key.0)?;
+                retention::forget(&transaction, item.key.0)?;
                 false
             }
-            Change::ForgetDecision => !forgetting::forget_decision(&transaction, item.key.0)?,
+            Change::ForgetDecision => !retention::forget_decision(&transaction, item.key.0)?,
             _ => {
                 others.push(item);
                 continue;
@@ -133,7 +133,7 @@ pub fn end_done(database: &Connection, now: Millis) -> rusqlite::Result<()> {
 
 /// What can be wanted of a batch operation that is not over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum BatchAction {
     /// It ends at once.
     Cancel,
     /// It pauses.
@@ -159,21 +159,21 @@ pub fn steer(
     database: &Connection,
     now: Millis,
     key: Key,
-    wish: Wish,
+    action: BatchAction,
 ) -> rusqlite::Result<Result<(), Refused>> {
     let transaction = database.unchecked_transaction()?;
     let sql = "SELECT state FROM \"batch-operations\" WHERE batchOperationKey = ?";
     let state = transaction.query_row(sql, params![key.0], |row| row.get::<_, String>(0));
     let Some(state) = state.optional()? else { return Ok(Err(Refused::Unknown)) };
-    let (becomes, ends) = match (wish, &*state) {
-        (Wish::Cancel, "ACTIVE" | "SUSPENDED") => ("CANCELED", Some(now.0)),
-        (Wish::Suspend, "ACTIVE") => ("SUSPENDED", None),
-        (Wish::Resume, "SUSPENDED") => ("ACTIVE", None),
+    let (becomes, ends) = match (action, &*state) {
+        (BatchAction::Cancel, "ACTIVE" | "SUSPENDED") => ("CANCELED", Some(now.0)),
+        (BatchAction::Suspend, "ACTIVE") => ("SUSPENDED", None),
+        (BatchAction::Resume, "SUSPENDED") => ("ACTIVE", None),
         _ => return Ok(Err(Refused::Now(state))),
     };
     let sql = "UPDATE \"batch-operations\" SET state = ?, endDate = ? WHERE batchOperationKey = ?";
     transaction.execute(sql, params![becomes, ends, key.0])?;
-    if wish == Wish::Cancel {
+    if action == BatchAction::Cancel {
         let sql = "UPDATE \"batch-operation-items\" SET state = 'CANCELED', processedDate = ? \
             WHERE batchOperationKey = ? AND state = 'ACTIVE'";
         transaction.execute(sql, params![now.0, key.0])?;

@@ -4,7 +4,7 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 
 use super::columns::Table;
-use crate::engine::{Definition, Place};
+use beegate_engine::{Definition, Place};
 use beegate_model::{Key, Millis};
 
 type Written = rusqlite::Result<()>;

@@ -9,7 +9,7 @@ use super::filter::{condition, needed};
 use super::job_statistics as jobs;
 use super::paging::{self, Rows};
 use super::query::{Condition, Found, Wrong};
-use super::question::Question;
+use super::request::ApiRequest;
 use super::tables::{MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES};
 
 /// A process with the active instances of all its versions.
@@ -76,7 +76,7 @@ static VARIABLE_NAMES: Table = made("name", &[text("name")]);
 ///
 /// # Errors
 /// The request cannot be.
-pub fn answer(database: &Connection, question: &Question, path: &[&str]) -> Found<Option<Json>> {
+pub fn answer(database: &Connection, question: &ApiRequest, path: &[&str]) -> Found<Option<Json>> {
     let mut request = paging::request(&question.body)?;
     let mut filter = request.filter.take().unwrap_or_default();
     let rows = match *path {
@@ -233,7 +233,7 @@ pub fn elements(database: &Connection, within: &Condition) -> Found<Json> {
 }
 
 /// What was done within a time, of what is still known.
-fn usage(database: &Connection, question: &Question) -> Found<Json> {
+fn usage(database: &Connection, question: &ApiRequest) -> Found<Json> {
     let [from, to] = jobs::window(|name| question.given(name), ["startTime", "endTime"])?;
     let tenant = question.given("tenantId");
     let sql = "SELECT tenant, sum(kind = 1), sum(kind = 2), count(DISTINCT assignee) FROM (\

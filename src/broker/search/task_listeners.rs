@@ -3,9 +3,9 @@
 use rusqlite::{Connection, Row};
 use serde_json::{Value as Json, json};
 
-use super::directory::Members;
-use crate::bpmn::TaskEvent;
-use crate::engine::TaskListener;
+use super::directory::Fields;
+use beegate_bpmn::TaskEvent;
+use beegate_engine::TaskListener;
 
 const EVENTS: [TaskEvent; 5] = [
     TaskEvent::Creating,
@@ -21,7 +21,7 @@ const ANY: &str = "all";
 ///
 /// # Errors
 /// What is wrong with it, as the end of a sentence.
-pub fn complete(listener: &mut Members) -> Result<(), String> {
+pub fn complete(listener: &mut Fields) -> Result<(), String> {
     let usual = [
         ("retries", json!(3)),
         ("afterNonGlobal", json!(false)),

@@ -9,7 +9,7 @@ use super::columns::{Shown, Table, json as list, key, made, text};
 use super::paging::Rows;
 use super::query::{Condition, Found};
 use super::tables::ROOT;
-use crate::engine::{Awaited, Change, Place};
+use beegate_engine::{Awaited, Change, Place};
 use beegate_model::Key;
 
 static WAIT_STATES: Table = made(

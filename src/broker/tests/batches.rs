@@ -5,30 +5,30 @@ use serde_json::{Value as Json, json};
 use super::process::{deploy, send_to};
 use super::siblings::{create, take_jobs};
 use super::*;
-use crate::search::{Answer, Question};
+use crate::search::{ApiRequest, ApiResponse};
 use beegate_model::CommandKind;
 use beegate_wire::msgpack::Writer;
 use beegate_wire::record::{
     JobRecord, Record as _, ResourceDeletionRecord, property_bytes, with_properties,
 };
 
-async fn post(broker: &BrokerHandle, path: &str, body: Json) -> Answer {
-    let (hub, body) = (&broker.hub, body.to_string().into());
-    let question = Question {
+async fn post(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
+    let (context, body) = (&broker.components.context, body.to_string().into());
+    let question = ApiRequest {
         posts: true,
         path: path.to_owned(),
         query: Vec::new(),
         body,
-        now: hub.time().now(),
+        now: context.time.now(),
         caller: None,
         tenants: None,
     };
-    hub.search().expect("searches").ask(question).await.expect("an answer")
+    context.search.as_ref().expect("searches").query(question).await.expect("an answer")
 }
 
 async fn found(broker: &BrokerHandle, path: &str, filter: Json) -> Vec<Json> {
     match post(broker, &format!("{path}/search"), json!({"filter": filter})).await {
-        Answer::Json(mut found) => found["items"].take().as_array().expect("items").clone(),
+        ApiResponse::Json(mut found) => found["items"].take().as_array().expect("items").clone(),
         other => panic!("{other:?}"),
     }
 }
@@ -36,7 +36,7 @@ async fn found(broker: &BrokerHandle, path: &str, filter: Json) -> Vec<Json> {
 /// Begins a batch operation and waits until it is over.
 async fn all(broker: &BrokerHandle, path: &str, body: Json) -> Json {
     let begun = match post(broker, path, body).await {
-        Answer::Json(begun) => begun["batchOperationKey"].clone(),
+        ApiResponse::Json(begun) => begun["batchOperationKey"].clone(),
         other => panic!("{other:?}"),
     };
     let of_it = json!({"batchOperationKey": begun});
@@ -107,7 +107,7 @@ async fn incidents_are_resolved_with_another_try_for_their_jobs() {
     assert_eq!(counts(&batch), [2, 2, 0]);
     assert_eq!(take_jobs(&broker, 2).await.len(), 2);
     let unknown = post(&broker, "process-instances/1/incident-resolution", json!({})).await;
-    assert!(matches!(unknown, Answer::Problem(404, ..)), "{unknown:?}");
+    assert!(matches!(unknown, ApiResponse::Problem(404, ..)), "{unknown:?}");
     broker.stop();
 }
 
@@ -244,7 +244,7 @@ async fn a_restart_in_the_middle_leaves_no_item_out_and_does_none_twice() {
         create(&first, 1 + number % 3, "o").await;
     }
     let every = json!({"filter": {"processDefinitionId": "order"}});
-    let Answer::Json(begun) = post(&first, "process-instances/suspension", every).await else {
+    let ApiResponse::Json(begun) = post(&first, "process-instances/suspension", every).await else {
         panic!("no batch operation")
     };
     let of_it = json!({"batchOperationKey": begun["batchOperationKey"]});
@@ -262,7 +262,8 @@ async fn a_restart_in_the_middle_leaves_no_item_out_and_does_none_twice() {
     let second = start(&config, &cluster).unwrap();
     until_completed(&second, &of_it).await;
     let items = json!({"filter": of_it, "page": {"limit": 500}});
-    let Answer::Json(items) = post(&second, "batch-operation-items/search", items).await else {
+    let ApiResponse::Json(items) = post(&second, "batch-operation-items/search", items).await
+    else {
         panic!("no items")
     };
     let items = items["items"].as_array().unwrap();

@@ -4,26 +4,34 @@ use serde_json::{Value as Json, json};
 
 use super::process::try_at;
 use super::*;
-use crate::search::{Answer, Question};
+use crate::search::{ApiRequest, ApiResponse};
 use beegate_model::{CommandKind as Kind, RejectionType};
 use beegate_wire::record::{property_bytes, with_properties};
 
-async fn ask(broker: &BrokerHandle, path: &str, body: Json) -> Answer {
-    let question = Question {
+async fn ask(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
+    let question = ApiRequest {
         posts: !body.is_null(),
         path: path.to_owned(),
         query: Vec::new(),
         body: body.to_string().into(),
-        now: broker.hub.time().now(),
+        now: broker.components.context.time.now(),
         caller: None,
         tenants: None,
     };
-    broker.hub.search().expect("searches").ask(question).await.expect("an answer")
+    broker
+        .components
+        .context
+        .search
+        .as_ref()
+        .expect("searches")
+        .query(question)
+        .await
+        .expect("an answer")
 }
 
 async fn found(broker: &BrokerHandle, path: &str) -> Json {
     match ask(broker, &format!("{path}/search"), json!({})).await {
-        Answer::Json(mut found) => found["items"].take(),
+        ApiResponse::Json(mut found) => found["items"].take(),
         other => panic!("{other:?}"),
     }
 }
@@ -52,9 +60,9 @@ async fn who_belongs_to_what_is_kept_until_it_is_deleted() {
     let ann = json!({"username": "ann", "name": "Ann", "email": "a@example.com"});
     let mut with_password = ann.clone();
     with_password["password"] = "secret".into();
-    assert_eq!(ask(b, "users", with_password.clone()).await, Answer::Created(ann.clone()));
+    assert_eq!(ask(b, "users", with_password.clone()).await, ApiResponse::Created(ann.clone()));
     let again = ask(b, "users", with_password).await;
-    assert!(matches!(again, Answer::Problem(409, ..)), "{again:?}");
+    assert!(matches!(again, ApiResponse::Problem(409, ..)), "{again:?}");
     assert_eq!(found(b, "users").await, json!([ann]));
 
     let tenant = [("tenantId", "north"), ("name", "North")];
@@ -65,7 +73,7 @@ async fn who_belongs_to_what_is_kept_until_it_is_deleted() {
     let changed = [("tenantId", "north"), ("description", "cold")];
     command(b, Kind::UpdateTenant, &changed).await.expect("changed");
     let expected = json!({"tenantId": "north", "name": "North", "description": "cold"});
-    assert_eq!(ask(b, "tenants/north", Json::Null).await, Answer::Json(expected));
+    assert_eq!(ask(b, "tenants/north", Json::Null).await, ApiResponse::Json(expected));
 
     let member = [("tenantId", "north"), ("entityType", "USER"), ("entityId", "ann")];
     command(b, Kind::AddToTenant, &member).await.expect("added");

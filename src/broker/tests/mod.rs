@@ -5,8 +5,8 @@ mod cluster_variables;
 mod commands;
 mod directory;
 mod exports;
-mod kept;
 mod members;
+mod persistence;
 pub mod process;
 mod purges;
 mod script;
@@ -17,10 +17,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::engine::Engine;
 use super::*;
+use beegate_engine::Engine;
 use beegate_model::{ErrorCode, Key, RecordType, ValueType};
 use beegate_net::{Endpoint, EndpointOptions, Messenger, MessengerOptions, RequestError};
+use beegate_wire::address::Address;
 use beegate_wire::record::AuthInfo;
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Header};

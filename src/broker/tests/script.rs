@@ -1,11 +1,11 @@
 //! An engine that does what the value of a command says.
 
-use crate::engine::{
-    CommandInput, EngineStats, Input, JobStream, JournalError, Output, PartitionMessage, Record,
+use crate::partition::Processor;
+use crate::partition::store::StoredState;
+use beegate_engine::{
+    CodecError, CommandInput, EngineStats, Input, JobStream, Output, PartitionMessage, Record,
     RequestId, Response,
 };
-use crate::led::Processor;
-use crate::store::Kept;
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::JobRecord;
 
@@ -116,13 +116,13 @@ impl Processor for Script {
         EngineStats { held_requests: self.held.len(), ..EngineStats::default() }
     }
 
-    fn restore(self, _: &Kept) -> Result<Self, JournalError> {
+    fn restore(self, _: &StoredState) -> Result<Self, CodecError> {
         Ok(self)
     }
 
     fn begin(&mut self, _: Millis) {}
 
-    fn history(&mut self) -> Result<Vec<u8>, JournalError> {
+    fn history(&mut self) -> Result<Vec<u8>, CodecError> {
         Ok(Vec::new())
     }
 
@@ -134,7 +134,7 @@ impl Processor for Script {
 
     fn record_all(&mut self, _: Millis) {}
 
-    fn snapshot(&self) -> Result<Vec<u8>, JournalError> {
+    fn snapshot(&self) -> Result<Vec<u8>, CodecError> {
         Ok(Vec::new())
     }
 }

@@ -19,7 +19,7 @@ use beegate_model::Key;
 
 /// Bytes that cannot be written or read.
 #[derive(Debug, thiserror::Error)]
-pub enum JournalError {
+pub enum CodecError {
     /// They cannot be written.
     #[error("what happened cannot be written: {0}")]
     Write(#[from] rmp_serde::encode::Error),
@@ -32,7 +32,7 @@ pub enum JournalError {
 ///
 /// # Errors
 /// It holds what MsgPack has no form for.
-pub fn write(history: &[Moment]) -> Result<Vec<u8>, JournalError> {
+pub fn write(history: &[Moment]) -> Result<Vec<u8>, CodecError> {
     Ok(rmp_serde::to_vec(history)?)
 }
 
@@ -41,7 +41,7 @@ impl Engine {
     ///
     /// # Errors
     /// It holds what MsgPack has no form for.
-    pub fn snapshot(&self) -> Result<Vec<u8>, JournalError> {
+    pub fn snapshot(&self) -> Result<Vec<u8>, CodecError> {
         let mut bytes = Vec::new();
         for entity in self.state.entities() {
             rmp_serde::encode::write(&mut bytes, &entity)?;
@@ -68,7 +68,7 @@ impl Restoration {
     ///
     /// # Errors
     /// They are something else.
-    pub fn snapshot(&mut self, bytes: &[u8]) -> Result<(), JournalError> {
+    pub fn snapshot(&mut self, bytes: &[u8]) -> Result<(), CodecError> {
         let Self { engine, definitions } = self;
         with(definitions, || {
             let mut rest = bytes;
@@ -85,7 +85,7 @@ impl Restoration {
     ///
     /// # Errors
     /// They are something else, or name a definition that was never added.
-    pub fn history(&mut self, bytes: &[u8]) -> Result<(), JournalError> {
+    pub fn history(&mut self, bytes: &[u8]) -> Result<(), CodecError> {
         let Self { engine, definitions } = self;
         let history: Vec<Moment> = with(definitions, || read::all(bytes))?;
         history.into_iter().for_each(|moment| engine.replay(moment));
@@ -104,7 +104,7 @@ impl PartitionMessage {
     ///
     /// # Errors
     /// It holds what MsgPack has no form for.
-    pub fn to_bytes(&self) -> Result<Vec<u8>, JournalError> {
+    pub fn to_bytes(&self) -> Result<Vec<u8>, CodecError> {
         Ok(rmp_serde::to_vec(self)?)
     }
 
@@ -112,7 +112,7 @@ impl PartitionMessage {
     ///
     /// # Errors
     /// They were made of something else.
-    pub fn from_bytes(bytes: &[u8]) -> Result<Self, JournalError> {
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, CodecError> {
         with(&mut Definitions::new(), || Ok(read::all(bytes)?))
     }
 }

@@ -2,8 +2,8 @@
 
 use super::*;
 
-fn key_of(answer: &Answer) -> Key {
-    let Answer::Json(json) = answer else { panic!("{answer:?}") };
+fn key_of(answer: &ApiResponse) -> Key {
+    let ApiResponse::Json(json) = answer else { panic!("{answer:?}") };
     Key(json["batchOperationKey"].as_str().unwrap().parse().unwrap())
 }
 
@@ -15,14 +15,16 @@ async fn a_batch_operation_pauses_goes_on_and_ends_as_it_is_told() {
     }
     let now = Millis(stand.now);
     let all = json!({"filter": {"processDefinitionId": "order"}});
-    let batch = key_of(&stand.ask("process-instances/cancellation", all).await);
+    let batch = key_of(&stand.query("process-instances/cancellation", all).await);
     let path = format!("batch-operations/{batch}");
-    let state = async || match stand.ask(&path, Json::Null).await {
-        Answer::Json(batch) => (batch["state"].clone(), batch["operationsCompletedCount"].clone()),
+    let state = async || match stand.query(&path, Json::Null).await {
+        ApiResponse::Json(batch) => {
+            (batch["state"].clone(), batch["operationsCompletedCount"].clone())
+        }
         other => panic!("{other:?}"),
     };
     assert!(
-        matches!(stand.ask(&path, Json::Null).await, Answer::Json(it) if it["actorType"] == "UNKNOWN")
+        matches!(stand.query(&path, Json::Null).await, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN")
     );
     let search = &stand.search;
     let first = search.next_changes(now, 2).await.expect("items");
@@ -30,19 +32,22 @@ async fn a_batch_operation_pauses_goes_on_and_ends_as_it_is_told() {
     search.changed(now, vec![(first[0].place.clone(), Outcome::Changed)]).await;
     assert_eq!(state().await, (json!("ACTIVE"), json!(1)));
 
-    search.steer(now, batch, Wish::Suspend).await.unwrap();
+    search.steer(now, batch, BatchAction::Suspend).await.unwrap();
     assert_eq!(search.next_changes(now, 2).await, None);
-    let again = search.steer(now, batch, Wish::Suspend).await;
+    let again = search.steer(now, batch, BatchAction::Suspend).await;
     assert_eq!(again, Err(Refused::Now("SUSPENDED".to_owned())));
-    search.steer(now, batch, Wish::Resume).await.unwrap();
+    search.steer(now, batch, BatchAction::Resume).await.unwrap();
     assert_eq!(search.next_changes(now, 9).await.expect("the others").len(), 2);
     search.changed(now, vec![(first[1].place.clone(), Outcome::Gone)]).await;
 
-    search.steer(now, batch, Wish::Cancel).await.unwrap();
+    search.steer(now, batch, BatchAction::Cancel).await.unwrap();
     assert_eq!(state().await, (json!("CANCELED"), json!(1)));
     assert_eq!(search.next_changes(now, 2).await, None);
-    assert_eq!(search.steer(now, batch, Wish::Resume).await, Err(Refused::Now("CANCELED".into())));
-    assert_eq!(search.steer(now, Key(1), Wish::Cancel).await, Err(Refused::Unknown));
+    assert_eq!(
+        search.steer(now, batch, BatchAction::Resume).await,
+        Err(Refused::Now("CANCELED".into()))
+    );
+    assert_eq!(search.steer(now, Key(1), BatchAction::Cancel).await, Err(Refused::Unknown));
     let items = stand.items("batch-operation-items/search", json!({})).await;
     let mut states: Vec<_> = items.iter().map(|item| item["state"].as_str().unwrap()).collect();
     states.sort_unstable();
@@ -52,8 +57,8 @@ async fn a_batch_operation_pauses_goes_on_and_ends_as_it_is_told() {
 #[tokio::test]
 async fn a_wrong_batch_operation_is_refused_before_it_begins() {
     let stand = Stand::new(10);
-    let refused = async |path: &str, body: Json| match stand.ask(path, body).await {
-        Answer::Problem(400, _, detail) => detail,
+    let refused = async |path: &str, body: Json| match stand.query(path, body).await {
+        ApiResponse::Problem(400, _, detail) => detail,
         other => panic!("{other:?}"),
     };
     let cancel = "process-instances/cancellation";
@@ -77,17 +82,18 @@ async fn a_wrong_batch_operation_is_refused_before_it_begins() {
     let reference = json!({"filter": {"state": "ACTIVE"}, "operationReference": 0});
     assert!(refused(cancel, reference).await.contains("must be > 0"));
     assert!(stand.items("batch-operations/search", json!({})).await.is_empty());
-    let unknown = stand.ask("process-instances/explosion", json!({"filter": {"state": "x"}})).await;
-    assert!(matches!(unknown, Answer::Problem(404, ..)), "{unknown:?}");
+    let unknown =
+        stand.query("process-instances/explosion", json!({"filter": {"state": "x"}})).await;
+    assert!(matches!(unknown, ApiResponse::Problem(404, ..)), "{unknown:?}");
 }
 
 #[tokio::test]
 async fn who_begins_a_batch_operation_is_known_by_the_login() {
     let mut stand = Stand::new(10);
     let every = json!({"filter": {"processDefinitionId": "order"}});
-    stand.ask("process-instances/cancellation", every.clone()).await;
+    stand.query("process-instances/cancellation", every.clone()).await;
     stand.caller = Some("ann".to_owned());
-    stand.ask("process-instances/suspension", every).await;
+    stand.query("process-instances/suspension", every).await;
     let batches = stand.items("batch-operations/search", json!({})).await;
     let actors: Vec<_> = batches.iter().map(|it| [&it["actorType"], &it["actorId"]]).collect();
     assert_eq!(json!(actors), json!([["UNKNOWN", null], ["USER", "ann"]]));

@@ -5,12 +5,20 @@ mod statistics;
 mod tenants;
 mod waits;
 
+use std::sync::atomic::Ordering;
+use std::sync::mpsc;
+
+use rusqlite::Connection;
 use serde_json::{Value as Json, json};
 
+use super::schema::prepare;
+use super::writer::Task;
 use super::*;
-use crate::engine::{Change, CommandInput, Engine, EngineConfig, Input, RequestId, Tenants};
 use crate::tests::process::{PROCESS, document};
-use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis};
+use beegate_engine::{
+    Change, CommandInput, Engine, EngineConfig, Input, Record, RequestId, Tenants,
+};
+use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis, PartitionId};
 use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, JobRecord,
     ProcessInstanceCreationRecord, ProcessInstanceRecord, Record as _,
@@ -67,7 +75,7 @@ impl Stand {
             value,
         };
         self.engine.handle(Millis(self.now), Input::Command(command), &mut Vec::new());
-        self.search.happened(ONE, self.engine.take_records());
+        self.search.publish(ONE, self.engine.take_records());
     }
 
     fn create(&mut self, order: &str) {
@@ -86,7 +94,7 @@ impl Stand {
 
     /// Takes jobs and fails them for good.
     async fn fail_jobs(&mut self, message: &str) {
-        let wish = JobBatchRecord {
+        let action = JobBatchRecord {
             job_type: "charge".to_owned(),
             worker: "w".to_owned(),
             timeout: 60_000,
@@ -94,7 +102,7 @@ impl Stand {
             tenant_ids: vec![DEFAULT_TENANT.to_owned(), "a".to_owned()],
             ..JobBatchRecord::default()
         };
-        self.command(CommandKind::ActivateJobs, Key::NONE, wish.to_bytes());
+        self.command(CommandKind::ActivateJobs, Key::NONE, action.to_bytes());
         let taken = json!({"filter": {"worker": "w", "state": "CREATED"}});
         for job in self.items("jobs/search", taken).await {
             let failed = JobRecord { error_message: message.to_owned(), ..JobRecord::default() };
@@ -103,10 +111,10 @@ impl Stand {
         }
     }
 
-    async fn ask(&self, path: &str, body: Json) -> Answer {
+    async fn query(&self, path: &str, body: Json) -> ApiResponse {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         let query = query.split('&').filter_map(|one| one.split_once('='));
-        let question = Question {
+        let question = ApiRequest {
             posts: !body.is_null(),
             path: path.to_owned(),
             query: query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
@@ -115,12 +123,12 @@ impl Stand {
             tenants: self.tenants.clone(),
             body: if body.is_null() { Vec::new() } else { body.to_string().into() },
         };
-        self.search.ask(question).await.expect("it runs")
+        self.search.query(question).await.expect("it runs")
     }
 
     async fn items(&self, path: &str, body: Json) -> Vec<Json> {
-        match self.ask(path, body).await {
-            Answer::Json(mut json) => json["items"].take().as_array().expect("items").clone(),
+        match self.query(path, body).await {
+            ApiResponse::Json(mut json) => json["items"].take().as_array().expect("items").clone(),
             other => panic!("{other:?}"),
         }
     }
@@ -190,7 +198,7 @@ async fn a_suspended_instance_is_found_as_such() {
     // Told anew, as after a restart with an older file.
     stand.search.clear();
     stand.engine.record_all(Millis(stand.now));
-    stand.search.happened(ONE, stand.engine.take_records());
+    stand.search.publish(ONE, stand.engine.take_records());
     assert_eq!(stand.items("process-instances/search", suspended).await.len(), 1);
     stand.command(CommandKind::ResumeProcessInstance, key, record.to_bytes());
     let found = stand.items("process-instances/search", json!({})).await;
@@ -211,7 +219,8 @@ async fn pages_go_on_from_a_cursor_in_any_order() {
         let (mut seen, mut page) = (Vec::new(), json!({"limit": 3}));
         loop {
             let body = json!({"sort": sort, "page": page});
-            let Answer::Json(answer) = stand.ask("process-instances/search", body).await else {
+            let ApiResponse::Json(answer) = stand.query("process-instances/search", body).await
+            else {
                 panic!("no page")
             };
             assert_eq!(answer["page"]["totalItems"], 7);
@@ -232,8 +241,8 @@ async fn pages_go_on_from_a_cursor_in_any_order() {
 #[tokio::test]
 async fn a_wrong_search_is_told_what_is_wrong() {
     let stand = Stand::new(10);
-    let refused = async |path: &str, body: Json| match stand.ask(path, body).await {
-        Answer::Problem(status, _, detail) => (status, detail),
+    let refused = async |path: &str, body: Json| match stand.query(path, body).await {
+        ApiResponse::Problem(status, _, detail) => (status, detail),
         other => panic!("{other:?}"),
     };
     let (status, detail) = refused("jobs/search", json!({"filter": {"colour": "red"}})).await;
@@ -265,7 +274,7 @@ fn every_search_and_every_filter_is_sql() {
             };
             let body = json!({"filter": {column.name: wanted}, "sort": sort}).to_string().into();
             let path = format!("{}/search", table.name);
-            let question = Question {
+            let question = ApiRequest {
                 posts: true,
                 path,
                 query: Vec::new(),
@@ -274,9 +283,9 @@ fn every_search_and_every_filter_is_sql() {
                 caller: None,
                 tenants: None,
             };
-            let answer = reading::answer(&database, &question);
+            let answer = routes::answer(&database, &question);
             assert!(
-                matches!(answer, Answer::Json(_)),
+                matches!(answer, ApiResponse::Json(_)),
                 "{} {}: {answer:?}",
                 table.name,
                 column.name
@@ -299,9 +308,9 @@ async fn a_file_of_an_earlier_release_gets_what_came_later() {
         .unwrap();
     drop(before);
     let search = Search::open(Some(&path), keep(10)).unwrap();
-    assert!(search.knows(PartitionId(7)));
+    assert!(search.contains(PartitionId(7)));
     assert_eq!(search.next_changes(Millis(0), 1).await, None);
-    let question = Question {
+    let question = ApiRequest {
         posts: true,
         path: "batch-operations/search".to_owned(),
         query: Vec::new(),
@@ -310,10 +319,10 @@ async fn a_file_of_an_earlier_release_gets_what_came_later() {
         caller: None,
         tenants: None,
     };
-    let instances = Question { path: "process-instances/search".to_owned(), ..question.clone() };
+    let instances = ApiRequest { path: "process-instances/search".to_owned(), ..question.clone() };
     for question in [question, instances] {
-        let answer = search.ask(question).await;
-        assert!(matches!(answer, Some(Answer::Json(_))), "{answer:?}");
+        let answer = search.query(question).await;
+        assert!(matches!(answer, Some(ApiResponse::Json(_))), "{answer:?}");
     }
 }
 
@@ -333,8 +342,8 @@ fn what_was_written_before_a_restart_is_not_written_again() {
         |position| Record { position, at: Millis(0), change: Change::ProcessDeleted(Key(1)) };
     let (queue, work) = mpsc::channel();
     *search.queue.lock().unwrap() = Some(queue);
-    search.restored(ONE, vec![record(last), record(last + 1)]);
-    let Ok(Request::Records(ONE, again)) = work.try_recv() else { panic!("nothing is written") };
+    search.replay(ONE, vec![record(last), record(last + 1)]);
+    let Ok(Task::Records(ONE, again)) = work.try_recv() else { panic!("nothing is written") };
     assert_eq!(again.iter().map(|record| record.position).collect::<Vec<_>>(), [last + 1]);
 }
 
@@ -343,7 +352,7 @@ fn what_nobody_takes_any_more_does_not_wait() {
     let search = Search::open(None, keep(10)).unwrap();
     search.queue.lock().unwrap().take();
     let gone = Record { position: 1, at: Millis(0), change: Change::ProcessDeleted(Key(1)) };
-    search.happened(ONE, vec![gone]);
+    search.publish(ONE, vec![gone]);
     assert_eq!(search.waiting.load(Ordering::Relaxed), 0);
 }
 
@@ -354,7 +363,7 @@ fn all_flows_of_an_instance_are_told_however_many() {
     let flows = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 250) \
         INSERT INTO \"sequence-flows\" (sequenceFlowId, processInstanceKey) SELECT '5_' || i, 5 FROM n";
     database.execute_batch(flows).unwrap();
-    let question = Question {
+    let question = ApiRequest {
         posts: false,
         path: "process-instances/5/sequence-flows".to_owned(),
         query: Vec::new(),
@@ -363,7 +372,7 @@ fn all_flows_of_an_instance_are_told_however_many() {
         caller: None,
         tenants: None,
     };
-    let Answer::Json(found) = reading::answer(&database, &question) else { panic!("no flows") };
+    let ApiResponse::Json(found) = routes::answer(&database, &question) else { panic!("no flows") };
     assert_eq!(found["items"].as_array().unwrap().len(), 250);
 }
 

@@ -50,9 +50,9 @@ async fn instances_are_counted_by_process_version_and_error() {
     };
     let versions: Vec<_> = versions.iter().map(counts).collect();
     assert_eq!(json!(versions), json!([[2, 1, 0], [1, 0, 2]]));
-    let missing = stand.ask(path, json!({})).await;
+    let missing = stand.query(path, json!({})).await;
     let detail = "No processDefinitionId provided.".to_owned();
-    assert_eq!(missing, Answer::Problem(400, "INVALID_ARGUMENT", detail));
+    assert_eq!(missing, ApiResponse::Problem(400, "INVALID_ARGUMENT", detail));
 
     let errors = stand.items("incidents/statistics/process-instances-by-error", json!({})).await;
     // What Java makes of "closed".
@@ -109,7 +109,7 @@ async fn jobs_are_counted_when_they_come_end_and_fail() {
     let path = format!("jobs/statistics/global?from={}&to={}", WINDOW[0], WINDOW[1]);
     let all =
         json!({"created": created, "completed": none, "failed": failed, "isIncomplete": false});
-    assert_eq!(stand.ask(&path, Json::Null).await, Answer::Json(all));
+    assert_eq!(stand.query(&path, Json::Null).await, ApiResponse::Json(all));
     let of_type = || window(json!({"jobType": "charge"}));
     let workers = stand.items("jobs/statistics/by-workers", of_type()).await;
     assert_eq!((workers.len(), &workers[0]["worker"]), (1, &json!("w")));
@@ -125,8 +125,8 @@ async fn jobs_are_counted_when_they_come_end_and_fail() {
     let at = |second: i64| format!("2027-01-15T08:00:0{second}.000Z");
     assert_eq!(json!(times), json!([[at(2), 1, 0], [at(3), 1, 0], [at(5), 0, 1], [at(6), 0, 1]]));
 
-    let refused = async |body: Json| match stand.ask("jobs/statistics/time-series", body).await {
-        Answer::Problem(400, _, detail) => detail,
+    let refused = async |body: Json| match stand.query("jobs/statistics/time-series", body).await {
+        ApiResponse::Problem(400, _, detail) => detail,
         other => panic!("{other:?}"),
     };
     assert_eq!(refused(json!({})).await, "No from provided.");
@@ -134,6 +134,6 @@ async fn jobs_are_counted_when_they_come_end_and_fail() {
     let wrong = window(json!({"jobType": "charge", "resolution": "often"}));
     assert!(refused(wrong).await.contains("\"often\" is no duration"));
     let path = format!("system/usage-metrics?startTime={}&endTime={}", WINDOW[0], WINDOW[1]);
-    let Answer::Json(usage) = stand.ask(&path, Json::Null).await else { panic!("no usage") };
+    let ApiResponse::Json(usage) = stand.query(&path, Json::Null).await else { panic!("no usage") };
     assert_eq!((&usage["processInstances"], &usage["activeTenants"]), (&json!(2), &json!(1)));
 }

@@ -28,10 +28,10 @@ async fn searches_and_lookups_know_only_what_is_granted() {
         assert!(items.iter().all(|item| item["tenantId"] == "a"), "{name}: {items:?}");
     }
     for path in ["", "/call-hierarchy", "/statistics/element-instances"] {
-        let answer = stand.ask(&format!("process-instances/{other}{path}"), Json::Null).await;
+        let answer = stand.query(&format!("process-instances/{other}{path}"), Json::Null).await;
         let nothing = match &answer {
-            Answer::Problem(404, ..) => true,
-            Answer::Json(json) => json["items"] == json!([]) || *json == json!([]),
+            ApiResponse::Problem(404, ..) => true,
+            ApiResponse::Json(json) => json["items"] == json!([]) || *json == json!([]),
             _ => false,
         };
         assert!(nothing, "{path}: {answer:?}");
@@ -54,14 +54,14 @@ async fn only_what_is_granted_can_be_forgotten() {
     stand.tenants = Some(vec!["a".to_owned()]);
     for instance in &all {
         let key = instance["processInstanceKey"].as_str().unwrap();
-        let answer = stand.ask(&format!("process-instances/{key}/deletion"), json!({})).await;
+        let answer = stand.query(&format!("process-instances/{key}/deletion"), json!({})).await;
         match instance["tenantId"] == "a" {
-            true => assert_eq!(answer, Answer::Nothing),
-            false => assert!(matches!(answer, Answer::Problem(404, ..)), "{answer:?}"),
+            true => assert_eq!(answer, ApiResponse::Nothing),
+            false => assert!(matches!(answer, ApiResponse::Problem(404, ..)), "{answer:?}"),
         }
     }
-    let unknown = stand.ask("decision-instances/5/deletion", json!({})).await;
-    assert!(matches!(unknown, Answer::Problem(404, ..)), "{unknown:?}");
+    let unknown = stand.query("decision-instances/5/deletion", json!({})).await;
+    assert!(matches!(unknown, ApiResponse::Problem(404, ..)), "{unknown:?}");
     stand.tenants = None;
     let left = stand.items("process-instances/search", json!({})).await;
     assert_eq!((left.len(), &left[0]["tenantId"]), (1, &json!(DEFAULT_TENANT)));
@@ -72,7 +72,7 @@ async fn a_batch_operation_changes_only_what_is_granted() {
     let mut stand = two_tenants().await;
     stand.tenants = Some(vec!["a".to_owned()]);
     let every = json!({"filter": {"processDefinitionId": "order"}});
-    stand.ask("process-instances/cancellation", every).await;
+    stand.query("process-instances/cancellation", every).await;
     let items = stand.search.next_changes(Millis(stand.now), 9).await.expect("items");
     assert_eq!(items.len(), 1);
     let batches = stand.items("batch-operations/search", json!({})).await;

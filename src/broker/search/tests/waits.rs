@@ -95,7 +95,7 @@ async fn tables_of_an_earlier_release_are_told_what_events_wait_for() {
     Connection::open(&path).unwrap().execute_batch("DROP TABLE awaited").unwrap();
     stand.search = Search::open(Some(&path), keep(10)).unwrap();
     stand.engine.record_all(Millis(stand.now));
-    stand.search.restored(ONE, stand.engine.take_records());
+    stand.search.replay(ONE, stand.engine.take_records());
     let events = json!({"filter": {"elementType": "INTERMEDIATE_CATCH_EVENT"}});
     assert_eq!(stand.items("element-instances/wait-states/search", events).await.len(), 3);
 }

@@ -1,0 +1,112 @@
+//! The broker as a member of the cluster: what it does when others come, change and go.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rand::seq::IndexedRandom;
+use tokio::sync::mpsc;
+
+use super::configuration;
+use super::node::Node;
+use crate::jobs::Jobs;
+use beegate_gossip::Event;
+use beegate_net::{Members, RequestError};
+use beegate_runtime::random::{self, select};
+use beegate_runtime::task;
+use beegate_wire::configuration::{SYNC_SUBJECT, encode};
+use beegate_wire::swim::Member;
+
+/// Subject that asks a gateway to register its job streams again.
+const RECREATE_SUBJECT: &str = "stream-recreate";
+const RECREATE_TIMEOUT: Duration = Duration::from_secs(5);
+const RECREATE_BACKOFF_MIN: Duration = Duration::from_millis(100);
+const RECREATE_BACKOFF_MAX: Duration = Duration::from_secs(10);
+/// Between two times that some member is told the configuration (cluster-protocol §5.2).
+const SYNC_INTERVAL: Duration = Duration::from_secs(10);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Follows the membership until it ends.
+pub async fn follow(node: Arc<Node>, jobs: Arc<Jobs>, mut events: mpsc::Receiver<Event>) {
+    let mut sync =
+        tokio::time::interval_at(tokio::time::Instant::now() + SYNC_INTERVAL, SYNC_INTERVAL);
+    sync.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        select! {
+            event = events.recv() => match event {
+                Some(event) => react(&node, &jobs, event),
+                None => return,
+            },
+            _ = sync.tick() => {
+                let members = node.membership.members();
+                if let Some(known) = members.others.choose(&mut random::rng()) {
+                    task::spawn(sync_configuration(Arc::clone(&node), known.member.clone()));
+                }
+            }
+        }
+    }
+}
+
+fn react(node: &Arc<Node>, jobs: &Jobs, event: Event) {
+    match event {
+        Event::MemberAdded(member) => {
+            log::info!("event=member_added id={} address={}", member.id, member.address);
+            task::spawn(recreate_streams(Arc::clone(node), member.clone()));
+            task::spawn(sync_configuration(Arc::clone(node), member));
+        }
+        Event::MemberRemoved(member) => {
+            log::info!("event=member_removed id={} address={}", member.id, member.address);
+            jobs.remove_member(&member.id);
+        }
+        Event::ReachabilityChanged(member) => {
+            log::debug!("event=member_reachability id={} state={:?}", member.id, member.state);
+        }
+        Event::MetadataChanged(_) => {}
+        Event::IdentityConflict(member) => log::error!(
+            "event=member_id_conflict id={} address={} hint=\"set broker.node_id\"",
+            member.id,
+            member.address
+        ),
+    }
+    jobs.refresh_subscribers();
+}
+
+/// Asks a new member to register its job streams: it may have known an earlier process of this
+/// broker. Repeated until the member answers, has no such handler or is gone.
+async fn recreate_streams(node: Arc<Node>, member: Member) {
+    let mut backoff = RECREATE_BACKOFF_MIN;
+    loop {
+        let response = node
+            .messenger
+            .request(&member.address, RECREATE_SUBJECT, Bytes::new(), RECREATE_TIMEOUT)
+            .await;
+        match response {
+            Ok(_) | Err(RequestError::NoHandler { .. } | RequestError::Remote(_)) => return,
+            Err(error) => {
+                log::debug!("event=stream_recreate_failed member={} error=\"{error}\"", member.id)
+            }
+        }
+        tokio::time::sleep(backoff).await;
+        backoff = (backoff * 2).min(RECREATE_BACKOFF_MAX);
+        if !is_member(&node.membership.members(), &member) {
+            return;
+        }
+    }
+}
+
+/// Whether this very process is still a member.
+fn is_member(members: &Members, member: &Member) -> bool {
+    members.by_id(&member.id).is_some_and(|known| {
+        known.member.timestamp == member.timestamp && known.member.address == member.address
+    })
+}
+
+async fn sync_configuration(node: Arc<Node>, member: Member) {
+    let payload = Bytes::from(encode(Some(&configuration::current(&node))));
+    let response =
+        node.messenger.request(&member.address, SYNC_SUBJECT, payload, SYNC_TIMEOUT).await;
+    // The answer is the member's own opinion; this broker's is the one that counts.
+    if let Err(error) = response {
+        log::debug!("event=configuration_not_told member={} error=\"{error}\"", member.id);
+    }
+}

@@ -1,0 +1,9 @@
+//! The broker as a cluster member: membership, the cluster configuration and other brokers.
+
+mod announcement;
+pub mod configuration;
+pub mod member;
+mod node;
+pub mod siblings;
+
+pub use node::Node;

@@ -1,0 +1,138 @@
+//! The other brokers of a cluster of several processes: what this one's partitions say to theirs, and how
+//! one of them comes to lead a partition.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{BufMut, Bytes, BytesMut};
+
+use super::node::Node;
+use crate::error::BrokerError;
+use crate::jobs::Jobs;
+use crate::reply::unknown_sender;
+use beegate_config as config;
+use beegate_engine::PartitionMessage;
+use beegate_model::{BrokerId, MemberId, PartitionId};
+use beegate_net::HAND_OVER;
+use beegate_net::{Handlers, Message, Responder};
+use beegate_wire::address::Address;
+
+/// Subject of a message from one partition to another; nobody waits for an answer.
+const MESSAGE: &str = "beegate-partition-message";
+/// Subject that tells a broker that a partition is its own from now on.
+const LEAD: &str = "beegate-lead-partition";
+
+const TIMEOUT: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The contact points that are other brokers'.
+///
+/// # Errors
+/// One of them is no address.
+pub fn addresses(config: &config::Broker, local: &Address) -> Result<Vec<Address>, BrokerError> {
+    let read = |text: &String| text.parse().map_err(|_| BrokerError::ContactPoint(text.clone()));
+    let all = config.contact_points.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    Ok(all.into_iter().filter(|address| address != local).collect())
+}
+
+/// Brings a message to a partition, whoever leads it. On its way to another broker it may get lost: engines
+/// repeat.
+pub fn deliver(node: &Node, from: PartitionId, to: PartitionId, message: PartitionMessage) {
+    match node.partitions.get(to) {
+        Some(partition) if partition.term().is_some() => partition.deliver(from, message),
+        Some(_) => send(node, from, to, message),
+        None => log::error!("event=message_to_unknown_partition from={from} to={to}"),
+    }
+}
+
+fn send(node: &Node, from: PartitionId, to: PartitionId, message: PartitionMessage) {
+    let Some(address) = node.address_of_leader(to) else {
+        log::debug!("event=partition_message_without_leader from={from} to={to}");
+        return;
+    };
+    let message = match message.to_bytes() {
+        Ok(message) => message,
+        Err(error) => return log::error!("event=partition_message_not_written error=\"{error}\""),
+    };
+    let mut payload = BytesMut::with_capacity(4 + message.len());
+    payload.put_u16(to.0);
+    payload.put_u16(from.0);
+    payload.extend_from_slice(&message);
+    if let Err(error) = node.messenger.send(&address, MESSAGE, payload.freeze()) {
+        log::debug!("event=partition_message_not_sent from={from} to={to} error=\"{error}\"");
+    }
+}
+
+/// Tells a broker that it leads a partition now, until it has heard. One that is away reads it in the
+/// folder when it comes back.
+pub async fn notify_leader(node: Arc<Node>, partition: PartitionId, leader: BrokerId) {
+    let id = MemberId::new(leader.to_string());
+    while node.leadership.leader(partition).is_ok_and(|known| known.node == leader) {
+        let address = node.membership.members().by_id(&id).map(|m| m.member.address.clone());
+        if let Some(address) = address {
+            let payload = Bytes::from(partition.to_string());
+            match node.messenger.request(&address, LEAD, payload, TIMEOUT).await {
+                Ok(_) => return,
+                Err(error) => log::debug!(
+                    "event=leader_not_told partition={partition} broker={leader} error=\"{error}\""
+                ),
+            }
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+/// Answers what siblings and `cargo xtask cluster lead` ask.
+pub fn register(handlers: &mut Handlers, node: &Arc<Node>, jobs: Arc<Jobs>) {
+    let shared = Arc::clone(node);
+    handlers.on(MESSAGE, move |message: Message, _: Responder| {
+        if let Err(reason) = receive(&shared, &message) {
+            log::warn!(
+                "event=partition_message_refused sender={} cause=\"{reason}\"",
+                message.sender
+            );
+        }
+    });
+    let shared = Arc::clone(node);
+    handlers.on(LEAD, move |message: Message, responder: Responder| {
+        let numbers = numbers(&message.payload);
+        match numbers.first().and_then(|id| shared.partitions.get(PartitionId(*id))) {
+            Some(partition) => {
+                partition.lead(jobs.list_streams());
+                responder.reply(Bytes::new());
+            }
+            None => responder.error("no such partition"),
+        }
+    });
+    let shared = Arc::clone(node);
+    handlers.on(HAND_OVER, move |message: Message, responder: Responder| {
+        let result = match numbers(&message.payload)[..] {
+            [partition, to] => shared.hand_over(PartitionId(partition), BrokerId(i32::from(to))),
+            _ => Err("two numbers are expected: partition and broker".to_owned()),
+        };
+        match result {
+            Ok(()) => responder.reply(Bytes::new()),
+            Err(reason) => responder.error(reason),
+        }
+    });
+}
+
+fn receive(node: &Node, message: &Message) -> Result<(), String> {
+    if node.membership.members().by_address(&message.sender).is_none() {
+        return Err(unknown_sender(message));
+    }
+    let Some((&[to, to_low, from, from_low], bytes)) = message.payload.split_first_chunk() else {
+        return Err("no partitions are named".to_owned());
+    };
+    let partition = node.partitions.get(PartitionId(u16::from_be_bytes([to, to_low])));
+    let partition = partition.ok_or("no such partition")?;
+    let message = PartitionMessage::from_bytes(bytes).map_err(|error| error.to_string())?;
+    partition.deliver(PartitionId(u16::from_be_bytes([from, from_low])), message);
+    Ok(())
+}
+
+/// What stands in a payload of digits and blanks; nothing else is read.
+fn numbers(payload: &[u8]) -> Vec<u16> {
+    let text = std::str::from_utf8(payload).unwrap_or_default();
+    text.split(' ').map_while(|number| number.parse().ok()).collect()
+}

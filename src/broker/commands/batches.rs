@@ -1,0 +1,259 @@
+//! Executes batch operations: one command for each item, sent to its partition as gateways send theirs.
+//!
+//! Which items there are, and what became of them, is in what can be searched, so a batch operation goes on
+//! after a restart. An item that was changed just before it is then found changed, and skipped.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::join_all;
+
+use super::context::Context;
+use crate::reply;
+use crate::search::{BatchAction, Change, Item, JobChanges, Outcome, Refused};
+use beegate_engine::Response;
+use beegate_model::intent::batch_operation_lifecycle_management as intents;
+use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_net::{RequestError, Responder};
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::record::{
+    AuthInfo, IncidentRecord, JobRecord, MappingInstruction, MoveInstruction,
+    ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,
+    Record, property_bytes, with_properties,
+};
+use beegate_wire::sbe::{CommandReply, ErrorResponse, ExecuteCommandRequest, Reply};
+
+/// Commands that are under way at the same time.
+const AT_ONCE: usize = 64;
+/// After a partition was too busy or was not there yet, or outcomes could not be written.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Why an item is not changed.
+enum Obstacle {
+    /// Later it may be.
+    Busy,
+    /// What becomes of it instead.
+    Ended(Outcome),
+}
+
+/// Executes batch operations as long as it is polled.
+pub async fn run(context: Arc<Context>) {
+    let Some(search) = &context.search else { return };
+    loop {
+        while let Some(items) = search.next_changes(context.time.now(), AT_ONCE).await {
+            let made = join_all(items.iter().map(|item| change(&context, item))).await;
+            let (mut outcomes, mut busy) = (Vec::new(), false);
+            for (item, made) in items.into_iter().zip(made) {
+                match made {
+                    Ok(()) => outcomes.push((item.place, Outcome::Changed)),
+                    Err(Obstacle::Ended(outcome)) => outcomes.push((item.place, outcome)),
+                    Err(Obstacle::Busy) => busy = true,
+                }
+            }
+            // Without any outcome the search may have forgotten what there was by itself.
+            let goes_on = match outcomes.is_empty() {
+                true => !busy,
+                false => search.changed(context.time.now(), outcomes).await,
+            };
+            if !goes_on {
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+        search.batches_changed().await;
+    }
+}
+
+async fn change(context: &Context, item: &Item) -> Result<(), Obstacle> {
+    let key = item.key;
+    let (kind, record) = match &item.change {
+        Change::Cancel => {
+            (CommandKind::CancelProcessInstance, ProcessInstanceRecord::default().to_bytes())
+        }
+        Change::Resolve => {
+            if let Some(job) = item.tired_job {
+                let again = JobRecord { retries: 1, ..JobRecord::default() };
+                send(context, CommandKind::UpdateJobRetries, job, item, again.to_bytes()).await?;
+            }
+            (CommandKind::ResolveIncident, IncidentRecord::default().to_bytes())
+        }
+        Change::Migrate(migration) => {
+            let steps = migration.mapping_instructions.iter().map(|step| MappingInstruction {
+                source_element_id: step.source_element_id.clone(),
+                target_element_id: step.target_element_id.clone(),
+            });
+            let record = ProcessInstanceMigrationRecord {
+                process_instance_key: key.0,
+                target_process_definition_key: migration.target_process_definition_key.0,
+                mapping_instructions: steps.collect(),
+            };
+            (CommandKind::MigrateProcessInstance, record.to_bytes())
+        }
+        Change::Move(steps) => {
+            let moves = steps.iter().map(|step| MoveInstruction {
+                source_element_id: step.source_element_id.clone(),
+                target_element_id: step.target_element_id.clone(),
+                use_source_parent: true,
+                ..MoveInstruction::default()
+            });
+            let moves = property_bytes(&moves.collect::<Vec<_>>());
+            let record = ProcessInstanceModificationRecord {
+                process_instance_key: key.0,
+                ..ProcessInstanceModificationRecord::default()
+            };
+            let record = with_properties(&record.to_bytes(), &[("moveInstructions", moves)]);
+            (CommandKind::ModifyProcessInstance, record.map_err(|error| failed(&error))?)
+        }
+        Change::Suspend => {
+            (CommandKind::SuspendProcessInstance, ProcessInstanceRecord::default().to_bytes())
+        }
+        Change::Resume => {
+            (CommandKind::ResumeProcessInstance, ProcessInstanceRecord::default().to_bytes())
+        }
+        Change::UpdateJob(JobChanges { retries, timeout, priority }) => {
+            let changed = [
+                ("retries", retries.is_some()),
+                ("timeout", timeout.is_some()),
+                ("priority", priority.is_some()),
+            ];
+            let changed = changed.into_iter().filter(|(_, is_set)| *is_set);
+            let record = JobRecord {
+                retries: retries.unwrap_or_default(),
+                timeout: timeout.unwrap_or_default(),
+                priority: priority.unwrap_or_default(),
+                changed_attributes: changed.map(|(name, _)| name.to_owned()).collect(),
+                ..JobRecord::default()
+            };
+            (CommandKind::UpdateJob, record.to_bytes())
+        }
+        // These are only in what can be searched.
+        Change::ForgetInstance | Change::ForgetDecision => return Ok(()),
+    };
+    send(context, kind, key, item, record).await
+}
+
+fn failed(cause: &impl ToString) -> Obstacle {
+    Obstacle::Ended(Outcome::Failed(cause.to_string()))
+}
+
+async fn send(
+    context: &Context,
+    kind: CommandKind,
+    key: Key,
+    item: &Item,
+    value: Bytes,
+) -> Result<(), Obstacle> {
+    let partition = key.partition_number();
+    let command = ExecuteCommandRequest {
+        partition: u16::try_from(partition).unwrap_or_default(),
+        key: key.0,
+        value_type: kind.value_type().to_wire(),
+        intent: kind.intent(),
+        operation_reference: item.reference.unwrap_or(-1),
+        value,
+        authorization: AuthInfo::default_tenant(),
+    };
+    let answer = context.execute(partition, &command).await;
+    let answer = answer.map_err(|error| {
+        log::debug!("event=batch_item_not_sent key={key} cause=\"{error}\"");
+        match error {
+            RequestError::NoHandler { .. } => failed(&error),
+            _ => Obstacle::Busy,
+        }
+    })?;
+    match CommandReply::decode(&answer).map_err(|error| failed(&error))? {
+        Reply::Error(ErrorResponse { code: ErrorCode::ResourceExhausted, .. }) => {
+            Err(Obstacle::Busy)
+        }
+        Reply::Error(error) => Err(failed(&error.message)),
+        Reply::Response(response) => match response.rejection_type {
+            RejectionType::NullVal => Ok(()),
+            RejectionType::NotFound => Err(Obstacle::Ended(Outcome::Gone)),
+            // It is as is wanted, maybe by this very item before a restart.
+            RejectionType::InvalidState
+                if matches!(item.change, Change::Suspend | Change::Resume) =>
+            {
+                Err(Obstacle::Ended(Outcome::Gone))
+            }
+            _ => Err(failed(&response.rejection_reason)),
+        },
+    }
+}
+
+/// What a command wants of a batch operation, if it is such a command.
+#[must_use]
+pub fn action(value_type: ValueType, intent: u8) -> Option<BatchAction> {
+    match (value_type, intent) {
+        (ValueType::BatchOperationLifecycleManagement, intents::CANCEL) => {
+            Some(BatchAction::Cancel)
+        }
+        (ValueType::BatchOperationLifecycleManagement, intents::SUSPEND) => {
+            Some(BatchAction::Suspend)
+        }
+        (ValueType::BatchOperationLifecycleManagement, intents::RESUME) => {
+            Some(BatchAction::Resume)
+        }
+        _ => None,
+    }
+}
+
+/// Fulfils a wish and answers its command.
+pub async fn steer(
+    context: Arc<Context>,
+    partition: PartitionId,
+    action: BatchAction,
+    value: Bytes,
+    responder: Responder,
+) {
+    let (intent, verb) = match action {
+        BatchAction::Cancel => (intents::CANCEL, "cancel"),
+        BatchAction::Suspend => (intents::SUSPEND, "suspend"),
+        BatchAction::Resume => (intents::RESUME, "resume"),
+    };
+    let key = match key_of(&value) {
+        Ok(key) => key,
+        Err(error) => {
+            let message =
+                format!("Expected to handle client message, but could not read it: {error}");
+            return responder.reply(reply::error(ErrorCode::MalformedRequest, message));
+        }
+    };
+    let steered = match &context.search {
+        Some(search) => search.steer(context.time.now(), key, action).await,
+        None => Err(Refused::Unknown),
+    };
+    let value_type = ValueType::BatchOperationLifecycleManagement;
+    let rejected = |rejection, why| Response::Rejection {
+        rejection,
+        reason: format!("Expected to {verb} a batch operation with key '{key}', but {why}"),
+        value: value.clone(),
+        key: Key::NONE,
+        value_type,
+        intent,
+    };
+    let response = match steered {
+        // The event of a command has the next number.
+        Ok(()) => Response::Event { key, value_type, intent: intent + 1, value },
+        Err(Refused::Unknown) => {
+            rejected(RejectionType::NotFound, "no such batch operation was found".to_owned())
+        }
+        Err(Refused::Now(state)) => {
+            rejected(RejectionType::InvalidState, format!("it is in state '{state}'"))
+        }
+    };
+    responder.reply(reply::response(partition, response));
+}
+
+/// The batch operation that a record names.
+fn key_of(record: &Bytes) -> Result<Key, DecodeError> {
+    let mut record = Reader::new(record);
+    let mut key = Key::NONE;
+    for _ in 0..record.map()? {
+        match record.str()? {
+            "batchOperationKey" => key = Key(record.int()?),
+            _ => record.raw().map(drop)?,
+        }
+    }
+    Ok(key)
+}

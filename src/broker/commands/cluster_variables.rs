@@ -1,0 +1,90 @@
+//! Commands about variables of the whole cluster: kept with what can be searched, and told to the engines.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::context::Context;
+use crate::reply;
+use crate::search::{ClusterVariable, DirectoryError, Operation};
+use beegate_engine::Response;
+use beegate_model::intent::cluster_variable as intents;
+use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_net::Responder;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::msgpack::json::msgpack_to_json;
+
+/// What a command does with such a variable, if it is such a command.
+#[must_use]
+pub fn operation(value_type: ValueType, intent: u8) -> Option<Operation> {
+    match (value_type, intent) {
+        (ValueType::ClusterVariable, intents::CREATE) => Some(Operation::Create),
+        (ValueType::ClusterVariable, intents::UPDATE) => Some(Operation::Update),
+        (ValueType::ClusterVariable, intents::DELETE) => Some(Operation::Delete),
+        _ => None,
+    }
+}
+
+/// Does it and answers the command; by then all engines know it before any later command.
+pub async fn change(
+    context: Arc<Context>,
+    partition: PartitionId,
+    (operation, intent): (Operation, u8),
+    value: Bytes,
+    responder: Responder,
+) {
+    let variable = match read(&value) {
+        Ok(variable) => variable,
+        Err(error) => {
+            let message =
+                format!("Expected to handle client message, but could not read it: {error}");
+            return responder.reply(reply::error(ErrorCode::MalformedRequest, message));
+        }
+    };
+    let name = variable.name.clone();
+    let done = match &context.search {
+        Some(search) => search.change_cluster_variable(operation, variable).await,
+        None => None,
+    };
+    let value_type = ValueType::ClusterVariable;
+    let rejected = |rejection, why: &str| Response::Rejection {
+        rejection,
+        reason: format!("Expected to change cluster variable '{name}', but {why}"),
+        value: value.clone(),
+        key: Key::NONE,
+        value_type,
+        intent,
+    };
+    let response = match done {
+        Some(Ok(())) => {
+            context.publish_cluster_wide().await;
+            // The event of a command has the next number.
+            Response::Event { key: Key::NONE, value_type, intent: intent + 1, value }
+        }
+        Some(Err(DirectoryError::Known)) => {
+            rejected(RejectionType::AlreadyExists, "there is one with this name already")
+        }
+        Some(Err(DirectoryError::Unknown)) => rejected(RejectionType::NotFound, "there is none"),
+        None => {
+            return responder.reply(reply::error(ErrorCode::InternalError, "it cannot be kept"));
+        }
+    };
+    responder.reply(reply::response(partition, response));
+}
+
+fn read(record: &Bytes) -> Result<ClusterVariable, DecodeError> {
+    let mut record = Reader::new(record);
+    let (mut name, mut scope, mut tenant) = (String::new(), String::new(), String::new());
+    let mut value = "null".to_owned();
+    for _ in 0..record.map()? {
+        match record.str()? {
+            "name" => record.str()?.clone_into(&mut name),
+            "scope" => record.str()?.clone_into(&mut scope),
+            "tenantId" => record.str()?.clone_into(&mut tenant),
+            "value" => value = msgpack_to_json(&record.bin()?)?,
+            _ => record.raw().map(drop)?,
+        }
+    }
+    Ok(ClusterVariable { name, tenant: (scope == "TENANT").then_some(tenant), value })
+}

@@ -1,0 +1,136 @@
+//! `command-api-P`: from the bytes of a request to the partition's queue (command-api §5.2).
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::authorization::tenants_of;
+use super::batches;
+use super::cluster_variables;
+use super::context::Context;
+use super::directory;
+use super::history;
+use crate::limits::Limits;
+use crate::partition::{Partition, Submission};
+use crate::reply;
+use beegate_engine::{CommandInput, RequestId};
+use beegate_model::{ErrorCode, Key, ValueType};
+use beegate_net::{Handler, Message, Responder};
+use beegate_runtime::task;
+use beegate_wire::DecodeError;
+use beegate_wire::sbe::{ExecuteCommandRequest, Header, Message as _};
+
+/// Handles `command-api-P` of one partition.
+#[derive(Debug)]
+pub struct CommandApi {
+    /// Where commands go.
+    pub partition: Partition,
+    /// What is too large.
+    pub limits: Limits,
+    /// The rest of the broker: not every command is for an engine.
+    pub context: Arc<Context>,
+}
+
+/// Why a request does not reach the engine.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// For programs.
+    pub code: ErrorCode,
+    /// For humans; begins like a JVM broker's text.
+    pub message: String,
+}
+
+impl Refusal {
+    /// The request cannot be read.
+    pub fn unreadable(cause: impl std::fmt::Display) -> Self {
+        let message = format!("Expected to handle client message, but could not read it: {cause}");
+        Self { code: ErrorCode::MalformedRequest, message }
+    }
+
+    /// The request is of another kind.
+    pub fn template(expected: u16, found: u16) -> Self {
+        let message = format!(
+            "Expected to handle only messages with template IDs of [{expected}], but received one \
+             with id '{found}'"
+        );
+        Self { code: ErrorCode::InvalidMessageTemplate, message }
+    }
+
+    /// Not something this broker does.
+    pub fn unsupported(message: impl Into<String>) -> Self {
+        Self { code: ErrorCode::UnsupportedMessage, message: message.into() }
+    }
+
+    /// As the payload of a reply.
+    pub fn to_bytes(&self) -> Bytes {
+        reply::error(self.code, self.message.as_str())
+    }
+}
+
+impl From<DecodeError> for Refusal {
+    fn from(error: DecodeError) -> Self {
+        Self::unreadable(error)
+    }
+}
+
+impl Handler for CommandApi {
+    fn handle(&self, message: Message, responder: Responder) {
+        let input = match read(&message, &self.limits) {
+            Ok(input) => input,
+            Err(refusal) => return responder.reply(refusal.to_bytes()),
+        };
+        let (context, partition) = (Arc::clone(&self.context), self.partition.id());
+        if let Some(command) = directory::command(input.value_type, input.intent)
+            && context.search.is_some()
+        {
+            task::spawn(directory::change(context, partition, command, input.value, responder));
+            return;
+        }
+        if let Some(operation) = cluster_variables::operation(input.value_type, input.intent)
+            && context.search.is_some()
+        {
+            let operation = (operation, input.intent);
+            task::spawn(cluster_variables::change(
+                context,
+                partition,
+                operation,
+                input.value,
+                responder,
+            ));
+            return;
+        }
+        match batches::action(input.value_type, input.intent) {
+            _ if history::is_wanted(input.value_type, &input.value) => {
+                task::spawn(history::delete(context, partition, message.payload, responder));
+            }
+            Some(action) => {
+                task::spawn(batches::steer(context, partition, action, input.value, responder));
+            }
+            None => self.partition.submit(Submission { input, responder }),
+        }
+    }
+}
+
+fn read(message: &Message, limits: &Limits) -> Result<CommandInput, Refusal> {
+    if message.payload.len() > limits.command_bytes {
+        let message = "Request size is above configured maxMessageSize.".to_owned();
+        return Err(Refusal { code: ErrorCode::MalformedRequest, message });
+    }
+    let header = Header::decode(&message.payload)?;
+    if header.template_id != ExecuteCommandRequest::TEMPLATE {
+        return Err(Refusal::template(ExecuteCommandRequest::TEMPLATE, header.template_id));
+    }
+    let request = ExecuteCommandRequest::decode(&message.payload)?;
+    let tenants = tenants_of(&request.authorization).map_err(Refusal::unreadable)?;
+    Ok(CommandInput {
+        request: RequestId(0),
+        value_type: ValueType::from_wire(request.value_type),
+        intent: request.intent,
+        key: Key(request.key),
+        operation_reference: Some(request.operation_reference).filter(|given| *given != -1),
+        tenants,
+        // A copy, because the engine may keep parts of it for long: a view would keep the whole
+        // read buffer of the connection with it.
+        value: Bytes::copy_from_slice(&request.value),
+    })
+}

@@ -1,0 +1,52 @@
+//! The dependencies of commands that are executed outside an engine.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::cluster::Node;
+use crate::reply;
+use crate::search::Search;
+use crate::time::Time;
+use beegate_net::RequestError;
+use beegate_wire::sbe::ExecuteCommandRequest;
+
+/// Timeout of a command that the broker sends to one of its own partitions.
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The parts of the broker that such commands use.
+#[derive(Debug)]
+pub struct Context {
+    /// This broker.
+    pub node: Arc<Node>,
+    /// The search database, which also stores identities, cluster variables and batch operations.
+    pub search: Option<Arc<Search>>,
+    /// The broker's clock.
+    pub time: Time,
+}
+
+impl Context {
+    /// Sends the current cluster variables and global task listeners to all engines.
+    pub async fn publish_cluster_wide(&self) {
+        let Some(search) = &self.search else { return };
+        let all = Arc::new(search.cluster_wide().await.unwrap_or_default());
+        for partition in self.node.partitions.iter() {
+            partition.cluster_wide_changed(Arc::clone(&all));
+        }
+    }
+
+    /// Sends a command to this broker's own command port, as a gateway would.
+    ///
+    /// # Errors
+    /// The partition does not exist, or did not respond in time.
+    pub async fn execute(
+        &self,
+        partition: impl std::fmt::Display,
+        command: &ExecuteCommandRequest,
+    ) -> Result<Bytes, RequestError> {
+        let Node { messenger, command_address, .. } = &*self.node;
+        let subject = format!("command-api-{partition}");
+        messenger.request(command_address, &subject, reply::encode(command), TIMEOUT).await
+    }
+}

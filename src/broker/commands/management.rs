@@ -1,0 +1,176 @@
+//! `query-api-P`, `admin-api-P` and `backup-api-P` (command-api §1.2, §8).
+//!
+//! The embedded broker has no backup store and refuses backups like a JVM broker without one; it cannot ban
+//! instances.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Deserialize;
+
+use super::command_api::Refusal;
+use crate::cluster::Node;
+use crate::export::ExportingMode;
+use crate::partition::Partition;
+use crate::reply;
+use beegate_model::{AdminRequestType, ErrorCode};
+use beegate_net::{Handler, Message, Responder};
+use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
+use beegate_wire::sbe::backup::BackupRequest;
+use beegate_wire::sbe::{ExecuteQueryRequest, Header, Message as SbeMessage};
+
+const NO_BACKUP_STORE: &str = "Cannot process backup requests. No backup store is configured. To \
+    use this feature, configure backup in broker configuration.";
+
+/// Which of the three subjects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// `query-api-P`.
+    Query,
+    /// `admin-api-P`.
+    Admin,
+    /// `backup-api-P`.
+    Backup,
+}
+
+/// What an operator sets of the limits (command-api §8); the rest is for other algorithms.
+#[derive(Deserialize)]
+struct FlowControl {
+    request: Option<RequestLimit>,
+    write: Option<WriteLimit>,
+}
+
+#[derive(Deserialize)]
+struct RequestLimit {
+    enabled: bool,
+    algorithm: String,
+    fixed: Fixed,
+}
+
+#[derive(Deserialize)]
+struct Fixed {
+    limit: usize,
+}
+
+#[derive(Deserialize)]
+struct WriteLimit {
+    enabled: bool,
+}
+
+/// Handles the management requests of one partition.
+#[derive(Debug)]
+pub struct Management {
+    /// Which subject.
+    pub kind: Kind,
+    /// Its queue length is part of an answer.
+    pub partition: Partition,
+    /// This broker.
+    pub node: Arc<Node>,
+    /// The mode of its exporters.
+    pub exporting: Arc<ExportingMode>,
+}
+
+impl Handler for Management {
+    fn handle(&self, message: Message, responder: Responder) {
+        let answer = match self.kind {
+            Kind::Query => query(&message.payload),
+            Kind::Admin => self.admin(&message.payload),
+            Kind::Backup => backup(&message.payload),
+        };
+        responder.reply(answer.unwrap_or_else(|refusal| refusal.to_bytes()));
+    }
+}
+
+impl Management {
+    fn admin(&self, payload: &Bytes) -> Result<Bytes, Refusal> {
+        let request: AdminRequest = read(payload)?;
+        let payload = match request.kind {
+            AdminRequestType::StepDownIfNotPrimary => self.step_down(),
+            AdminRequestType::PauseExporting => self.set_exporting(1),
+            AdminRequestType::ResumeExporting => self.set_exporting(0),
+            AdminRequestType::SoftPauseExporting => self.set_exporting(2),
+            AdminRequestType::GetFlowControl => self.flow_control(),
+            AdminRequestType::BanInstance => {
+                return Err(Refusal::unsupported("The embedded broker cannot ban instances"));
+            }
+            AdminRequestType::SetFlowControl => self.limit_requests(&request.payload)?,
+            AdminRequestType::Unknown(_) => return Err(unknown_admin_type()),
+        };
+        Ok(reply::encode(&AdminResponse { payload }))
+    }
+
+    /// Gives the partition back to the broker whose it is at first.
+    fn step_down(&self) -> Bytes {
+        let (id, leadership) = (self.partition.id(), &self.node.leadership);
+        let primary = leadership.primary(id);
+        if primary != leadership.node()
+            && let Err(why) = self.node.hand_over(id, primary)
+        {
+            log::info!("event=partition_kept partition={id} cause=\"{why}\"");
+        }
+        Bytes::new()
+    }
+
+    fn set_exporting(&self, mode: u8) -> Bytes {
+        self.exporting.set(mode);
+        log::info!("event=exporting_mode_set mode={}", self.exporting.name());
+        Bytes::new()
+    }
+
+    /// Takes a fixed number of requests that may wait, or none.
+    fn limit_requests(&self, payload: &Bytes) -> Result<Bytes, Refusal> {
+        let wanted: FlowControl = serde_json::from_slice(payload).map_err(Refusal::unreadable)?;
+        if wanted.write.is_some_and(|write| write.enabled) {
+            return Err(Refusal::unsupported("The embedded broker has no limit for writing"));
+        }
+        match wanted.request {
+            None => {}
+            Some(limit) if !limit.enabled => self.partition.limit_commands(None),
+            Some(limit) if limit.algorithm == "FIXED" => {
+                self.partition.limit_commands(Some(limit.fixed.limit));
+            }
+            Some(_) => {
+                let message = "The embedded broker limits requests by the algorithm FIXED only";
+                return Err(Refusal::unsupported(message));
+            }
+        }
+        Ok(Bytes::new())
+    }
+
+    fn flow_control(&self) -> Bytes {
+        let json = serde_json::json!({
+            "requestLimiter": {
+                "limit": self.partition.command_limit(),
+                "inflight": self.partition.queued_commands(),
+            },
+            "writeRateLimit": null,
+        });
+        Bytes::from(json.to_string())
+    }
+}
+
+fn query(payload: &Bytes) -> Result<Bytes, Refusal> {
+    let _: ExecuteQueryRequest = read(payload)?;
+    // Like a JVM broker's default.
+    Err(Refusal::unsupported("Failed to handle query as the query API is disabled"))
+}
+
+fn backup(payload: &Bytes) -> Result<Bytes, Refusal> {
+    let _: BackupRequest = read(payload)?;
+    Err(Refusal::unsupported(NO_BACKUP_STORE))
+}
+
+fn read<M: SbeMessage>(payload: &Bytes) -> Result<M, Refusal> {
+    let header = Header::decode(payload)?;
+    if header.template_id != M::TEMPLATE {
+        return Err(Refusal::template(M::TEMPLATE, header.template_id));
+    }
+    Ok(M::decode(payload)?)
+}
+
+fn unknown_admin_type() -> Refusal {
+    let message = "Expected to handle only messages of type [STEP_DOWN_IF_NOT_PRIMARY, \
+        PAUSE_EXPORTING, RESUME_EXPORTING, BAN_INSTANCE, SOFT_PAUSE_EXPORTING, SET_FLOW_CONTROL, \
+        GET_FLOW_CONTROL], but received one of type 'SBE_UNKNOWN'";
+    Refusal { code: ErrorCode::UnsupportedMessage, message: message.to_owned() }
+}

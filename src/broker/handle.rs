@@ -1,0 +1,127 @@
+//! The handle of a running broker: its addresses, its status and its shutdown.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use tokio_util::sync::CancellationToken;
+
+use crate::controls::Controls;
+use crate::server::Components;
+use beegate_wire::address::Address;
+
+/// A running broker. Dropping it stops the broker, too.
+#[derive(Debug)]
+pub struct BrokerHandle {
+    command_address: Address,
+    internal_address: Address,
+    pub(crate) components: Components,
+    controls: Controls,
+    reads: Option<String>,
+    stop: CancellationToken,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl BrokerHandle {
+    pub(crate) fn new(
+        components: Components,
+        stop: CancellationToken,
+        thread: Option<JoinHandle<()>>,
+        reads: Option<String>,
+    ) -> Self {
+        let node = &components.context.node;
+        let command_address = node.command_address.clone();
+        let internal_address = node.messenger.endpoint().advertised().clone();
+        log::info!(
+            "event=broker_started command_api={command_address} internal={internal_address}"
+        );
+        let controls = Controls::new(Arc::clone(&components.context));
+        Self { command_address, internal_address, components, controls, reads, stop, thread }
+    }
+
+    /// For tests of processes.
+    #[must_use]
+    pub fn controls(&self) -> Controls {
+        self.controls.clone()
+    }
+
+    /// Where searches and lookups are answered, over HTTP: what stands before `/v2`.
+    #[must_use]
+    pub fn reads(&self) -> Option<&str> {
+        self.reads.as_deref()
+    }
+
+    /// Where commands are taken.
+    #[must_use]
+    pub fn command_address(&self) -> &Address {
+        &self.command_address
+    }
+
+    /// Where members are taken: the contact point for gateways.
+    #[must_use]
+    pub fn internal_address(&self) -> &Address {
+        &self.internal_address
+    }
+
+    /// Its state for the admin endpoint. Never waits for an engine; at most 100 ms old.
+    #[must_use]
+    pub fn observe(&self) -> serde_json::Value {
+        status(&self.components)
+    }
+
+    /// [`Self::observe`], to be called from elsewhere.
+    pub fn observer(&self) -> impl Fn() -> serde_json::Value + Send + Sync + 'static {
+        let components = self.components.clone();
+        move || status(&components)
+    }
+
+    /// What happens from the call on, each record as a line of JSON.
+    pub fn events(
+        &self,
+    ) -> impl Fn() -> futures::stream::BoxStream<'static, String> + Send + Sync + 'static {
+        let sinks = Arc::clone(&self.components.sinks);
+        move || Box::pin(sinks.subscribers.lines())
+    }
+
+    /// Whether its thread lives; one without a thread lives as long as its runtime.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        self.thread.as_ref().is_none_or(|thread| !thread.is_finished())
+    }
+
+    /// Stops serving, closes all connections and waits for the thread. What the engines hold is
+    /// gone then, unless `broker.data` names a folder for it.
+    pub fn stop(mut self) {
+        self.stop.cancel();
+        if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
+            log::error!("event=broker_panicked");
+        }
+    }
+}
+
+impl Drop for BrokerHandle {
+    fn drop(&mut self) {
+        self.stop.cancel();
+    }
+}
+
+fn status(Components { context, jobs, exporting, .. }: &Components) -> serde_json::Value {
+    let node = &context.node;
+    let partitions = node.partitions.iter().map(|partition| {
+        serde_json::json!({
+            "id": partition.id(),
+            "leader": partition.term().is_some(),
+            "healthy": partition.is_healthy(),
+            "queued_commands": partition.queued_commands(),
+            "stats": partition.stats(),
+        })
+    });
+    serde_json::json!({
+        "node_id": node.leadership.node(),
+        "command_address": node.command_address.to_string(),
+        "internal_address": node.messenger.endpoint().advertised().to_string(),
+        "members": node.membership.members().others.len(),
+        "job_stream_registrations": jobs.registrations(),
+        "exporting": exporting.name(),
+        "partitions": partitions.collect::<Vec<_>>(),
+    })
+}

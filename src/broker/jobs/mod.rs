@@ -1,0 +1,6 @@
+//! Job streams, job pushes and job notifications for gateways.
+
+mod delivery;
+mod streams;
+
+pub use delivery::Jobs;

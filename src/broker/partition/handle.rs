@@ -1,0 +1,225 @@
+//! The handle of a partition: admits inputs to its queue and exposes its status.
+
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use tokio::sync::{Barrier, mpsc};
+
+use crate::limits::Limits;
+use crate::reply;
+use beegate_engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
+use beegate_model::intent::{deployment, job, process_instance};
+use beegate_model::{BrokerId, ErrorCode, Key, PartitionId, ValueType};
+use beegate_net::Responder;
+
+/// A command as it came in, before it has a number.
+#[derive(Debug)]
+pub struct Submission {
+    /// The command; its `request` is set by the partition.
+    pub input: CommandInput,
+    /// Where the answer goes.
+    pub responder: Responder,
+}
+
+#[derive(Debug)]
+pub(super) enum Request {
+    Command(Box<Submission>),
+    Remote { from: PartitionId, message: PartitionMessage },
+    PushFailed(Key),
+    Streams(Vec<JobStream>),
+    ClusterWide(Arc<ClusterWide>),
+    Lead(Vec<JobStream>),
+    HandOver(BrokerId),
+    Wake,
+    Purge(Arc<Barrier>),
+}
+
+/// How the rest of the broker talks to a partition. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Partition {
+    id: PartitionId,
+    limits: Limits,
+    work: mpsc::UnboundedSender<Request>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Shared {
+    /// Commands that may wait for the engine.
+    pub(super) command_limit: AtomicUsize,
+    pub(super) queued_commands: AtomicUsize,
+    pub(super) queued_bytes: AtomicUsize,
+    pub(super) queued_messages: AtomicUsize,
+    pub(super) dead: AtomicBool,
+    /// The term in which this broker leads it; 0 when it does not.
+    pub(super) term: AtomicI64,
+    pub(super) stats: Mutex<PartitionStats>,
+}
+
+/// What is known of a partition from outside.
+#[derive(Clone, Debug, Default, serde::Serialize)]
+pub struct PartitionStats {
+    /// Commands taken since the start.
+    pub commands: u64,
+    /// Commands refused because of a limit, or because the journal cannot be written.
+    pub refused: u64,
+    /// Requests whose answer waits for something to happen.
+    pub held_requests: usize,
+    /// Why the engine ended, if it did.
+    pub failure: Option<String>,
+    /// The engine's own counts, at most 100 ms old.
+    pub engine: EngineStats,
+}
+
+/// The receiving end of a partition's queue, from which its task is created.
+pub struct Inbox {
+    pub(super) id: PartitionId,
+    pub(super) queue: mpsc::UnboundedReceiver<Request>,
+    pub(super) shared: Arc<Shared>,
+}
+
+impl Partition {
+    /// Creates the handle of a partition and the inbox for its task.
+    pub fn new(id: PartitionId, limits: Limits) -> (Self, Inbox) {
+        let (work, queue) = mpsc::unbounded_channel();
+        let shared = Arc::new(Shared::default());
+        shared.command_limit.store(limits.queued_commands, Ordering::Relaxed);
+        (Self { id, limits, work, shared: Arc::clone(&shared) }, Inbox { id, queue, shared })
+    }
+
+    /// Its number.
+    #[must_use]
+    pub const fn id(&self) -> PartitionId {
+        self.id
+    }
+
+    /// Whether its engine works.
+    #[must_use]
+    pub fn is_healthy(&self) -> bool {
+        !self.shared.dead.load(Ordering::Relaxed)
+    }
+
+    /// The term in which this broker leads it, if it does.
+    #[must_use]
+    pub fn term(&self) -> Option<i64> {
+        Some(self.shared.term.load(Ordering::Relaxed)).filter(|term| *term > 0)
+    }
+
+    /// Commands that wait for the engine.
+    #[must_use]
+    pub fn queued_commands(&self) -> usize {
+        self.shared.queued_commands.load(Ordering::Relaxed)
+    }
+
+    /// How many commands may wait for the engine.
+    #[must_use]
+    pub fn command_limit(&self) -> usize {
+        self.shared.command_limit.load(Ordering::Relaxed)
+    }
+
+    /// Sets [`Partition::command_limit`], or the one it began with.
+    pub fn limit_commands(&self, most: Option<usize>) {
+        let most = most.unwrap_or(self.limits.queued_commands);
+        self.shared.command_limit.store(most, Ordering::Relaxed);
+    }
+
+    /// Its counts.
+    #[must_use]
+    pub fn stats(&self) -> PartitionStats {
+        self.shared.stats().clone()
+    }
+
+    /// Queues a command, or answers it at once when a limit is reached.
+    pub fn submit(&self, submission: Submission) {
+        let bytes = submission.input.value.len();
+        let commands = self.shared.queued_commands.load(Ordering::Relaxed);
+        let queued = self.shared.queued_bytes.load(Ordering::Relaxed);
+        let limit = if queued.saturating_add(bytes) > self.limits.queued_bytes {
+            "write"
+        } else if commands >= self.command_limit() && !finishes_work(&submission.input) {
+            "request"
+        } else {
+            self.shared.queued_commands.fetch_add(1, Ordering::Relaxed);
+            self.shared.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
+            self.send(Request::Command(Box::new(submission)));
+            return;
+        };
+        self.shared.stats().refused += 1;
+        submission.responder.reply(exhausted(self.id, limit));
+    }
+
+    /// Queues a message of another partition; drops it when too many wait.
+    pub fn deliver(&self, from: PartitionId, message: PartitionMessage) {
+        if self.shared.queued_messages.load(Ordering::Relaxed) >= self.limits.queued_messages {
+            log::warn!("event=partition_message_dropped partition={} from={from}", self.id);
+            return;
+        }
+        self.shared.queued_messages.fetch_add(1, Ordering::Relaxed);
+        self.send(Request::Remote { from, message });
+    }
+
+    /// Nobody took the pushed job.
+    pub fn push_failed(&self, key: Key) {
+        self.send(Request::PushFailed(key));
+    }
+
+    /// The job streams are these now.
+    pub fn streams_changed(&self, streams: Vec<JobStream>) {
+        self.send(Request::Streams(streams));
+    }
+
+    /// This holds for all processes now.
+    pub fn cluster_wide_changed(&self, all: Arc<ClusterWide>) {
+        self.send(Request::ClusterWide(all));
+    }
+
+    /// This broker leads it from now on, with these job streams.
+    pub fn lead(&self, streams: Vec<JobStream>) {
+        self.send(Request::Lead(streams));
+    }
+
+    /// Another broker leads it from now on, with all that it knows.
+    pub fn hand_over(&self, to: BrokerId) {
+        self.send(Request::HandOver(to));
+    }
+
+    /// Looks at what is due.
+    pub fn wake(&self) {
+        self.send(Request::Wake);
+    }
+
+    /// Forgets everything: once all wait at the barrier, and before all do so again.
+    pub fn purge(&self, barrier: Arc<Barrier>) {
+        self.send(Request::Purge(barrier));
+    }
+
+    fn send(&self, work: Request) {
+        if self.work.send(work).is_err() {
+            log::debug!("event=partition_stopped partition={}", self.id);
+        }
+    }
+}
+
+impl Shared {
+    pub(super) fn stats(&self) -> std::sync::MutexGuard<'_, PartitionStats> {
+        self.stats.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Commands that lighten the load pass the request limit (command-api §5.2).
+pub(super) fn finishes_work(input: &CommandInput) -> bool {
+    matches!(
+        (input.value_type, input.intent),
+        (ValueType::Job, job::COMPLETE | job::FAIL)
+            | (ValueType::ProcessInstance, process_instance::CANCEL)
+            | (ValueType::Deployment, deployment::CREATE)
+    )
+}
+
+pub(super) fn exhausted(partition: PartitionId, limit: &str) -> bytes::Bytes {
+    let text = format!(
+        "Failed to write client request to partition '{partition}', because the {limit} limit is \
+         exhausted."
+    );
+    reply::error(ErrorCode::ResourceExhausted, text)
+}

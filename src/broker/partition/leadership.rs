@@ -1,0 +1,170 @@
+//! Who leads which partition.
+//!
+//! A broker that is alone leads all. Brokers that share a folder lead those that are theirs by node id,
+//! until one is handed over: a file in the folder then names its leader. Only the leader of a partition
+//! writes that file, so two never lead the same one.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+
+use beegate_config as config;
+use beegate_model::{BrokerId, PartitionId};
+
+/// The leader of a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Leader {
+    /// Its node id.
+    pub node: BrokerId,
+    /// Grows whenever another one leads.
+    pub term: i64,
+}
+
+/// The leaders of all partitions, as this broker sees them.
+#[derive(Clone, Debug)]
+pub struct Leadership {
+    node: BrokerId,
+    cluster_size: u16,
+    partitions: u16,
+    data: Option<PathBuf>,
+}
+
+impl Leadership {
+    /// By the configuration of this broker.
+    #[must_use]
+    pub fn new(config: &config::Broker) -> Self {
+        Self {
+            node: BrokerId(config.node_id),
+            cluster_size: config.cluster_size,
+            partitions: config.partitions,
+            data: (!config.data.is_empty()).then(|| PathBuf::from(&config.data)),
+        }
+    }
+
+    /// This broker.
+    #[must_use]
+    pub const fn node(&self) -> BrokerId {
+        self.node
+    }
+
+    /// How many brokers the cluster has.
+    #[must_use]
+    pub const fn cluster_size(&self) -> u16 {
+        self.cluster_size
+    }
+
+    /// How many partitions the cluster has.
+    #[must_use]
+    pub const fn partitions(&self) -> u16 {
+        self.partitions
+    }
+
+    const fn is_alone(&self) -> bool {
+        self.cluster_size == 1
+    }
+
+    /// All brokers of the cluster.
+    pub fn brokers(&self) -> impl Iterator<Item = BrokerId> {
+        let first = if self.is_alone() { self.node.0 } else { 0 };
+        (first..first + i32::from(self.cluster_size)).map(BrokerId)
+    }
+
+    /// The broker that leads a partition unless it was handed over.
+    #[must_use]
+    pub fn primary(&self, partition: PartitionId) -> BrokerId {
+        if self.is_alone() {
+            return self.node;
+        }
+        BrokerId(i32::from((partition.0 - 1) % self.cluster_size))
+    }
+
+    /// Who leads a partition.
+    ///
+    /// # Errors
+    /// The folder cannot be read.
+    pub fn leader(&self, partition: PartitionId) -> io::Result<Leader> {
+        let primary = Leader { node: self.primary(partition), term: 1 };
+        let Some(file) = self.leader_file(partition) else { return Ok(primary) };
+        let text = match fs::read_to_string(&file) {
+            Ok(text) => text,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(primary),
+            Err(error) => return Err(named(&file, &error)),
+        };
+        let mut numbers = text.split_whitespace();
+        let node = numbers.next().and_then(|node| node.parse().ok());
+        let term = numbers.next().and_then(|term| term.parse().ok());
+        let leader = node.zip(term).map(|(node, term)| Leader { node: BrokerId(node), term });
+        leader.ok_or_else(|| named(&file, &"it names no leader"))
+    }
+
+    /// Has another broker lead a partition that this one led.
+    ///
+    /// # Errors
+    /// The folder cannot be written; this broker leads on.
+    pub fn hand_over(&self, partition: PartitionId, to: BrokerId) -> io::Result<()> {
+        let Some(file) = self.leader_file(partition) else {
+            return Err(io::Error::other("this broker is alone"));
+        };
+        let term = self.leader(partition)?.term + 1;
+        let draft = file.with_extension("draft");
+        fs::write(&draft, format!("{to} {term}\n")).map_err(|error| named(&draft, &error))?;
+        fs::rename(&draft, &file).map_err(|error| named(&file, &error))
+    }
+
+    /// The file that keeps a partition, where they are kept.
+    #[must_use]
+    pub fn store(&self, partition: PartitionId) -> Option<PathBuf> {
+        Some(self.data.as_ref()?.join(format!("partition-{partition}.db")))
+    }
+
+    fn leader_file(&self, partition: PartitionId) -> Option<PathBuf> {
+        let data = self.data.as_ref().filter(|_| !self.is_alone())?;
+        Some(data.join(format!("partition-{partition}.leader")))
+    }
+}
+
+fn named(file: &std::path::Path, cause: &dyn std::fmt::Display) -> io::Error {
+    io::Error::other(format!("{}: {cause}", file.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn leadership(node: i32, folder: &std::path::Path) -> Leadership {
+        let mut config = config::Config::defaults().broker;
+        (config.node_id, config.cluster_size) = (node, 3);
+        config.data = folder.display().to_string();
+        Leadership::new(&config)
+    }
+
+    #[test]
+    fn partitions_are_spread_and_stay_where_they_were_handed() {
+        let folder = tempfile::tempdir().unwrap();
+        let brokers = [0, 1, 2].map(|node| leadership(node, folder.path()));
+        let leaders = |partition| {
+            let told = brokers.each_ref().map(|broker| broker.leader(PartitionId(partition)));
+            told.map(|leader| leader.map(|leader| (leader.node.0, leader.term)).unwrap())
+        };
+        assert_eq!(
+            [leaders(1), leaders(2), leaders(3), leaders(4)],
+            [0, 1, 2, 0].map(|n| [(n, 1); 3])
+        );
+        brokers[1].hand_over(PartitionId(2), BrokerId(0)).unwrap();
+        assert_eq!(leaders(2), [(0, 2); 3]);
+        brokers[0].hand_over(PartitionId(2), BrokerId(2)).unwrap();
+        assert_eq!(leaders(2), [(2, 3); 3]);
+        assert_eq!(brokers[0].primary(PartitionId(2)), BrokerId(1));
+    }
+
+    #[test]
+    fn a_broker_that_is_alone_leads_all() {
+        let mut config = config::Config::defaults().broker;
+        config.node_id = 7;
+        let alone = Leadership::new(&config);
+        let leader = alone.leader(PartitionId(3)).unwrap();
+        assert_eq!(leader, Leader { node: BrokerId(7), term: 1 });
+        assert_eq!(alone.store(PartitionId(3)), None);
+        assert!(alone.hand_over(PartitionId(3), BrokerId(1)).is_err());
+    }
+}

@@ -1,0 +1,190 @@
+//! Writes down what a partition does, on a thread of its own: disks are slow.
+//!
+//! What came in while the disk was busy is written together. While it cannot be written, it is kept and
+//! tried again, and the partition takes no more.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use super::store::Store;
+use beegate_model::PartitionId;
+
+/// Time between two attempts to write.
+const PAUSE: Duration = Duration::from_millis(250);
+/// Attempts once nobody waits for them any more.
+const LAST_ATTEMPTS: u32 = 8;
+
+/// What is written as one.
+pub struct Batch {
+    /// What happened.
+    pub history: Vec<u8>,
+    /// All that is known after it.
+    pub snapshot: Option<Vec<u8>>,
+    /// Told once it is on the disk.
+    pub written: Box<dyn FnOnce() + Send>,
+}
+
+/// The way to the writer. Dropping it waits until everything is written.
+#[derive(Debug)]
+pub struct LogWriter {
+    batches: Option<mpsc::Sender<Batch>>,
+    writer: Option<JoinHandle<()>>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    failure: Mutex<Option<String>>,
+    wants_snapshot: AtomicBool,
+    closing: AtomicBool,
+}
+
+impl LogWriter {
+    /// Starts the writer.
+    ///
+    /// # Errors
+    /// The system has no thread for it.
+    pub fn start(partition: PartitionId, store: Store) -> std::io::Result<Self> {
+        let (batches, queue) = mpsc::channel();
+        let shared = Arc::new(Shared::default());
+        let writer = Writer { partition, store, shared: Arc::clone(&shared) };
+        let thread = std::thread::Builder::new()
+            .name(format!("journal-{partition}"))
+            .spawn(move || writer.run(&queue))?;
+        Ok(Self { batches: Some(batches), writer: Some(thread), shared })
+    }
+
+    /// Hands over a batch.
+    pub fn write(&self, batch: Batch) {
+        if self.batches.as_ref().is_none_or(|batches| batches.send(batch).is_err()) {
+            log::error!("event=journal_ended");
+        }
+    }
+
+    /// Why nothing can be written now, if that is so.
+    #[must_use]
+    pub fn failure(&self) -> Option<String> {
+        self.shared.failure().clone()
+    }
+
+    /// Whether the next batch should have a snapshot; says so once.
+    #[must_use]
+    pub fn wants_snapshot(&self) -> bool {
+        self.shared.wants_snapshot.swap(false, Ordering::Relaxed)
+    }
+
+    /// Waits until all that was handed over is written.
+    pub fn flush(&self) {
+        let (done, written) = mpsc::sync_channel(1);
+        let tell = Box::new(move || done.send(()).unwrap_or_default());
+        self.write(Batch { history: Vec::new(), snapshot: None, written: tell });
+        // An error only means that the writer has ended, which it told.
+        written.recv().unwrap_or_default();
+    }
+}
+
+impl Drop for LogWriter {
+    fn drop(&mut self) {
+        self.shared.closing.store(true, Ordering::Relaxed);
+        self.batches = None;
+        if self.writer.take().is_some_and(|writer| writer.join().is_err()) {
+            log::error!("event=journal_panicked");
+        }
+    }
+}
+
+impl Shared {
+    fn failure(&self) -> std::sync::MutexGuard<'_, Option<String>> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct Writer {
+    partition: PartitionId,
+    store: Store,
+    shared: Arc<Shared>,
+}
+
+impl Writer {
+    fn run(mut self, queue: &mpsc::Receiver<Batch>) {
+        while let Ok(first) = queue.recv() {
+            let batches: Vec<Batch> = std::iter::once(first).chain(queue.try_iter()).collect();
+            if !self.write(&batches) {
+                log::error!("event=journal_not_written partition={}", self.partition);
+                return;
+            }
+            if self.store.is_long() {
+                self.shared.wants_snapshot.store(true, Ordering::Relaxed);
+            }
+            batches.into_iter().for_each(|batch| (batch.written)());
+        }
+    }
+
+    /// Tries until it is done, or until there is no use in it.
+    fn write(&mut self, batches: &[Batch]) -> bool {
+        let last = batches.iter().rposition(|batch| batch.snapshot.is_some());
+        let snapshot = last.and_then(|last| batches[last].snapshot.as_deref());
+        let since = &batches[last.map_or(0, |last| last + 1)..];
+        let mut attempts = 0;
+        loop {
+            let history = since.iter().map(|batch| &batch.history[..]);
+            let error = match self.store.write(snapshot, history.filter(|bytes| !bytes.is_empty()))
+            {
+                Ok(()) => {
+                    if self.shared.failure().take().is_some() {
+                        log::info!("event=journal_recovered partition={}", self.partition);
+                    }
+                    return true;
+                }
+                Err(error) => error.to_string(),
+            };
+            if self.shared.failure().replace(error.clone()).is_none() {
+                let partition = self.partition;
+                log::error!("event=journal_refused partition={partition} cause=\"{error}\"");
+            }
+            if self.shared.closing.load(Ordering::Relaxed) {
+                attempts += 1;
+                if attempts == LAST_ATTEMPTS {
+                    return false;
+                }
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_disk_is_told_and_loses_nothing() {
+        const ONE: PartitionId = PartitionId(1);
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("partition-1.db");
+        let (store, _) = Store::open(&path, ONE, 1).unwrap();
+        let disk = Arc::clone(&store.disk);
+        disk.store(8, Ordering::Relaxed);
+        let journal = LogWriter::start(ONE, store).unwrap();
+        let (told, written) = mpsc::channel();
+        for number in 0..3 {
+            let told = told.clone();
+            let written = Box::new(move || told.send(number).unwrap());
+            journal.write(Batch { history: vec![number; 30_000], snapshot: None, written });
+        }
+        while journal.failure().is_none() {
+            std::thread::yield_now();
+        }
+        let reason = journal.failure().unwrap_or_default();
+        assert!(reason.contains("disk is full"), "{reason}");
+        disk.store(u32::MAX, Ordering::Relaxed);
+        journal.flush();
+        assert_eq!(written.try_iter().collect::<Vec<_>>(), [0, 1, 2]);
+        assert_eq!(journal.failure(), None);
+        drop(journal);
+        let (_, kept) = Store::open(&path, ONE, 1).unwrap();
+        assert_eq!(kept.history, [0, 1, 2].map(|number| vec![number; 30_000]));
+    }
+}

@@ -1,0 +1,514 @@
+//! Puts what happens into the tables. Doing so twice changes nothing, so whoever is not sure tells again.
+
+use std::collections::BTreeMap;
+
+use rusqlite::{Connection, OptionalExtension as _, params};
+
+use beegate_bpmn::ElementKind;
+
+use super::row::Row;
+use super::tables::{
+    CORRELATED_MESSAGES, DECISION_DEFINITIONS, DECISION_INSTANCES, DECISION_REQUIREMENTS,
+    ELEMENT_INSTANCES, FORMS, INCIDENTS, JOBS, MESSAGE_SUBSCRIPTIONS, PROCESS_DEFINITIONS,
+    PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
+};
+use super::waits;
+use beegate_engine::{
+    Change, Definition, Entries, Incident, Job, JobState, JobStep, MessageWait, Place, Record,
+    Resource, ResourceKind, Subscription, UserTask,
+};
+use beegate_model::{Key, Millis, PartitionId};
+use beegate_wire::msgpack::json::msgpack_to_json;
+use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
+
+const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
+
+type Written = rusqlite::Result<()>;
+
+/// Text that is absent when it is empty.
+fn some(text: &str) -> Option<&str> {
+    Some(text).filter(|text| !text.is_empty())
+}
+
+fn json(bytes: &bytes::Bytes) -> String {
+    // What engines keep can be read; a value that cannot is shown as none.
+    msgpack_to_json(bytes).unwrap_or_else(|_| "null".to_owned())
+}
+
+fn list(items: &[String]) -> String {
+    serde_json::Value::from(items).to_string()
+}
+
+fn date(text: &str) -> Option<Millis> {
+    let at: jiff::Timestamp = text.parse().ok()?;
+    Some(Millis(at.as_millisecond()))
+}
+
+/// Whether a process instance ends with it.
+#[must_use]
+pub fn ends_instance(record: &Record) -> bool {
+    matches!(&record.change, Change::ElementEnded { place, .. } if place.scope.is_none())
+}
+
+/// Whether an element that is no process instance ends with it.
+#[must_use]
+pub fn ends_element(record: &Record) -> bool {
+    matches!(&record.change, Change::ElementEnded { place, .. } if place.scope.is_some())
+}
+
+fn end_state(completed: bool) -> &'static str {
+    if completed { "COMPLETED" } else { "TERMINATED" }
+}
+
+/// How elements ended that had begun only just before.
+type Ends = BTreeMap<Key, (Millis, &'static str)>;
+
+/// Notes what happened at a partition.
+pub fn write(database: &Connection, partition: PartitionId, records: Vec<Record>) -> Written {
+    let mut ends = Ends::new();
+    for record in &records {
+        match &record.change {
+            Change::ElementBegan(place) => drop(ends.insert(place.key, (record.at, ""))),
+            Change::ElementEnded { place, completed } => {
+                if let Some(end) = ends.get_mut(&place.key) {
+                    *end = (record.at, end_state(*completed));
+                }
+            }
+            // What happens in between must not come last.
+            Change::Suspended { place, .. } | Change::ElementMigrated(place) => {
+                ends.remove(&place.key);
+            }
+            _ => {}
+        }
+    }
+    ends.retain(|_, (_, state)| !state.is_empty());
+    records.into_iter().try_for_each(|record| write_one(database, partition, record, &ends))
+}
+
+fn write_one(
+    database: &Connection,
+    partition: PartitionId,
+    record: Record,
+    ends: &Ends,
+) -> Written {
+    let Record { at, change, .. } = record;
+    match change {
+        Change::ProcessDeployed(definition) => process(database, &definition),
+        Change::ProcessDeleted(key) => {
+            Row::new(&PROCESS_DEFINITIONS, key).set("state", "DELETED").change(database)
+        }
+        Change::ResourceDeployed(it) => resource(database, &it),
+        Change::ResourceDeleted(_) => Ok(()),
+        Change::ElementStepped { place, intent } => match place.element().kind {
+            ElementKind::IntermediateCatchEvent(_) if intent != "ELEMENT_ACTIVATED" => {
+                waits::over(database, place.key)
+            }
+            _ => Ok(()),
+        },
+        Change::Awaited { place, what } => waits::begun(database, &place, &what),
+        Change::ElementBegan(place) => {
+            element_began(database, at, &place, ends.get(&place.key).copied())
+        }
+        Change::ElementEnded { place, .. } if ends.contains_key(&place.key) => Ok(()),
+        Change::ElementEnded { place, completed } => {
+            let state = end_state(completed);
+            let table = if place.scope.is_none() { &PROCESS_INSTANCES } else { &ELEMENT_INSTANCES };
+            Row::new(table, place.key).set("endDate", at).set("state", state).change(database)
+        }
+        Change::ElementMigrated(place) => migrated(database, &place),
+        Change::Named(place) => Row::new(&PROCESS_INSTANCES, place.key)
+            .set("businessId", place.names.as_deref().map(|names| &*names.business_id))
+            .change(database),
+        Change::Suspended { place, resumed } => suspended(database, at, place.key, resumed),
+        Change::FlowTaken { scope, flow } => {
+            let id = &scope.definition.process.flow(flow).id;
+            Row::new(&SEQUENCE_FLOWS, format!("{}_{id}", scope.process_instance))
+                .at(&scope)
+                .set("elementId", &**id)
+                .put(database)
+        }
+        Change::VariablesSet { scope, entries, .. } => variables(database, &scope, &entries),
+        Change::Job { job, step } => job_changed(database, at, &job, step),
+        Change::UserTask { task, state } => user_task(database, at, &task, state),
+        Change::Incident { incident, place, resolved } => {
+            incident_changed(database, at, &incident, &place, resolved)
+        }
+        Change::MessageAwaited { place, wait } => message_awaited(database, &place, &wait),
+        Change::Subscription { subscription, state, message } => {
+            subscribed(database, at, &subscription, state)?;
+            message.map_or(Ok(()), |message| {
+                correlated(database, partition, at, &subscription, message)
+            })
+        }
+        Change::DecisionEvaluated { key, record } => evaluated(database, key, at, &record),
+    }
+}
+
+fn process(database: &Connection, it: &Definition) -> Written {
+    let start_form = start_form(it);
+    Row::new(&PROCESS_DEFINITIONS, it.key)
+        .set("processDefinitionId", it.process_id())
+        .set("name", it.process.name.as_deref())
+        .set("resourceName", &*it.resource_name)
+        .set("version", it.version)
+        .set("versionTag", it.process.version_tag.as_deref())
+        .set("tenantId", &*it.tenant)
+        .set("hasStartForm", start_form.is_some())
+        .set("startForm", start_form)
+        .set("state", "ACTIVE")
+        .set("xml", String::from_utf8_lossy(&it.resource).into_owned())
+        .put(database)
+}
+
+/// The id of the form with which people start a process.
+pub fn start_form(it: &Definition) -> Option<String> {
+    let text = beegate_xml::decode(&it.resource).ok()?;
+    let document = beegate_xml::parse(&text).ok()?;
+    let process = document.descendants().find(|node| {
+        node.has_tag_name((BPMN, "process")) && node.attribute("id") == Some(it.process_id())
+    })?;
+    let starts = process.children().filter(|node| node.has_tag_name((BPMN, "startEvent")));
+    let mut parts = starts.flat_map(|start| start.descendants());
+    let form = parts.find(|node| node.tag_name().name() == "formDefinition")?;
+    form.attribute("formId").map(str::to_owned)
+}
+
+fn resource(database: &Connection, it: &Resource) -> Written {
+    let content = String::from_utf8_lossy(&it.content).into_owned();
+    if it.kind == ResourceKind::Form {
+        return Row::new(&FORMS, it.key)
+            .set("formId", &*it.id)
+            .set("version", it.version)
+            .set("schema", content)
+            .set("tenantId", &*it.tenant)
+            .put(database);
+    }
+    let Some(graph) = it.graph() else { return Ok(()) };
+    Row::new(&DECISION_REQUIREMENTS, it.key)
+        .set("decisionRequirementsId", &*it.id)
+        .set("decisionRequirementsName", &*graph.name)
+        .set("version", it.version)
+        .set("resourceName", &*it.resource_name)
+        .set("tenantId", &*it.tenant)
+        .set("xml", content)
+        .put(database)?;
+    for (decision, (key, version)) in graph.decisions.iter().zip(&it.decisions) {
+        Row::new(&DECISION_DEFINITIONS, *key)
+            .set("decisionDefinitionId", &*decision.id)
+            .set("name", &*decision.name)
+            .set("version", *version)
+            .set("decisionRequirementsId", &*it.id)
+            .set("decisionRequirementsKey", it.key)
+            .set("decisionRequirementsName", &*graph.name)
+            .set("decisionRequirementsVersion", it.version)
+            .set("tenantId", &*it.tenant)
+            .put(database)?;
+    }
+    Ok(())
+}
+
+fn element_began(
+    database: &Connection,
+    at: Millis,
+    place: &Place,
+    end: Option<(Millis, &'static str)>,
+) -> Written {
+    let element = place.definition.process.element(place.element);
+    if place.scope.is_some() {
+        let kind = if place.is_body { "MULTI_INSTANCE_BODY" } else { element.bpmn_element_type() };
+        return Row::new(&ELEMENT_INSTANCES, place.key)
+            .at(place)
+            .set("startDate", at)
+            .set("endDate", end.map(|(at, _)| at))
+            .set("elementId", &*element.id)
+            .set("elementName", element.name.as_deref().unwrap_or(&element.id))
+            .set("type", kind)
+            .set("state", end.map_or("ACTIVE", |(_, state)| state))
+            .set("elementInstanceScopeKey", place.scope)
+            .put(database);
+    }
+    let parent = place.caller.map(|(_, parent)| parent);
+    let root = parent.map(|parent| root(database, parent)).transpose()?;
+    let (tags, business_id) = match place.names.as_deref() {
+        Some(names) => (list(&names.tags), some(&names.business_id)),
+        None => (list(&[]), None),
+    };
+    with_definition(place)
+        .set("businessId", business_id)
+        .set("startDate", at)
+        .set("endDate", end.map(|(at, _)| at))
+        .set("state", end.map_or("ACTIVE", |(_, state)| state))
+        .set("parentProcessInstanceKey", parent)
+        .set("parentElementInstanceKey", place.caller.map(|(element, _)| element))
+        .set("rootProcessInstanceKey", root.unwrap_or(place.key))
+        .set("tags", tags)
+        .put(database)
+}
+
+/// A process instance's columns that say which definition it has.
+fn with_definition(place: &Place) -> Row {
+    let process = &place.definition.process;
+    Row::new(&PROCESS_INSTANCES, place.key)
+        .of(&place.definition)
+        .set("processDefinitionName", process.name.as_deref())
+        .set("processDefinitionVersion", place.definition.version)
+        .set("processDefinitionVersionTag", process.version_tag.as_deref())
+}
+
+fn root(database: &Connection, process_instance: Key) -> rusqlite::Result<Key> {
+    let sql =
+        "SELECT rootProcessInstanceKey FROM \"process-instances\" WHERE processInstanceKey = ?";
+    let mut select = database.prepare_cached(sql)?;
+    let found = select.query_row(params![process_instance.0], |row| row.get(0)).optional()?;
+    Ok(found.map_or(process_instance, Key))
+}
+
+fn migrated(database: &Connection, place: &Place) -> Written {
+    if place.scope.is_none() {
+        return with_definition(place).change(database);
+    }
+    let element = place.definition.process.element(place.element);
+    Row::new(&ELEMENT_INSTANCES, place.key)
+        .at(place)
+        .set("elementId", &*element.id)
+        .set("elementName", element.name.as_deref().unwrap_or(&element.id))
+        .change(database)
+}
+
+fn suspended(database: &Connection, at: Millis, instance: Key, resumed: bool) -> Written {
+    Row::new(&PROCESS_INSTANCES, instance)
+        .set("state", if resumed { "ACTIVE" } else { "SUSPENDED" })
+        .set("suspendedDate", (!resumed).then_some(at))
+        .change(database)
+}
+
+fn variables(database: &Connection, scope: &Place, entries: &Entries) -> Written {
+    let mut insert = database.prepare_cached(
+        "INSERT INTO variables (scopeKey, name, value, processInstanceKey, tenantId) \
+         VALUES (?, ?, ?, ?, ?) ON CONFLICT (scopeKey, name) DO UPDATE SET value = excluded.value",
+    )?;
+    for (name, value) in entries {
+        let (scope_key, instance) = (scope.key.0, scope.process_instance.0);
+        insert.execute(params![
+            scope_key,
+            &*name.0,
+            json(value),
+            instance,
+            &*scope.definition.tenant
+        ])?;
+    }
+    Ok(())
+}
+
+fn job_changed(database: &Connection, at: Millis, job: &Job, step: JobStep) -> Written {
+    let it = job.to_record(Document::empty());
+    let state = match step {
+        JobStep::Created => Some("CREATED"),
+        JobStep::Activatable if job.state == JobState::Activated => Some("TIMED_OUT"),
+        JobStep::Activated | JobStep::Activatable => None,
+        JobStep::Updated => Some("RETRIES_UPDATED"),
+        JobStep::Failed => Some("FAILED"),
+        JobStep::ErrorThrown => Some("ERROR_THROWN"),
+        JobStep::Completed => Some("COMPLETED"),
+        JobStep::Canceled => Some("CANCELED"),
+    };
+    let ended = matches!(step, JobStep::Completed | JobStep::Canceled);
+    let mut row = Row::new(&JOBS, job.key)
+        .of(&job.definition)
+        .set("processInstanceKey", job.process_instance)
+        .set("elementId", &*job.element_id)
+        .set("elementInstanceKey", job.element_instance)
+        .set("type", &*it.job_type)
+        .set("worker", &*it.worker)
+        .set("kind", &*it.job_kind)
+        .set("listenerEventType", &*it.job_listener_event_type)
+        .set("retries", it.retries)
+        .set("priorityGiven", it.priority)
+        .set("errorCode", some(&it.error_code))
+        .set("errorMessage", some(&it.error_message))
+        .set("deadline", job.deadline)
+        .set("lastUpdateTime", at)
+        .set("endTime", ended.then_some(at))
+        .set("hasFailedWithRetriesLeft", step == JobStep::Failed && job.retries > 0);
+    if let Some(state) = state {
+        row = row.set("state", state);
+    }
+    // That the job goes is no second error.
+    let throws = step == JobStep::ErrorThrown && job.state != JobState::ErrorThrown;
+    if throws || step == JobStep::Failed {
+        job_failed(database, at, job, &it)?;
+    }
+    if step == JobStep::Created {
+        row = row.set("creationTime", at).set("customHeaders", json(&it.custom_headers.0));
+    }
+    row.put(database)
+}
+
+fn job_failed(database: &Connection, at: Millis, job: &Job, it: &JobRecord) -> Written {
+    let sql = "INSERT INTO \"job-failures\" VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
+    let (worker, code, message) = (&*it.worker, &*it.error_code, &*it.error_message);
+    let values =
+        params![job.key.0, at.0, &*it.job_type, worker, code, message, job.process_instance.0];
+    database.prepare_cached(sql)?.execute(values).map(drop)
+}
+
+fn user_task(database: &Connection, at: Millis, task: &UserTask, state: &'static str) -> Written {
+    let process = &task.definition.process;
+    let element = process.find(&task.element_id).map(|index| process.element(index));
+    Row::new(&USER_TASKS, task.key)
+        .of(&task.definition)
+        .set("name", element.and_then(|element| element.name.as_deref()))
+        .set("state", state)
+        .set("assignee", some(&task.assignee))
+        .set("elementId", &*task.element_id)
+        .set("elementInstanceKey", task.element_instance)
+        .set("candidateGroups", list(&task.candidate_groups))
+        .set("candidateUsers", list(&task.candidate_users))
+        .set("processName", process.name.as_deref())
+        .set("processDefinitionVersion", task.definition.version)
+        .set("processInstanceKey", task.process_instance)
+        .set("creationDate", task.created)
+        .set("completionDate", (state != "CREATED").then_some(at))
+        .set("followUpDate", date(&task.follow_up_date))
+        .set("dueDate", date(&task.due_date))
+        .set("externalFormReference", some(&task.external_form))
+        .set("formKey", task.form)
+        .set("customHeaders", json(&task.headers))
+        .set("priority", task.priority)
+        .set("tags", "[]")
+        .put(database)
+}
+
+fn incident_changed(
+    database: &Connection,
+    at: Millis,
+    incident: &Incident,
+    place: &Place,
+    resolved: bool,
+) -> Written {
+    let row = Row::new(&INCIDENTS, incident.key);
+    if resolved {
+        return row.set("state", "RESOLVED").change(database);
+    }
+    row.at(place)
+        .set("errorType", incident.kind.name())
+        .set("errorMessage", &*incident.message)
+        .set("creationTime", at)
+        .set("state", "ACTIVE")
+        .set("elementId", &*place.definition.process.element(place.element).id)
+        .set("elementInstanceKey", place.key)
+        .set("jobKey", incident.job)
+        .set("root", root(database, place.process_instance)?)
+        .put(database)
+}
+
+/// The subscription itself is told by the partition of its correlation key, before or after this.
+fn message_awaited(database: &Connection, place: &Place, wait: &MessageWait) -> Written {
+    let mut put = database.prepare_cached(
+        "INSERT INTO waits VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET elementId = excluded.elementId",
+    )?;
+    let event = &place.definition.process.element(wait.event).id;
+    let (instance, definition) = (place.process_instance.0, place.definition.key.0);
+    put.execute(params![place.key.0, &*wait.id.name, event, definition, instance]).map(drop)
+}
+
+fn subscribed(
+    database: &Connection,
+    at: Millis,
+    it: &Subscription,
+    state: &'static str,
+) -> Written {
+    let mut row = Row::new(&MESSAGE_SUBSCRIPTIONS, it.key)
+        .set("processDefinitionId", &*it.process_id)
+        .set("processInstanceKey", it.process_instance)
+        .set("elementInstanceKey", it.id.element_instance)
+        .set("lastUpdatedDate", at)
+        .set("messageName", &*it.address.name)
+        .set("correlationKey", &*it.address.correlation_key)
+        .set("tenantId", &*it.address.tenant);
+    // One that got its message is closed with it.
+    if state != "DELETED" || it.correlating.is_some() {
+        row = row.set("messageSubscriptionState", state);
+        return row.put(database);
+    }
+    let closed = "UPDATE \"message-subscriptions\" SET messageSubscriptionState = 'DELETED' \
+        WHERE messageSubscriptionKey = ? AND messageSubscriptionState <> 'CORRELATED'";
+    database.prepare_cached(closed)?.execute(params![it.key.0]).map(drop)
+}
+
+fn correlated(
+    database: &Connection,
+    partition: PartitionId,
+    at: Millis,
+    it: &Subscription,
+    message: Key,
+) -> Written {
+    Row::new(&CORRELATED_MESSAGES, format!("{}-{message}", it.key))
+        .set("correlationKey", &*it.address.correlation_key)
+        .set("correlationTime", at)
+        .set("elementInstanceKey", it.id.element_instance)
+        .set("messageKey", message)
+        .set("messageName", &*it.address.name)
+        .set("partitionId", i32::from(partition.0))
+        .set("processDefinitionId", &*it.process_id)
+        .set("processInstanceKey", it.process_instance)
+        .set("subscriptionKey", it.key)
+        .set("tenantId", &*it.address.tenant)
+        .put(database)
+}
+
+fn evaluated(
+    database: &Connection,
+    key: Key,
+    at: Millis,
+    it: &DecisionEvaluationRecord,
+) -> Written {
+    for (number, one) in it.evaluated_decisions.iter().enumerate() {
+        let failed = one.decision_id == it.failed_decision_id;
+        let inputs = one.evaluated_inputs.iter().map(|input| {
+            serde_json::json!({
+                "inputId": input.input_id,
+                "inputName": input.input_name,
+                "inputValue": json(&input.input_value.0),
+            })
+        });
+        let rules = one.matched_rules.iter().map(|rule| {
+            let outputs = rule.evaluated_outputs.iter().map(|output| {
+                serde_json::json!({
+                    "outputId": output.output_id,
+                    "outputName": output.output_name,
+                    "outputValue": json(&output.output_value.0),
+                    "ruleId": rule.rule_id,
+                    "ruleIndex": rule.rule_index,
+                })
+            });
+            serde_json::json!({
+                "ruleId": rule.rule_id,
+                "ruleIndex": rule.rule_index,
+                "evaluatedOutputs": outputs.collect::<Vec<_>>(),
+            })
+        });
+        Row::new(&DECISION_INSTANCES, format!("{key}-{}", number + 1))
+            .set("decisionEvaluationKey", key)
+            .set("state", if failed { "FAILED" } else { "EVALUATED" })
+            .set("evaluationDate", at)
+            .set("evaluationFailure", failed.then_some(&*it.evaluation_failure_message))
+            .set("decisionDefinitionId", &*one.decision_id)
+            .set("decisionDefinitionName", &*one.decision_name)
+            .set("decisionDefinitionVersion", one.decision_version)
+            .set("decisionDefinitionType", &*one.decision_type)
+            .set("result", json(&one.decision_output.0))
+            .set("decisionDefinitionKey", Key(one.decision_key))
+            .set("rootDecisionDefinitionKey", Key(it.decision_key))
+            .set("decisionRequirementsKey", Key(it.decision_requirements_key))
+            // -1 where no process asked: clients of 8.8 read numbers here.
+            .set("processDefinitionKey", it.process_definition_key)
+            .set("processInstanceKey", it.process_instance_key)
+            .set("elementInstanceKey", it.element_instance_key)
+            .set("tenantId", &*it.tenant_id)
+            .set("evaluatedInputs", serde_json::Value::from_iter(inputs).to_string())
+            .set("matchedRules", serde_json::Value::from_iter(rules).to_string())
+            .put(database)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,223 @@
+//! Answers what the REST API asks of the tables: which path is which question.
+
+use rusqlite::types::Value;
+use rusqlite::{Connection, OptionalExtension as _, params};
+use serde_json::{Value as Json, json};
+
+use super::paging::{self, Rows};
+use super::query::{Condition, Failure, Found};
+use super::request::{ApiRequest, ApiResponse};
+use super::tables::{ALL, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
+use super::{batches, cluster_variables, directory, statistics, tenants, waits};
+
+/// What is not here.
+const EMPTY: [&str; 4] = ["agent-definitions", "agent-instances", "audit-logs", "resources"];
+
+/// Answers a request.
+pub fn answer(database: &Connection, question: &ApiRequest) -> ApiResponse {
+    let found = match &question.tenants {
+        None => route(database, question),
+        Some(tenants) => tenants::within(database, tenants, || route(database, question))
+            .unwrap_or_else(|error| Err(error.into())),
+    };
+    match found {
+        Ok(Some(answer)) => answer,
+        Ok(None) => {
+            let detail = format!("Nothing is there at /v2/{}", question.path);
+            ApiResponse::Problem(404, "NOT_FOUND", detail)
+        }
+        Err(Failure::Wrong(wrong)) => ApiResponse::Problem(400, "INVALID_ARGUMENT", wrong),
+        Err(Failure::Conflict(why)) => ApiResponse::Problem(409, "INVALID_STATE", why),
+        Err(Failure::Database(error)) => {
+            log::error!("event=search_failed path={:?} cause=\"{error}\"", question.path);
+            ApiResponse::Problem(500, "INTERNAL", error.to_string())
+        }
+    }
+}
+
+fn route(database: &Connection, question: &ApiRequest) -> Found<Option<ApiResponse>> {
+    let path: Vec<&str> = question.path.split('/').collect();
+    match (question.posts, path.last()) {
+        (false, _) => lookup(database, question, &path),
+        (true, Some(&"search")) => Ok(search(database, question, &path)?.map(ApiResponse::Json)),
+        (true, _) if path.contains(&"statistics") => {
+            Ok(statistics::answer(database, question, &path)?.map(ApiResponse::Json))
+        }
+        (true, _) => change(database, question, &path),
+    }
+}
+
+fn key(text: &str) -> Result<i64, String> {
+    text.parse().map_err(|_| format!("'{text}' is no key"))
+}
+
+fn search(database: &Connection, question: &ApiRequest, path: &[&str]) -> Found<Option<Json>> {
+    let rows = match *path {
+        [name, .., "search"] if EMPTY.contains(&name) => return Ok(Some(paging::nothing())),
+        ["groups" | "roles" | "tenants", id, members, "search"] => {
+            return directory::members(database, [path[0], id, members], &question.body);
+        }
+        ["user-tasks", _, "audit-logs", "search"] => return Ok(Some(paging::nothing())),
+        ["authentication", "me", "authorizations", "search"] => {
+            let mut found = paging::nothing();
+            found["authorizationsEnabled"] = false.into();
+            return Ok(Some(found));
+        }
+        [name, "search"] => match ALL.into_iter().find(|table| table.name == name) {
+            Some(table) => Rows::of(table, Condition::new("1", [])),
+            None => return Ok(None),
+        },
+        ["element-instances", "wait-states", "search"] => waits::rows(),
+        ["process-instances", instance, "incidents", "search"] => {
+            let both = [Value::Integer(key(instance)?), Value::Integer(key(instance)?)];
+            Rows::of(&INCIDENTS, Condition::new("t.processInstanceKey = ? OR t.root = ?", both))
+        }
+        ["element-instances", element, "incidents", "search"] => {
+            let element = [Value::Integer(key(element)?)];
+            Rows::of(&INCIDENTS, Condition::new("t.elementInstanceKey = ?", element))
+        }
+        ["user-tasks", task, "variables" | "effective-variables", "search"] => {
+            Rows::of(&VARIABLES, visible_to(key(task)?))
+        }
+        ["process-definitions", definition, "variable-names", "search"] => {
+            statistics::variable_names(key(definition)?)
+        }
+        _ => return Ok(None),
+    };
+    let whole_values = question.given("truncateValues") == Some("false");
+    paging::search(database, paging::request(&question.body)?, rows, whole_values).map(Some)
+}
+
+/// What is changed by who keeps the history: batch operations begin with a search.
+fn change(
+    database: &Connection,
+    question: &ApiRequest,
+    path: &[&str],
+) -> Found<Option<ApiResponse>> {
+    let body = &question.body;
+    Ok(match *path {
+        ["users"] => directory::user(database, None, body)?.map(ApiResponse::Created),
+        ["users", name] => directory::user(database, Some(name), body)?.map(ApiResponse::Json),
+        ["process-instances", verb] => {
+            batches::begin(database, question, verb)?.map(ApiResponse::Json)
+        }
+        ["process-instances", instance, "incident-resolution"] => {
+            batches::resolve(database, question, key(instance)?)?.map(ApiResponse::Json)
+        }
+        ["process-instances", instance, "deletion"] => {
+            batches::forget_instance(database, key(instance)?)?.map(|()| ApiResponse::Nothing)
+        }
+        ["jobs", "batch-update"] => {
+            Some(ApiResponse::Json(batches::update_jobs(database, question)?))
+        }
+        ["decision-instances", "deletion"] => {
+            Some(ApiResponse::Json(batches::forget_decisions(database, question)?))
+        }
+        ["decision-instances", evaluation, "deletion"] => {
+            batches::forget_decision(database, key(evaluation)?)?.map(|()| ApiResponse::Nothing)
+        }
+        _ => None,
+    })
+}
+
+fn lookup(
+    database: &Connection,
+    question: &ApiRequest,
+    path: &[&str],
+) -> Found<Option<ApiResponse>> {
+    let Some(key) = path.get(1).map(|key| Value::Text((*key).to_owned())) else { return Ok(None) };
+    let number = path[1].parse::<i64>().unwrap_or_default();
+    let column = |sql: &str| {
+        let found = database.query_row(sql, params![number], |row| row.get::<_, Option<String>>(0));
+        found.optional().map(Option::flatten)
+    };
+    Ok(match *path {
+        ["jobs", "statistics", _] | ["system", _] => {
+            statistics::answer(database, question, path)?.map(ApiResponse::Json)
+        }
+        ["cluster-variables", "global", name] => {
+            cluster_variables::one(database, None, name)?.map(ApiResponse::Json)
+        }
+        ["cluster-variables", "tenants", tenant, name] => {
+            cluster_variables::one(database, Some(tenant), name)?.map(ApiResponse::Json)
+        }
+        [name, _] => {
+            let Some(table) = ALL.into_iter().find(|table| table.name == name) else {
+                return Ok(None);
+            };
+            paging::one(database, table, key)?.map(ApiResponse::Json)
+        }
+        ["process-definitions", _, "xml"] => {
+            column("SELECT xml FROM \"process-definitions\" WHERE processDefinitionKey = ?")?.map(ApiResponse::Xml)
+        }
+        ["decision-requirements", _, "xml"] => {
+            column("SELECT xml FROM \"decision-requirements\" WHERE decisionRequirementsKey = ?")?
+                .map(ApiResponse::Xml)
+        }
+        ["decision-definitions", _, "xml"] => column(
+            "SELECT r.xml FROM \"decision-requirements\" r JOIN \"decision-definitions\" d \
+             ON r.decisionRequirementsKey = d.decisionRequirementsKey WHERE d.decisionDefinitionKey = ?",
+        )?
+        .map(ApiResponse::Xml),
+        ["process-definitions", _, "form"] => {
+            form(database, column("SELECT startForm FROM \"process-definitions\" p WHERE processDefinitionKey = ?")?)?
+        }
+        ["user-tasks", _, "form"] => {
+            form(database, column("SELECT CAST(formKey AS TEXT) FROM \"user-tasks\" WHERE userTaskKey = ?")?)?
+        }
+        ["process-instances", _, "sequence-flows"] => {
+            let own = Condition::new("t.processInstanceKey = ?", [Value::Integer(number)]);
+            let items = paging::items(database, &SEQUENCE_FLOWS, own)?;
+            Some(ApiResponse::Json(json!({"items": items})))
+        }
+        ["process-instances", _, "statistics", "element-instances"] => {
+            let own = Condition::new("processInstanceKey = ?", [Value::Integer(number)]);
+            Some(ApiResponse::Json(statistics::elements(database, &own)?))
+        }
+        ["process-instances", _, "statistics", "wait-states"] => {
+            Some(ApiResponse::Json(waits::counts(database, number)?))
+        }
+        ["process-instances", _, "call-hierarchy"] => Some(ApiResponse::Json(callers(database, number)?)),
+        _ => None,
+    })
+}
+
+/// The form with this id or key; none is an answer, too.
+fn form(database: &Connection, id: Option<String>) -> Found<Option<ApiResponse>> {
+    let Some(id) = id else { return Ok(Some(ApiResponse::Nothing)) };
+    let sql =
+        "SELECT formKey FROM forms WHERE formId = ?1 OR formKey = ?1 ORDER BY version DESC LIMIT 1";
+    let found = database.query_row(sql, params![id], |row| row.get::<_, i64>(0)).optional()?;
+    let Some(key) = found else { return Ok(Some(ApiResponse::Nothing)) };
+    Ok(paging::one(database, &FORMS, Value::Integer(key))?.map(ApiResponse::Json))
+}
+
+/// The variables that a user task sees: of one name only the nearest.
+fn visible_to(task: i64) -> Condition {
+    let scopes = "WITH RECURSIVE scopes (key, distance) AS (\
+        SELECT elementInstanceKey, 0 FROM \"user-tasks\" WHERE userTaskKey = ? UNION ALL \
+        SELECT e.elementInstanceScopeKey, distance + 1 FROM \"element-instances\" e \
+        JOIN scopes ON e.elementInstanceKey = key)";
+    let nearest = "SELECT v.variableKey FROM variables v JOIN scopes ON v.scopeKey = key \
+        WHERE v.name = t.name ORDER BY distance LIMIT 1";
+    Condition::new(format!("t.variableKey = ({scopes} {nearest})"), [Value::Integer(task)])
+}
+
+/// The process instances that called each other down to this one, the outermost first.
+fn callers(database: &Connection, instance: i64) -> Found<Json> {
+    let sql = "WITH RECURSIVE callers (key, distance) AS (SELECT ?, 0 UNION ALL \
+        SELECT p.parentProcessInstanceKey, distance + 1 FROM \"process-instances\" p \
+        JOIN callers ON p.processInstanceKey = key WHERE p.parentProcessInstanceKey IS NOT NULL) \
+        SELECT p.processInstanceKey, p.processDefinitionKey, coalesce(p.processDefinitionName, \
+        p.processDefinitionId) FROM callers JOIN \"process-instances\" p ON p.processInstanceKey = key \
+        ORDER BY distance DESC";
+    let mut select = database.prepare_cached(sql)?;
+    let rows = select.query_map(params![instance], |row| {
+        Ok(json!({
+            "processInstanceKey": row.get::<_, i64>(0)?.to_string(),
+            "processDefinitionKey": row.get::<_, i64>(1)?.to_string(),
+            "processDefinitionName": row.get::<_, String>(2)?,
+        }))
+    })?;
+    Ok(rows.collect::<rusqlite::Result<Vec<_>>>()?.into())
+}
