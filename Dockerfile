@@ -1,4 +1,4 @@
-# beegate as a container, without a shell and without root. It takes the place of `camunda/zeebe`
+# beegate as a container, without a shell and without root. It replaces `camunda/zeebe`
 # started with ZEEBE_STANDALONE_GATEWAY=true: same ports, variables, probes (deploy/README.md).
 # Build with `docker build -t beegate .`
 
@@ -16,10 +16,10 @@ COPY --from=build /beegate/LICENSE /usr/share/doc/beegate/LICENSE
 WORKDIR /etc/beegate
 # gRPC, REST, monitoring, cluster. The admin port 9601 is on loopback.
 EXPOSE 26500 8080 9600 26502/tcp 26502/udp
-# `nonroot`, by number: Kubernetes cannot tell from a name that it is not root.
+# `nonroot`, by number: Kubernetes cannot verify that a name is not root.
 USER 65532:65532
 
-# For Docker and Compose; Kubernetes ignores it and asks its own probes.
+# For Docker and Compose; Kubernetes ignores it and uses its own probes.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=5s --retries=3 \
     CMD ["/usr/local/bin/beegate", "health"]
 

@@ -3,15 +3,16 @@
 //! # The journey of a command
 //!
 //! A client's request arrives in [`api`] (gRPC or REST), is checked and translated into a
-//! [`model::Command`], and enters the actors through their one door, [`actors::gateway`]. The
+//! [`model::Command`], and enters the actors through their only entry point, [`actors::gateway`]. The
 //! client's session admits it, the dispatcher chooses a partition by the rules of
 //! [`routing`] and the cluster view, and the partition's leader connection sends it with the codecs
 //! of [`wire`] over the sockets of [`net`]. The reply goes straight back to the waiting frontend.
 //!
-//! The cluster view comes from [`gossip`]. [`broker`] is a broker of its own for development, reached
-//! over loopback like any other. [`bootstrap`] starts everything, [`config`] says how; [`tools`] is what else the binary does.
+//! The cluster view comes from [`gossip`]. [`broker`] is an embedded broker for development, reached
+//! over loopback like any other. [`bootstrap`] starts everything as [`config`] specifies, and
+//! [`tools`] implements the binary's other commands.
 //!
-//! `docs/development/architecture.md` tells the invariants and who may import whom.
+//! `docs/development/architecture.md` lists the invariants and the permitted dependencies.
 
 pub mod bootstrap;
 

@@ -1,28 +1,34 @@
-# Values for the official chart camunda/camunda-platform 11 (8.6) and 12 (8.7): its gateways are
-# beegate, everything else stays as it is.
+# Values for the official chart camunda/camunda-platform 11 (8.6) and 12 (8.7): beegate replaces
+# its gateways.
 #
 #   helm upgrade --install camunda camunda/camunda-platform --version 11.12.3 \
 #     --values your-values.yaml --values deploy/helm/values.yaml
 #
-# The chart tells its gateways the contact points, ports, cluster name, tenants and authentication in
+# The chart passes contact points, ports, cluster name, tenants and authentication to its gateways in
 # variables and in /usr/local/zeebe/config/application.yaml. beegate reads both.
 #
-# There is no `env` here: Helm does not join lists, so that one would take the place of yours, perhaps
-# with the variables that switch on TLS. Add BEEGATE_* variables to your own. The chart has no
+# There is no `env` here: Helm does not merge lists, so it would replace yours, which may contain
+# the variables that enable TLS. Add BEEGATE_* variables to your own list. The chart has no
 # terminationGracePeriodSeconds, and Kubernetes kills after 30 s: BEEGATE_DRAIN_DELAY (5s) and
 # BEEGATE_DRAIN_TIMEOUT (20s) together must stay below that.
+global:
+  identity:
+    auth:
+      # The chart's default. It puts the gateways in mode identity, so every call needs a token.
+      enabled: true
+
 zeebeGateway:
   image:
     registry: registry.example.com
     repository: beegate
     tag: latest
 
-  # The JVM gateway asks for 800Mi.
+  # The JVM gateway requests 800Mi.
   resources:
     requests: {cpu: 200m, memory: 64Mi}
     limits: {cpu: "2", memory: 256Mi}
 
-  # Ready within a second, so ask often; the chart's 30 s are for a JVM.
+  # Ready within a second, so probe often; the chart's 30 s are for a JVM.
   startupProbe:
     enabled: true
     initialDelaySeconds: 0

@@ -1,5 +1,5 @@
-# beegate in front of a Zeebe cluster in the same namespace, without Helm. Change two values: the
-# image, and the contact point (a headless service of the brokers' internal port).
+# beegate in front of a Zeebe cluster in the same namespace, without Helm. Change three values: the
+# image, the contact point (a headless service for the brokers' internal port) and the REST API.
 #
 #   kubectl apply -f deploy/kubernetes/beegate.yaml
 ---
@@ -14,8 +14,15 @@ data:
     name = "zeebe-cluster"
     initial_contact_points = ["zeebe-broker:26502"]
 
+    [rest]
+    reads_from = ["http://zeebe-broker:8080"]
+
+    [authentication]
+    # The cluster checks passwords and tokens. For 8.5 to 8.7, see docs/authentication.md.
+    mode = "cluster"
+
     [drain]
-    # Endpoints need this long to lose a pod that is going away.
+    # The time that endpoints need to remove a terminating pod.
     delay = "5s"
 ---
 apiVersion: apps/v1
@@ -25,7 +32,7 @@ metadata:
   labels: {app.kubernetes.io/name: beegate}
 spec:
   replicas: 2
-  # Never fewer than before: the new one is ready within a second.
+  # Never reduces capacity: a new pod is ready within a second.
   strategy:
     type: RollingUpdate
     rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
@@ -40,7 +47,7 @@ spec:
         prometheus.io/port: "9600"
     spec:
       automountServiceAccountToken: false
-      # Variables such as BEEGATE_PORT, for the service of that name, look like ours.
+      # Service links such as BEEGATE_PORT would look like beegate's own variables.
       enableServiceLinks: false
       # Longer than drain.delay and drain.timeout together, or calls are cut off.
       terminationGracePeriodSeconds: 60
@@ -59,7 +66,7 @@ spec:
             - {name: internal, containerPort: 26502}
             - {name: internal-udp, containerPort: 26502, protocol: UDP}
           env:
-            # Brokers probe this member and push jobs to it: it must be told by the pod's address.
+            # Brokers probe this member and push jobs to it, so it advertises the pod's address.
             - name: BEEGATE_CLUSTER_ADVERTISED_HOST
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: BEEGATE_CLUSTER_MEMBER_ID
@@ -72,8 +79,8 @@ spec:
             httpGet: {path: /actuator/health/readiness, port: http}
             periodSeconds: 2
             failureThreshold: 2
-          # Liveness says DOWN after five minutes without brokers; a restart would not bring them
-          # back, so it takes a while more until the pod is restarted.
+          # Liveness reports DOWN after five minutes without brokers. A restart would not bring them
+          # back, so the threshold is generous.
           livenessProbe:
             httpGet: {path: /actuator/health/liveness, port: http}
             initialDelaySeconds: 60

@@ -1,8 +1,9 @@
 # beegate in front of an orchestration cluster of the official Helm chart 13, 14 or 15 (8.8 to 8.10), whose
-# pods are broker and gateway in one. `camunda` is the release's name.
+# pods are broker and gateway in one. `camunda` is the release's name. It works with the chart's
+# default, Basic authentication, and with OIDC.
 #
 #   kubectl apply -f deploy/kubernetes/beegate.yaml
-#   kubectl apply -f deploy/kubernetes/orchestration.yaml   # takes the place of its configuration
+#   kubectl apply -f deploy/kubernetes/orchestration.yaml   # replaces its configuration
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -17,22 +18,20 @@ data:
     initial_contact_points = ["camunda-zeebe:26502"]
 
     [rest]
-    # Searches and lookups are answered by the chart's pods.
+    # The chart's pods serve searches, documents and everything else that beegate forwards.
     reads_from = ["http://camunda-zeebe-gateway:8080"]
+    # The chart's limit.
+    max_body_size = "10MB"
 
     [authentication]
-    # As the cluster has it (orchestration.security.authentication): brokers check who calls.
-    mode = "oidc"
-    issuer = "https://idp.example/realms/camunda-platform"
-    audience = "orchestration-api"
-    username_claim = "preferred_username"
-    client_id_claim = "client_id"
+    # The cluster checks passwords and tokens; its brokers check tenants and permissions.
+    mode = "cluster"
 
     [drain]
-    # Endpoints need this long to lose a pod that is going away.
+    # The time that endpoints need to remove a terminating pod.
     delay = "5s"
 ---
-# Who may reach beegate: clients, whatever scrapes it, and the brokers, which gossip and push jobs.
+# Admits clients, metric scrapers, and the brokers, which gossip and push jobs.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -52,7 +51,7 @@ spec:
             matchLabels:
               app.kubernetes.io/instance: camunda
               app.kubernetes.io/component: zeebe-broker
-        # Gateways of one fleet talk with each other, too.
+        # Gateways of one fleet connect to each other, too.
         - podSelector:
             matchLabels: {app.kubernetes.io/name: beegate}
       ports:
@@ -67,7 +66,7 @@ metadata:
   labels: {app.kubernetes.io/name: beegate}
   annotations:
     nginx.ingress.kubernetes.io/backend-protocol: GRPC
-    # Job streams and long polls are silent for long.
+    # Job streams and long polls can be idle for a long time.
     nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
 spec:
   ingressClassName: nginx

@@ -1,4 +1,4 @@
-//! The door for the frontends: from what a caller shows to who calls.
+//! The frontends' entry point: turns the credentials of a call into an identity.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -7,15 +7,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 
+use super::cluster::{Cluster, Lease, Protection};
 use super::core::Refusal;
-use super::core::mapping::{Mapping, Rule, Who};
+use super::core::mapping::{Mapping, Matcher, Rule};
 use super::identity::{Identity, StartError, union};
 use super::passwords::Passwords;
 use super::tokens::Tokens;
 use beegate_config::{AuthenticationMode, CertificateSource, Config, TenantRule};
 use beegate_model::{Principal, PrincipalSource, Subject};
 
-/// Authenticates calls. Clones are the same one.
+/// Authenticates calls. Clones share their state.
 #[derive(Clone)]
 pub struct Authenticator {
     shared: Arc<Shared>,
@@ -27,24 +28,39 @@ impl fmt::Debug for Authenticator {
     }
 }
 
+/// The grounds on which a call is accepted.
+#[derive(Debug)]
+pub enum Access {
+    /// beegate verified the credentials, and checks the caller's tenants itself.
+    Local(Identity),
+    /// The cluster verified the credentials. Its brokers check tenants and permissions.
+    Cluster(Identity, Lease),
+    /// No mode is configured, and the cluster is not known to be secured.
+    Anonymous(Lease),
+}
+
 struct Shared {
     method: Method,
-    /// Whether a certificate will do for a caller who shows nothing else.
-    certificates: bool,
-    /// Whether calls have tenants at all.
+    /// Whether a client certificate is enough for a call without an `authorization` header.
+    accept_certificates: bool,
     multi_tenancy: bool,
     mapping: Arc<ArcSwap<Mapping>>,
     decisions: Decisions,
 }
 
-/// What callers have to show.
+/// How credentials are verified.
 enum Method {
     Tokens(Box<Tokens>),
     Passwords(Passwords),
     Certificates,
+    Cluster(Arc<Cluster>),
+    /// Like `Cluster` once the cluster is known to be secured. Until then calls are anonymous.
+    Auto(Arc<Cluster>),
+    /// The cluster is secured, but its REST API is not configured. Every call is refused.
+    Unverifiable,
 }
 
-/// How often callers were let in, and refused by [`Refusal::REASONS`].
+/// Counts accepted calls, and refused ones by [`Refusal::REASONS`].
 #[derive(Debug, Default)]
 struct Decisions {
     accepted: AtomicU64,
@@ -52,13 +68,13 @@ struct Decisions {
 }
 
 impl Decisions {
-    fn count<T>(&self, decision: &Result<T, Refusal>) {
+    fn count(&self, decision: &Result<Access, Refusal>) {
         let counter = match decision {
+            Ok(Access::Anonymous(_)) => None,
             Ok(_) => Some(&self.accepted),
             Err(refusal) => {
-                let known = |reason: &&str| *reason == refusal.reason();
-                let place = Refusal::REASONS.iter().position(known);
-                place.and_then(|place| self.refused.get(place))
+                let index = Refusal::REASONS.iter().position(|reason| *reason == refusal.reason());
+                index.and_then(|index| self.refused.get(index))
             }
         };
         if let Some(counter) = counter {
@@ -68,15 +84,19 @@ impl Decisions {
 }
 
 impl Authenticator {
-    /// Starts what the configuration asks for; `None` for mode `none`.
+    /// Starts the configured method. Returns `None` if every call is anonymous, now and later.
     ///
     /// # Errors
-    /// [`StartError`]; that the provider does not answer is none.
+    /// [`StartError`]. An unreachable identity provider or cluster is not an error.
     pub fn start(config: &Config) -> Result<Option<Self>, StartError> {
         let settings = &config.authentication;
         let mapping = Arc::new(ArcSwap::from_pointee(mapping(&settings.tenant_mapping)));
+        let has_api = !config.rest.reads_from.is_empty() && !config.rest.reads_embedded;
         let method = match settings.mode {
-            AuthenticationMode::None => return Ok(None),
+            AuthenticationMode::Auto if has_api => Method::Auto(Cluster::start(config)?),
+            AuthenticationMode::Auto if settings.secured_by.is_some() => Method::Unverifiable,
+            AuthenticationMode::Auto | AuthenticationMode::None => return Ok(None),
+            AuthenticationMode::Cluster => Method::Cluster(Cluster::start(config)?),
             AuthenticationMode::Identity | AuthenticationMode::Oidc => {
                 Method::Tokens(Box::new(Tokens::start(config, Arc::clone(&mapping))?))
             }
@@ -85,7 +105,7 @@ impl Authenticator {
         };
         let shared = Shared {
             method,
-            certificates: settings.accept_certificates,
+            accept_certificates: settings.accept_certificates,
             multi_tenancy: config.multi_tenancy.enabled,
             mapping,
             decisions: Decisions::default(),
@@ -93,45 +113,86 @@ impl Authenticator {
         Ok(Some(Self { shared: Arc::new(shared) }))
     }
 
-    /// Takes over users and the mapping of tenants. Whoever was let in by the old ones is looked at
-    /// again with the next call.
+    /// Applies changed users and tenant mappings. Cached callers are checked again on their next
+    /// call.
     pub fn reconfigure(&self, config: &Config) {
         let settings = &config.authentication;
         let new = mapping(&settings.tenant_mapping);
         let changed = **self.shared.mapping.load() != new;
         self.shared.mapping.store(Arc::new(new));
         match &self.shared.method {
-            Method::Tokens(tokens) if changed => tokens.forget(),
-            Method::Tokens(_) | Method::Certificates => {}
+            Method::Tokens(tokens) if changed => tokens.clear_cache(),
             Method::Passwords(passwords) => passwords.reconfigure(&settings.users),
+            _ => {}
         }
     }
 
-    /// Who calls from this address with this value of the header `authorization`, over a connection on
-    /// which this certificate was shown.
+    /// Authenticates a call by its `authorization` header or its connection's client certificate.
+    /// `physical_tenant` is `None` for the default one.
     ///
     /// # Errors
-    /// Why the call is refused.
+    /// The reason for refusing the call.
     pub async fn authenticate(
         &self,
         authorization: Option<&[u8]>,
         certificate: Option<&Principal>,
-        from: Option<IpAddr>,
-    ) -> Result<Identity, Refusal> {
-        let decision = self.shared.decide(authorization, certificate, from).await;
-        self.shared.decisions.count(&decision);
+        peer: Option<IpAddr>,
+        physical_tenant: Option<&Arc<str>>,
+    ) -> Result<Access, Refusal> {
+        let shared = &self.shared;
+        let decision = match &shared.method {
+            Method::Auto(cluster) if !cluster.is_secured().await => {
+                Ok(Access::Anonymous(Lease::anonymous(cluster)))
+            }
+            Method::Auto(cluster) | Method::Cluster(cluster) => {
+                let verified = Lease::acquire(cluster, authorization, peer, physical_tenant).await;
+                verified.map(|(identity, lease)| Access::Cluster(identity, lease))
+            }
+            Method::Unverifiable => Err(Refusal::Unverifiable),
+            Method::Certificates => shared.certified(certificate),
+            _ if shared.accept_certificates && authorization.is_none() && certificate.is_some() => {
+                shared.certified(certificate)
+            }
+            Method::Tokens(tokens) => tokens.identify(authorization).await.map(Access::Local),
+            Method::Passwords(passwords) => shared.user(passwords, authorization, peer).await,
+        };
+        shared.decisions.count(&decision);
         decision
     }
 
-    /// What a refused caller is told to show, as value of the header `www-authenticate`; the JVM
-    /// gateway says nothing for tokens (rest-v2 §4).
+    /// Whether the cluster, not beegate, is the authority on credentials.
+    #[must_use]
+    pub fn defers_to_cluster(&self) -> bool {
+        matches!(self.shared.method, Method::Cluster(_) | Method::Auto(_))
+    }
+
+    /// Whether calls currently need credentials.
+    #[must_use]
+    pub fn is_enforcing(&self) -> bool {
+        match &self.shared.method {
+            Method::Auto(cluster) => cluster.protection() == Some(Protection::Secured),
+            _ => true,
+        }
+    }
+
+    /// What the latest probe of the cluster's REST API found; `None` if there has been none.
+    #[must_use]
+    pub fn protection(&self) -> Option<Protection> {
+        match &self.shared.method {
+            Method::Cluster(cluster) | Method::Auto(cluster) => cluster.protection(),
+            _ => None,
+        }
+    }
+
+    /// The `www-authenticate` header of a 401. The JVM gateway sends none for tokens (rest-v2 §4),
+    /// and a cluster sends no Basic challenge, so that browsers do not prompt for a password.
     #[must_use]
     pub fn challenge(&self) -> Option<&'static str> {
         let basic = matches!(self.shared.method, Method::Passwords(_));
         basic.then_some("Basic realm=\"Zeebe\", charset=\"UTF-8\"")
     }
 
-    /// How often callers were let in, and how often they were refused, by reason.
+    /// The number of accepted calls, and the number of refused calls by reason.
     #[must_use]
     pub fn decisions(&self) -> (u64, Vec<(&'static str, u64)>) {
         let Decisions { accepted, refused } = &self.shared.decisions;
@@ -142,43 +203,37 @@ impl Authenticator {
 }
 
 impl Shared {
-    async fn decide(
+    async fn user(
         &self,
+        passwords: &Passwords,
         authorization: Option<&[u8]>,
-        certificate: Option<&Principal>,
-        from: Option<IpAddr>,
-    ) -> Result<Identity, Refusal> {
-        match (&self.method, authorization, certificate) {
-            (Method::Certificates, _, None) => Err(Refusal::NoCertificate),
-            (Method::Certificates, _, Some(shown)) => Ok(self.certified(shown)),
-            (_, None, Some(shown)) if self.certificates => Ok(self.certified(shown)),
-            (Method::Tokens(tokens), value, _) => tokens.identify(value).await,
-            (Method::Passwords(passwords), value, _) => {
-                let user = passwords.identify(value, from).await?;
-                let tenants = self.multi_tenancy.then(|| {
-                    let mapped = self.mapping.load().of_user(&user.name);
-                    union(&user.tenants, mapped)
-                });
-                let subject = Subject::user(&user.name).into();
-                let name = Some(Arc::clone(&user.name));
-                Ok(Identity { name, subject, tenants, expires: None })
-            }
-        }
+        peer: Option<IpAddr>,
+    ) -> Result<Access, Refusal> {
+        let user = passwords.identify(authorization, peer).await?;
+        let tenants = self.multi_tenancy.then(|| {
+            let mapped = self.mapping.load().for_user(&user.name);
+            union(&user.tenants, mapped)
+        });
+        let subject = Subject::user(&user.name).into();
+        let name = Some(Arc::clone(&user.name));
+        Ok(Access::Local(Identity { name, subject, tenants, expires: None }))
     }
 
-    fn certified(&self, shown: &Principal) -> Identity {
-        let mapped = || self.mapping.load().of_certificate(shown).into();
+    fn certified(&self, certificate: Option<&Principal>) -> Result<Access, Refusal> {
+        let principal = certificate.ok_or(Refusal::NoCertificate)?;
+        let mapped = || self.mapping.load().for_certificate(principal).into();
         let tenants = self.multi_tenancy.then(mapped);
-        let subject = Subject::client(&shown.name).into();
-        Identity { name: Some(Arc::clone(&shown.name)), subject, tenants, expires: None }
+        let subject = Subject::client(&principal.name).into();
+        let name = Some(Arc::clone(&principal.name));
+        Ok(Access::Local(Identity { name, subject, tenants, expires: None }))
     }
 }
 
-/// The configured rules; each names one kind of caller, which was checked with the configuration.
+/// Converts the configured rules. Validation has ensured that each matches one kind of caller.
 fn mapping(rules: &[TenantRule]) -> Mapping {
     let rule = |rule: &TenantRule| {
-        let who = match rule.source() {
-            Some(source) if !rule.certificate.is_empty() => Who::Certificate(Principal {
+        let matcher = match rule.source() {
+            Some(source) if !rule.certificate.is_empty() => Matcher::Certificate(Principal {
                 name: rule.certificate.as_str().into(),
                 source: match source {
                     CertificateSource::Uri => PrincipalSource::Uri,
@@ -187,10 +242,10 @@ fn mapping(rules: &[TenantRule]) -> Mapping {
                     CertificateSource::Fingerprint => PrincipalSource::Fingerprint,
                 },
             }),
-            _ if !rule.user.is_empty() => Who::User(rule.user.clone()),
-            _ => Who::Claim { name: rule.claim.clone(), value: rule.value.clone() },
+            _ if !rule.user.is_empty() => Matcher::User(rule.user.clone()),
+            _ => Matcher::Claim { path: rule.claim.clone(), value: rule.value.clone() },
         };
-        Rule { who, tenants: rule.tenants.clone() }
+        Rule { matcher, tenants: rule.tenants.clone() }
     };
     Mapping::new(rules.iter().map(rule).collect())
 }

@@ -1,13 +1,13 @@
-//! GET over http and https, for the few small documents that authentication needs. Every answer has
-//! a deadline and a largest size; redirects are not followed.
+//! An HTTP client for the small documents that authentication needs. Every response has a timeout
+//! and a size limit. Redirects are not followed.
 
 use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
-use http::{Request, Uri};
-use http_body_util::{BodyExt as _, Empty, Limited};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
+use http::{Method, Request, StatusCode, Uri};
+use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -15,30 +15,31 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 
 use beegate_tls::{self as tls, TlsError};
 
-/// Largest answer, in bytes.
-const ANSWER_MAX: usize = 1 << 20;
-/// How long an idle connection is kept.
-const IDLE: Duration = Duration::from_secs(60);
+/// Maximum size of a response body, in bytes.
+const BODY_MAX: usize = 1 << 20;
+/// How long an idle connection stays open: less than common servers allow.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+const JSON: &str = "application/json";
 
-/// Why there is no answer to use.
+/// A request that produced no usable response.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FetchError {
-    /// Nobody answered, or not to the end.
-    #[error("no answer: {0}")]
+    /// The connection failed.
+    #[error("no response: {0}")]
     Unreachable(String),
-    /// There was no whole answer in time.
-    #[error("no answer in time")]
+    /// The response was not complete in time.
+    #[error("timed out")]
     TimedOut,
-    /// The answer was another than 200.
+    /// The response has an unexpected status.
     #[error("status {0}")]
     Status(u16),
-    /// The answer is not what was asked for.
-    #[error("unusable answer: {0}")]
+    /// The response has unexpected content.
+    #[error("unusable response: {0}")]
     Unusable(String),
 }
 
 impl FetchError {
-    /// Whether whoever was asked is at fault, not the question.
+    /// Whether the server is at fault rather than the request.
     pub(super) fn is_outage(&self) -> bool {
         match self {
             Self::Status(status) => *status >= 500 || *status == 429,
@@ -50,14 +51,19 @@ impl FetchError {
 /// The client. Clones share connections.
 #[derive(Clone)]
 pub(super) struct Client {
-    pool: Pool<HttpsConnector<HttpConnector>, Empty<Bytes>>,
+    pool: Pool<HttpsConnector<HttpConnector>, Full<Bytes>>,
     timeout: Duration,
 }
 
 impl Client {
-    /// A client that trusts the authorities of the system, or only those in `ca_file`.
-    pub(super) fn new(ca_file: &str, timeout: Duration) -> Result<Self, TlsError> {
-        let tls = tls::client("authentication.ca_file", ca_file)?;
+    /// A client that trusts the authorities in `ca_file`, or the system's if that is empty. `key`
+    /// names the setting in errors.
+    pub(super) fn new(
+        key: &'static str,
+        ca_file: &str,
+        timeout: Duration,
+    ) -> Result<Self, TlsError> {
+        let tls = tls::client(key, ca_file)?;
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_connect_timeout(Some(timeout));
@@ -65,46 +71,59 @@ impl Client {
             HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
         let pool = Pool::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE)
+            .pool_idle_timeout(IDLE_TIMEOUT)
             .build(connector.wrap_connector(tcp));
         Ok(Self { pool, timeout })
     }
 
-    /// The body of a 200, asked for in the name of `bearer`.
+    /// Sends a GET request, optionally with a bearer token, and returns the body of a 200.
     pub(super) async fn get(&self, uri: &Uri, bearer: Option<&str>) -> Result<Bytes, FetchError> {
-        tokio::time::timeout(self.timeout, self.exchange(uri, bearer))
-            .await
-            .unwrap_or(Err(FetchError::TimedOut))
+        let authorization = bearer.map(|token| format!("Bearer {token}"));
+        let authorization = authorization.as_ref().map(String::as_bytes);
+        match self.send(Method::GET, &uri.to_string(), authorization).await? {
+            (StatusCode::OK, body) => Ok(body),
+            (status, _) => Err(FetchError::Status(status.as_u16())),
+        }
     }
 
-    async fn exchange(&self, uri: &Uri, bearer: Option<&str>) -> Result<Bytes, FetchError> {
-        let unusable = |cause: http::Error| FetchError::Unusable(cause.to_string());
-        let mut request = Request::get(uri).header(ACCEPT, "application/json");
-        if let Some(token) = bearer {
-            let mut value = HeaderValue::try_from(format!("Bearer {token}"))
-                .map_err(|_| FetchError::Unusable("a token that fits no header".to_owned()))?;
-            value.set_sensitive(true);
-            request = request.header(AUTHORIZATION, value);
-        }
-        let request = request.body(Empty::new()).map_err(unusable)?;
-        let response = self.pool.request(request).await.map_err(|e| unreachable(&e))?;
-        let status = response.status();
-        if status != 200 {
-            return Err(FetchError::Status(status.as_u16()));
-        }
-        let body = Limited::new(response.into_body(), ANSWER_MAX).collect().await;
-        Ok(body.map_err(|e| unreachable(e.as_ref()))?.to_bytes())
+    /// Sends a request and returns the status and body. A POST carries an empty JSON object.
+    pub(super) async fn send(
+        &self,
+        method: Method,
+        uri: &str,
+        authorization: Option<&[u8]>,
+    ) -> Result<(StatusCode, Bytes), FetchError> {
+        let request = request(method, uri, authorization)
+            .map_err(|error| FetchError::Unreachable(format!("invalid request: {error}")))?;
+        let exchange = async {
+            let response = self.pool.request(request).await.map_err(|e| unreachable(&e))?;
+            let status = response.status();
+            let body = Limited::new(response.into_body(), BODY_MAX).collect().await;
+            Ok((status, body.map_err(|e| unreachable(e.as_ref()))?.to_bytes()))
+        };
+        tokio::time::timeout(self.timeout, exchange).await.unwrap_or(Err(FetchError::TimedOut))
     }
 }
 
-/// The error with its causes, which alone say what happened.
-fn unreachable(error: &(dyn Error + 'static)) -> FetchError {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
-        cause = error.source();
+fn request(
+    method: Method,
+    uri: &str,
+    authorization: Option<&[u8]>,
+) -> Result<Request<Full<Bytes>>, http::Error> {
+    let mut request = Request::builder().method(&method).uri(uri).header(ACCEPT, JSON);
+    if let Some(value) = authorization {
+        let mut value = HeaderValue::from_bytes(value)?;
+        value.set_sensitive(true);
+        request = request.header(AUTHORIZATION, value);
     }
-    FetchError::Unreachable(text)
+    match method {
+        Method::POST => request.header(CONTENT_TYPE, JSON).body(Full::from("{}")),
+        _ => request.body(Full::default()),
+    }
+}
+
+/// Includes the error's sources, because hyper's own message does not name the cause.
+fn unreachable(error: &(dyn Error + 'static)) -> FetchError {
+    let chain = std::iter::successors(Some(error), |&error| error.source());
+    FetchError::Unreachable(chain.map(ToString::to_string).collect::<Vec<_>>().join(": "))
 }

@@ -1,4 +1,4 @@
-//! Who calls, and why authentication may not start: what all methods have in common.
+//! Types shared by all authentication methods.
 
 use std::io;
 use std::sync::Arc;
@@ -6,43 +6,42 @@ use std::sync::Arc;
 use beegate_model::{Millis, Subject};
 use beegate_tls::TlsError;
 
-/// Why authentication cannot start.
+/// An error that prevents authentication from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A setting is no address.
-    #[error("`authentication.{key}` = `{value}` is no http or https address")]
+    /// A setting is not a URL.
+    #[error("`authentication.{key}` = `{value}` is not an http or https URL")]
     Address {
         /// The setting.
         key: &'static str,
         /// Its value.
         value: String,
     },
-    /// The authorities of https cannot be used.
+    /// The certificate authorities for https cannot be loaded.
     #[error(transparent)]
     Trust(#[from] TlsError),
-    /// The thread cannot be started.
+    /// A thread cannot be started.
     #[error("cannot start the authentication thread: {0}")]
     Thread(#[from] io::Error),
-    /// The system gives no random numbers.
-    #[error("the system gives no random numbers")]
+    /// The system's random number generator failed.
+    #[error("the system's random number generator failed")]
     Random,
 }
 
-/// Who calls, as far as the gateway needs to know.
+/// An authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The caller's name, if it has one.
+    /// The caller's name in logs and quotas, if it has one.
     pub name: Option<Arc<str>>,
-    /// Who brokers are told that it is.
+    /// The claims that brokers receive.
     pub subject: Arc<Subject>,
-    /// The tenants the caller may use; `None` while multi-tenancy is off.
+    /// The tenants the caller may use; `None` if multi-tenancy is off.
     pub tenants: Option<Arc<[String]>>,
-    /// When what the caller showed ends to be good, on the wall clock; `None` for what does not end
-    /// by itself.
+    /// When the credentials expire, in wall-clock time; `None` if they have no expiry.
     pub expires: Option<Millis>,
 }
 
-/// All of both, each once.
+/// Appends the tenants of `more` that `some` does not contain.
 pub(super) fn union(some: &Arc<[String]>, more: Vec<String>) -> Arc<[String]> {
     let more: Vec<String> = more.into_iter().filter(|tenant| !some.contains(tenant)).collect();
     if more.is_empty() { Arc::clone(some) } else { some.iter().cloned().chain(more).collect() }

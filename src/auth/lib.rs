@@ -1,22 +1,30 @@
-//! Who calls, by token, password or client certificate, and the tenants of the caller.
+//! Authentication of callers by token, password or client certificate, or by the cluster itself.
 //!
-//! Both frontends ask the [`Authenticator`] before anything else is done with a call. [`core`] holds the
-//! rules without input and output; `tokens` verifies tokens of an identity provider, which `provider`
-//! asks for its keys, on a thread of its own; `passwords` checks passwords, on threads of their own.
-//! Invariants: no token or password is ever logged; whatever calls arrive, the provider is asked a
-//! bounded number of times, and a bounded number of passwords is checked; keys and tenants that are
-//! known go on working while the provider does not answer.
+//! Both frontends consult the [`Authenticator`] before they do anything else with a call.
+//!
+//! | module | job |
+//! |---|---|
+//! | [`core`] | the rules, without I/O |
+//! | `tokens`, `provider` | verify tokens with keys fetched from the identity provider |
+//! | `passwords` | checks passwords against configured hashes, on dedicated threads |
+//! | `cluster` | has the cluster's REST API check credentials |
+//!
+//! Invariants: tokens and passwords are never logged. The number of concurrent password checks and
+//! of requests to other servers is bounded, whatever calls arrive. Cached keys and tenants remain
+//! usable while the identity provider is down.
 
 pub mod core;
 
 mod authenticator;
 mod client;
+mod cluster;
 mod identity;
 mod passwords;
 mod provider;
 mod tokens;
 
-pub use authenticator::Authenticator;
+pub use authenticator::{Access, Authenticator};
+pub use cluster::{DocumentPermission, Lease, Protection};
 pub use core::Refusal;
 pub use identity::{Identity, StartError};
 pub use passwords::hash_password;

@@ -1,10 +1,10 @@
-//! Callers who show user and password (RFC 7617).
+//! Checks user names and passwords (RFC 7617).
 //!
-//! To check a password is slow on purpose, so it is done on few threads of its own, once for all
-//! calls that show the same, and what passed is remembered by a keyed digest. At most `WAITING_MAX`
-//! checks wait; addresses take turns, and the names of an address ([`FairQueue`]), so that who shows many wrong
-//! passwords waits for itself. What has no place is told to try again. A name that is not known costs as
-//! much time as one that is.
+//! Hashing a password is deliberately slow, so it runs on a few dedicated threads, once for all
+//! calls with the same credentials, and the result is cached by a keyed digest. At most
+//! `WAITING_MAX` checks wait in a [`FairQueue`], so a client that sends many wrong passwords delays
+//! only itself. Calls that do not fit are refused as busy. An unknown user takes as long as a known
+//! one.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -27,19 +27,19 @@ use beegate_config::{Authentication, PasswordHash, User as Configured};
 use beegate_model::Millis;
 use beegate_runtime::clock::{Clock, whole_millis};
 
-/// Checks that wait for a thread.
+/// Maximum number of queued checks.
 const WAITING_MAX: usize = 64;
-/// Most threads; there is one for four cores.
+/// Maximum number of threads. There is one for every four cores.
 const THREADS_MAX: usize = 4;
-/// Rounds of a new hash: what OWASP asks for (2023). docs/authentication.md has what it costs.
+/// Iterations of a new hash, as OWASP recommends (2023). docs/authentication.md states the cost.
 const ROUNDS: NonZeroU32 = NonZeroU32::new(600_000).expect("more than 0");
 
 static ALGORITHM: pbkdf2::Algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
 
-/// A hash of this password, with a salt of its own.
+/// Hashes a password with a random salt.
 ///
 /// # Errors
-/// The system gives no random numbers.
+/// The system's random number generator failed.
 pub fn hash_password(password: &[u8]) -> Result<PasswordHash, StartError> {
     hashed(password, ROUNDS)
 }
@@ -51,12 +51,12 @@ fn hashed(password: &[u8], rounds: NonZeroU32) -> Result<PasswordHash, StartErro
     Ok(PasswordHash { rounds, salt: salt.to_vec(), digest: digest.to_vec() })
 }
 
-/// Whether the hash is this password's. Slow.
-fn is_of(hash: &PasswordHash, password: &[u8]) -> bool {
+/// Whether the password matches the hash. Slow.
+fn matches(hash: &PasswordHash, password: &[u8]) -> bool {
     pbkdf2::verify(ALGORITHM, hash.rounds, &hash.salt, password, &hash.digest).is_ok()
 }
 
-/// Someone who may call.
+/// A configured user.
 pub(super) struct User {
     pub(super) name: Arc<str>,
     pub(super) tenants: Arc<[String]>,
@@ -64,8 +64,8 @@ pub(super) struct User {
 }
 
 struct Users {
-    known: HashMap<Arc<str>, Arc<User>>,
-    /// Stands in for users that do not exist, and is no password's.
+    by_name: HashMap<Arc<str>, Arc<User>>,
+    /// Stands in for users that do not exist. No password matches it.
     decoy: PasswordHash,
 }
 
@@ -82,14 +82,14 @@ impl Users {
             salt: vec![0; 16],
             digest: vec![0; 32],
         };
-        Self { known: users.iter().map(user).collect(), decoy }
+        Self { by_name: users.iter().map(user).collect(), decoy }
     }
 
-    /// Who shows these. Takes its time, whoever it is.
-    fn check(&self, shown: &Credentials) -> Option<Arc<User>> {
-        let user = self.known.get(shown.user.as_str());
-        let passes = is_of(user.map_or(&self.decoy, |user| &user.hash), &shown.password);
-        user.filter(|_| passes).map(Arc::clone)
+    /// Returns the user if the password matches. Takes the same time for an unknown user.
+    fn check(&self, credentials: &Credentials) -> Option<Arc<User>> {
+        let user = self.by_name.get(credentials.user.as_str());
+        let valid = matches(user.map_or(&self.decoy, |user| &user.hash), &credentials.password);
+        user.filter(|_| valid).map(Arc::clone)
     }
 }
 
@@ -98,34 +98,34 @@ type Verdict = Option<Arc<User>>;
 /// A password to be checked.
 struct Job {
     digest: Digest,
-    shown: Credentials,
+    credentials: Credentials,
 }
 
-/// Checks passwords. The threads end when this is dropped.
+/// Checks passwords. The threads exit when this is dropped.
 pub(super) struct Passwords {
     shared: Arc<Shared>,
-    /// How long a call waits for its turn.
-    patience: Duration,
+    /// How long a call waits for its check.
+    timeout: Duration,
 }
 
 struct Shared {
     users: ArcSwap<Users>,
     key: hmac::Key,
-    memory: Mutex<Memory>,
+    cache: Mutex<Cache>,
     waiting: Mutex<Waiting>,
-    /// Somebody waits, or all is over.
-    news: Condvar,
+    /// Signals a new job or the shutdown.
+    wakeup: Condvar,
     clock: Clock,
 }
 
 struct Waiting {
     jobs: FairQueue<Job>,
-    over: bool,
+    stopped: bool,
 }
 
-struct Memory {
+struct Cache {
     verdicts: Verdicts<Arc<User>>,
-    /// Checks that wait or run, and those who wait for them.
+    /// Queued and running checks, each with the channel for its result.
     running: HashMap<Digest, watch::Sender<Option<Verdict>>>,
 }
 
@@ -152,159 +152,159 @@ impl Passwords {
         Ok(passwords)
     }
 
-    /// Without threads: what waits for one does so for ever.
+    /// Starts no threads, so queued checks never run.
     fn new(settings: &Authentication) -> Result<Self, StartError> {
         let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new())
             .map_err(|_| StartError::Random)?;
-        let kept = Millis(whole_millis(settings.password_cache));
+        let idle_timeout = Millis(whole_millis(settings.password_cache));
         let shared = Arc::new(Shared {
             users: ArcSwap::from_pointee(Users::new(&settings.users)),
             key,
-            memory: Mutex::new(Memory {
-                verdicts: Verdicts::new(settings.token_cache, kept),
+            cache: Mutex::new(Cache {
+                verdicts: Verdicts::new(settings.token_cache, idle_timeout),
                 running: HashMap::new(),
             }),
-            waiting: Mutex::new(Waiting { jobs: FairQueue::new(WAITING_MAX), over: false }),
-            news: Condvar::new(),
+            waiting: Mutex::new(Waiting { jobs: FairQueue::new(WAITING_MAX), stopped: false }),
+            wakeup: Condvar::new(),
             clock: Clock::system(),
         });
-        Ok(Self { shared, patience: settings.timeout })
+        Ok(Self { shared, timeout: settings.timeout })
     }
 
-    /// Takes other users over.
+    /// Replaces the users.
     pub(super) fn reconfigure(&self, users: &[Configured]) {
         self.shared.users.store(Arc::new(Users::new(users)));
-        // After that: what the old ones had checked is not remembered any more.
-        self.shared.memory().verdicts.forget();
+        // In this order, so that no result for the old users stays cached.
+        self.shared.cache().verdicts.clear();
     }
 
-    /// Who calls from this address with this value of the header `authorization`.
+    /// Identifies the caller by an `authorization` header.
     ///
     /// # Errors
-    /// Why the call is refused.
+    /// The reason for refusing the call.
     pub(super) async fn identify(
         &self,
         value: Option<&[u8]>,
-        from: Option<IpAddr>,
+        peer: Option<IpAddr>,
     ) -> Result<Arc<User>, Refusal> {
         let value = value.ok_or(Refusal::NoCredentials)?;
-        let shown = Credentials::parse(value)?;
-        let mut verdict = match self.begin(shown, from) {
-            Begun::Known(verdict) => return verdict.ok_or(Refusal::Password),
-            Begun::Waits(verdict) => verdict,
+        let credentials = Credentials::parse(value)?;
+        let mut verdict = match self.begin(credentials, peer) {
+            Lookup::Cached(verdict) => return verdict.ok_or(Refusal::Password),
+            Lookup::Pending(verdict) => verdict,
         };
-        let ended = tokio::time::timeout(self.patience, verdict.wait_for(Option::is_some)).await;
-        match ended {
+        let finished = tokio::time::timeout(self.timeout, verdict.wait_for(Option::is_some)).await;
+        match finished {
             Ok(Ok(verdict)) => verdict.clone().flatten().ok_or(Refusal::Password),
-            // Its check ended without a verdict, or has not had its turn.
+            // The check was evicted from the queue, or did not run in time.
             Ok(Err(_)) | Err(_) => Err(Refusal::Busy),
         }
     }
 
-    /// What is known of these, or who will tell.
-    fn begin(&self, shown: Credentials, from: Option<IpAddr>) -> Begun {
-        let digest = self.shared.digest(&shown);
-        let mut memory = self.shared.memory();
-        if let Some(verdict) = memory.verdicts.lookup(&digest, self.shared.clock.now()) {
-            return Begun::Known(verdict);
+    /// Returns the cached result, or the channel of a pending check.
+    fn begin(&self, credentials: Credentials, peer: Option<IpAddr>) -> Lookup {
+        let digest = self.shared.digest(&credentials);
+        let mut cache = self.shared.cache();
+        if let Some(verdict) = cache.verdicts.lookup(&digest, self.shared.clock.now()) {
+            return Lookup::Cached(verdict);
         }
-        if let Some(running) = memory.running.get(&digest) {
-            return Begun::Waits(running.subscribe());
+        if let Some(running) = cache.running.get(&digest) {
+            return Lookup::Pending(running.subscribe());
         }
-        let (verdict, told) = watch::channel(None);
-        memory.running.insert(digest, verdict);
-        let user = shown.user.clone();
-        let left_out = self.shared.waiting().jobs.push(from, &user, Job { digest, shown });
-        self.shared.news.notify_one();
-        // Whoever waits for that one is told by the end of its channel.
-        if let Some(job) = left_out {
-            memory.running.remove(&job.digest);
+        let (verdict, receiver) = watch::channel(None);
+        cache.running.insert(digest, verdict);
+        let user = credentials.user.clone();
+        let evicted = self.shared.waiting().jobs.push(peer, &user, Job { digest, credentials });
+        self.shared.wakeup.notify_one();
+        // Closing the channel notifies the calls that wait for the evicted check.
+        if let Some(job) = evicted {
+            cache.running.remove(&job.digest);
         }
-        Begun::Waits(told)
+        Lookup::Pending(receiver)
     }
 }
 
 impl Drop for Passwords {
     fn drop(&mut self) {
-        self.shared.waiting().over = true;
-        self.shared.news.notify_all();
+        self.shared.waiting().stopped = true;
+        self.shared.wakeup.notify_all();
     }
 }
 
-enum Begun {
-    Known(Verdict),
-    Waits(watch::Receiver<Option<Verdict>>),
+enum Lookup {
+    Cached(Verdict),
+    Pending(watch::Receiver<Option<Verdict>>),
 }
 
 impl Shared {
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        // What is inside is whole at every moment.
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        // The state is consistent at every point where a panic can occur.
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The next password to be checked; none when all is over.
+    /// Waits for the next job; `None` after the shutdown.
     fn next(&self) -> Option<Job> {
         let mut waiting = self.waiting();
         loop {
-            if waiting.over {
+            if waiting.stopped {
                 return None;
             }
             if let Some(job) = waiting.jobs.pop() {
                 return Some(job);
             }
-            waiting = self.news.wait(waiting).unwrap_or_else(PoisonError::into_inner);
+            waiting = self.wakeup.wait(waiting).unwrap_or_else(PoisonError::into_inner);
         }
     }
 
-    fn digest(&self, shown: &Credentials) -> Digest {
+    fn digest(&self, credentials: &Credentials) -> Digest {
         let mut context = hmac::Context::with_key(&self.key);
-        // Neither can hold the other's end: a name holds no colon.
-        context.update(shown.user.as_bytes());
+        // Unambiguous, because a user name contains no colon.
+        context.update(credentials.user.as_bytes());
         context.update(b":");
-        context.update(&shown.password);
+        context.update(&credentials.password);
         let mut digest = Digest::default();
         digest.copy_from_slice(context.sign().as_ref());
         digest
     }
 
-    fn check(&self, Job { digest, shown }: Job) {
+    fn check(&self, Job { digest, credentials }: Job) {
         {
-            let mut memory = self.memory();
-            let verdict = memory.running.get(&digest);
-            // Those who asked have gone: a flood that does not wait costs nothing.
+            let mut cache = self.cache();
+            let verdict = cache.running.get(&digest);
+            // No call waits any more, so a flood that does not wait for responses costs nothing.
             if verdict.is_none_or(|verdict| verdict.receiver_count() == 0) {
-                memory.running.remove(&digest);
+                cache.running.remove(&digest);
                 return;
             }
         }
-        let ending = Ending { shared: self, digest };
+        let guard = PanicGuard { shared: self, digest };
         let users = self.users.load_full();
-        let verdict = users.check(&shown);
-        let mut memory = self.memory();
+        let verdict = users.check(&credentials);
+        let mut cache = self.cache();
         if Arc::ptr_eq(&users, &self.users.load()) {
-            memory.verdicts.checked(digest, verdict.clone(), self.clock.now());
+            cache.verdicts.checked(digest, verdict.clone(), self.clock.now());
         }
-        // It ends before anybody is told, so that who asks again begins another one.
-        if let Some(told) = memory.running.remove(&digest) {
-            told.send_replace(Some(verdict));
+        // Removed before the result is sent, so that a later call starts a new check.
+        if let Some(sender) = cache.running.remove(&digest) {
+            sender.send_replace(Some(verdict));
         }
-        std::mem::forget(ending);
+        std::mem::forget(guard);
     }
 }
 
-/// If a check panics, nobody waits for it any more.
-struct Ending<'a> {
+/// Releases the waiting calls if a check panics.
+struct PanicGuard<'a> {
     shared: &'a Shared,
     digest: Digest,
 }
 
-impl Drop for Ending<'_> {
+impl Drop for PanicGuard<'_> {
     fn drop(&mut self) {
-        self.shared.memory().running.remove(&self.digest);
+        self.shared.cache().running.remove(&self.digest);
     }
 }
 

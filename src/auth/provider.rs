@@ -1,5 +1,5 @@
-//! Asks the identity provider, on a thread of its own: for keys when they are due or missing, for a
-//! caller's tenants when a frontend needs them.
+//! Talks to the identity provider on a dedicated thread. Fetches keys when they are due or missing,
+//! and a caller's tenants on request.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,24 +16,24 @@ use super::core::tenants;
 use beegate_runtime::clock::Clock;
 use beegate_runtime::task;
 
-/// Questions for tenants that are under way, and those that wait.
-const ASKING_MAX: usize = 64;
+/// Limits of running and of queued tenant requests.
+const RUNNING_MAX: usize = 64;
 const WAITING_MAX: usize = 1024;
 
-/// Where the keys are.
-pub(super) enum KeysAt {
-    /// Here.
+/// The location of the keys.
+pub(super) enum KeySource {
+    /// The URL of a key set.
     Document(Uri),
-    /// Where the OpenID discovery document here says; its issuer must be the one given.
+    /// The URL of an OpenID discovery document, and the issuer that it must name.
     Discovery(Uri, Option<String>),
 }
 
-/// What to ask, and how.
+/// The provider's endpoints.
 pub(super) struct Provider {
     pub(super) client: Client,
-    pub(super) keys_at: KeysAt,
+    pub(super) key_source: KeySource,
     /// Identity's `/api/tenants/for-token`.
-    pub(super) tenants_at: Option<Uri>,
+    pub(super) tenants_url: Option<Uri>,
 }
 
 #[derive(Deserialize)]
@@ -45,51 +45,51 @@ struct Discovery {
 impl Provider {
     async fn keys(&self) -> Result<Vec<Key>, FetchError> {
         let discovered;
-        let at = match &self.keys_at {
-            KeysAt::Document(at) => at,
-            KeysAt::Discovery(at, issuer) => {
-                discovered = self.discover(at, issuer.as_deref()).await?;
+        let url = match &self.key_source {
+            KeySource::Document(url) => url,
+            KeySource::Discovery(url, issuer) => {
+                discovered = self.discover(url, issuer.as_deref()).await?;
                 &discovered
             }
         };
-        let document = self.client.get(at, None).await?;
+        let document = self.client.get(url, None).await?;
         jwks::keys(&document).map_err(|e| FetchError::Unusable(e.to_string()))
     }
 
-    async fn discover(&self, at: &Uri, issuer: Option<&str>) -> Result<Uri, FetchError> {
+    async fn discover(&self, url: &Uri, issuer: Option<&str>) -> Result<Uri, FetchError> {
         let unusable = |what: String| FetchError::Unusable(format!("discovery document: {what}"));
-        let document = self.client.get(at, None).await?;
+        let document = self.client.get(url, None).await?;
         let document: Discovery =
             serde_json::from_slice(&document).map_err(|e| unusable(e.to_string()))?;
         if issuer.is_some() && document.issuer.as_deref() != issuer {
             return Err(unusable(format!("its issuer is {:?}", document.issuer)));
         }
-        document.jwks_uri.parse().map_err(|_| unusable("jwks_uri is no URI".to_owned()))
+        document.jwks_uri.parse().map_err(|_| unusable("jwks_uri is not a URI".to_owned()))
     }
 
     async fn tenants(&self, token: &str) -> Result<Arc<[String]>, FetchError> {
-        let Some(at) = &self.tenants_at else {
-            return Err(FetchError::Unusable("no address to ask for tenants".to_owned()));
+        let Some(url) = &self.tenants_url else {
+            return Err(FetchError::Unusable("no URL for tenants is configured".to_owned()));
         };
-        let answer = self.client.get(at, Some(token)).await?;
-        tenants::named(&answer)
-            .ok_or_else(|| FetchError::Unusable("it is no list of tenants".to_owned()))
+        let body = self.client.get(url, Some(token)).await?;
+        tenants::parse(&body)
+            .ok_or_else(|| FetchError::Unusable("not a list of tenants".to_owned()))
     }
 }
 
-/// The known keys, shared between the thread and the frontends.
+/// The key cache, shared between the thread and the frontends.
 pub(super) struct Keys {
     cache: Mutex<KeyCache>,
     clock: Clock,
-    /// Somebody found that keys must be fetched.
+    /// Notified when a call needs the keys to be fetched.
     wanted: Notify,
-    /// Counts fetches that ended.
+    /// Counts finished fetches.
     fetches: watch::Sender<u64>,
     on_withdrawn: Box<dyn Fn() + Send + Sync>,
 }
 
 impl Keys {
-    /// Keys to be; `on_withdrawn` is called when one is no longer published.
+    /// `on_withdrawn` is called when a key is no longer published.
     pub(super) fn new(
         cache: KeyCache,
         clock: Clock,
@@ -108,7 +108,7 @@ impl Keys {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// As [`KeyCache::lookup`]; the fetch it may ask for is on its way.
+    /// Like [`KeyCache::lookup`], and starts the fetch if one is needed.
     pub(super) fn lookup(&self, id: Option<&str>, again: bool) -> Lookup {
         let found = self.cache().lookup(id, again, self.clock.now());
         if matches!(found, Lookup::Fetch) {
@@ -117,7 +117,7 @@ impl Keys {
         found
     }
 
-    /// Tells of fetches that end from now on.
+    /// Subscribes to the completion of fetches.
     pub(super) fn fetches(&self) -> watch::Receiver<u64> {
         self.fetches.subscribe()
     }
@@ -131,7 +131,7 @@ impl Keys {
     }
 }
 
-/// A fetch under way; whatever becomes of it, it ends.
+/// A running fetch. It is reported as finished even if it is dropped.
 struct Fetch(Option<Arc<Keys>>);
 
 impl Fetch {
@@ -155,25 +155,32 @@ impl Drop for Fetch {
     }
 }
 
-/// A question for the tenants of the bearer of a token.
-pub(super) struct TenantsOf {
+/// A request for the tenants of a token's bearer.
+pub(super) struct TenantsRequest {
     pub(super) token: String,
     pub(super) reply: oneshot::Sender<Result<Arc<[String]>, FetchError>>,
 }
 
-/// Starts the thread. It ends when the sender is dropped.
-pub(super) fn start(provider: Provider, keys: Arc<Keys>) -> io::Result<mpsc::Sender<TenantsOf>> {
-    let (sender, questions) = mpsc::channel(WAITING_MAX);
+/// Starts the thread. It exits when the sender is dropped.
+pub(super) fn start(
+    provider: Provider,
+    keys: Arc<Keys>,
+) -> io::Result<mpsc::Sender<TenantsRequest>> {
+    let (sender, requests) = mpsc::channel(WAITING_MAX);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     std::thread::Builder::new()
         .name("authentication".to_owned())
-        .spawn(move || runtime.block_on(run(Arc::new(provider), keys, questions)))?;
+        .spawn(move || runtime.block_on(run(Arc::new(provider), keys, requests)))?;
     Ok(sender)
 }
 
-async fn run(provider: Arc<Provider>, keys: Arc<Keys>, mut questions: mpsc::Receiver<TenantsOf>) {
-    let mut asking = JoinSet::new();
-    let mut ended = keys.fetches();
+async fn run(
+    provider: Arc<Provider>,
+    keys: Arc<Keys>,
+    mut requests: mpsc::Receiver<TenantsRequest>,
+) {
+    let mut running = JoinSet::new();
+    let mut finished = keys.fetches();
     loop {
         let due = keys.cache().refresh_at().map(|at| keys.clock.until(at));
         let fetch = tokio::select! {
@@ -181,16 +188,16 @@ async fn run(provider: Arc<Provider>, keys: Arc<Keys>, mut questions: mpsc::Rece
             () = tokio::time::sleep(due.unwrap_or_default()), if due.is_some() => {
                 keys.cache().begin(keys.clock.now())
             }
-            // Then the refresh is due at another time.
-            _ = ended.changed() => false,
-            question = questions.recv(), if asking.len() < ASKING_MAX => match question {
+            // The next refresh is now due at a different time.
+            _ = finished.changed() => false,
+            request = requests.recv(), if running.len() < RUNNING_MAX => match request {
                 None => return,
-                Some(question) => {
-                    asking.spawn(answer(Arc::clone(&provider), question));
+                Some(request) => {
+                    running.spawn(respond(Arc::clone(&provider), request));
                     false
                 }
             },
-            Some(_) = asking.join_next() => false,
+            Some(_) = running.join_next() => false,
         };
         if fetch {
             task::spawn(Fetch(Some(Arc::clone(&keys))).run(Arc::clone(&provider)));
@@ -198,8 +205,8 @@ async fn run(provider: Arc<Provider>, keys: Arc<Keys>, mut questions: mpsc::Rece
     }
 }
 
-async fn answer(provider: Arc<Provider>, question: TenantsOf) {
-    let TenantsOf { token, reply } = question;
-    // The caller may be gone; then nobody needs the answer.
+async fn respond(provider: Arc<Provider>, request: TenantsRequest) {
+    let TenantsRequest { token, reply } = request;
+    // The call may have been cancelled.
     drop(reply.send(provider.tenants(&token).await));
 }

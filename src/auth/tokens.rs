@@ -1,7 +1,7 @@
-//! Callers who show a token.
+//! Verifies bearer tokens.
 //!
-//! A token that was verified is remembered by its digest until it expires, so that only its first
-//! call costs a signature check.
+//! A verified token is cached by its digest until it expires, so only its first call costs a
+//! signature check.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,81 +14,79 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::client::{Client, FetchError};
 use super::core::Refusal;
+use super::core::credentials::bearer_token;
 use super::core::generations::Generations;
 use super::core::jwks::Key;
 use super::core::jwt::Token;
 use super::core::keys::{KeyCache, Lookup};
 use super::core::mapping::Mapping;
+use super::core::principal::PrincipalClaims;
 use super::core::rules::{Rules, Verified};
 use super::core::tenants::{Freshness, Tenants};
 use super::identity::{Identity, StartError, union};
-use super::provider::{self, Keys, KeysAt, Provider, TenantsOf};
+use super::provider::{self, KeySource, Keys, Provider, TenantsRequest};
 use beegate_config::{AuthenticationMode, Config, IdentityProvider};
 use beegate_model::{Millis, Subject};
 use beegate_runtime::clock::{self, Clock, whole_millis};
 
-/// Longest pause between two warnings of the same kind, in milliseconds.
-const WARNING_PAUSE: i64 = 10_000;
-/// How often a key is looked for: at once, and after fetches that were under way.
+/// Minimum time between two warnings about tenants, in milliseconds.
+const WARNING_INTERVAL: i64 = 10_000;
+/// Lookups of one key: an immediate one, and one after each fetch that was in progress.
 const LOOKUPS: usize = 3;
 
 /// Verifies tokens.
 pub(super) struct Tokens {
     rules: Rules,
     keys: Arc<Keys>,
-    memory: Arc<Mutex<Memory>>,
-    /// Whether calls have tenants at all.
+    cache: Arc<Mutex<Cache>>,
     multi_tenancy: bool,
-    /// Whether Identity is asked for them.
-    asks: bool,
+    /// Whether tenants are fetched from Identity.
+    fetches_tenants: bool,
     mapping: Arc<ArcSwap<Mapping>>,
     freshness: Freshness,
-    questions: mpsc::Sender<TenantsOf>,
-    /// Longest that a call waits for keys, or for tenants.
-    patience: Duration,
+    requests: mpsc::Sender<TenantsRequest>,
+    /// How long a call waits for keys or tenants.
+    timeout: Duration,
     clock: Clock,
     warned: AtomicI64,
 }
 
 type Digest = [u8; digest::SHA256_OUTPUT_LEN];
 
-/// The tokens that were verified.
-struct Memory {
-    known: Generations<Digest, Arc<Known>>,
-    /// How often all tokens were forgotten.
-    withdrawals: u64,
+/// The cache of verified tokens.
+struct Cache {
+    tokens: Generations<Digest, Arc<Cached>>,
+    /// How often the cache was cleared.
+    generation: u64,
 }
 
-/// What stands before a token (RFC 6750).
-const BEARER: &[u8] = b"bearer ";
-
 /// A verified token.
-struct Known {
+struct Cached {
     expires: Millis,
     name: Option<Arc<str>>,
     subject: Arc<Subject>,
-    /// The tenants that the token names or that are configured for its bearer.
+    /// The tenants from the token's claim and from mapping rules.
     claimed: Arc<[String]>,
     tenants: Mutex<Tenants>,
-    /// Held by the one call that asks for the tenants.
-    asking: tokio::sync::Mutex<()>,
+    /// Held by the call that fetches the tenants.
+    fetching: tokio::sync::Mutex<()>,
 }
 
-impl Known {
+impl Cached {
     fn tenants(&self) -> MutexGuard<'_, Tenants> {
         self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn locked(memory: &Mutex<Memory>) -> MutexGuard<'_, Memory> {
-    memory.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(cache: &Mutex<Cache>) -> MutexGuard<'_, Cache> {
+    cache.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Tokens {
-    /// Starts the thread that asks the provider.
+    /// Starts the thread that talks to the provider.
     ///
     /// # Errors
-    /// [`StartError`]; that the provider does not answer is none.
+    /// [`StartError`]. An unreachable provider is not an error.
     pub(super) fn start(
         config: &Config,
         mapping: Arc<ArcSwap<Mapping>>,
@@ -98,11 +96,11 @@ impl Tokens {
         let millis = |duration| Millis(whole_millis(duration));
         let multi_tenancy = config.multi_tenancy.enabled;
         let claim = multi_tenancy && !settings.tenants_claim.is_empty();
-        let asks = multi_tenancy && !claim && !settings.identity_base_url.is_empty();
+        let fetches_tenants = multi_tenancy && !claim && !settings.identity_base_url.is_empty();
         let provider = Provider {
-            client: Client::new(&settings.ca_file, settings.timeout)?,
-            keys_at: keys_at(config, oidc)?,
-            tenants_at: match asks {
+            client: Client::new("authentication.ca_file", &settings.ca_file, settings.timeout)?,
+            key_source: key_source(config, oidc)?,
+            tenants_url: match fetches_tenants {
                 false => None,
                 true => Some(address(
                     "identity_base_url",
@@ -112,114 +110,110 @@ impl Tokens {
             },
         };
         let clock = Clock::system();
-        let known = Generations::new(settings.token_cache);
-        let memory = Arc::new(Mutex::new(Memory { known, withdrawals: 0 }));
-        let forgetful = Arc::clone(&memory);
-        let cache = KeyCache::new(millis(settings.keys_refresh), millis(settings.keys_cooldown));
-        let keys = Arc::new(Keys::new(cache, clock, move || forget(&forgetful)));
-        let questions = provider::start(provider, Arc::clone(&keys))?;
+        let tokens = Generations::new(settings.token_cache);
+        let cache = Arc::new(Mutex::new(Cache { tokens, generation: 0 }));
+        let shared = Arc::clone(&cache);
+        let key_cache =
+            KeyCache::new(millis(settings.keys_refresh), millis(settings.keys_cooldown));
+        let keys = Arc::new(Keys::new(key_cache, clock, move || clear(&shared)));
+        let requests = provider::start(provider, Arc::clone(&keys))?;
         Ok(Self {
             rules: Rules {
                 audiences: settings.audience.clone(),
                 issuer: oidc.then(|| settings.issuer.clone()),
                 tenants_claim: claim.then(|| settings.tenants_claim.clone()),
-                username_claim: settings.username_claim.clone(),
-                client_id_claim: settings.client_id_claim.clone(),
-                groups_claim: settings.groups_claim.clone(),
+                principal: PrincipalClaims::new(settings),
                 skew: millis(settings.clock_skew),
             },
             keys,
-            memory,
+            cache,
             multi_tenancy,
-            asks,
+            fetches_tenants,
             mapping,
             freshness: Freshness {
                 cached: millis(settings.tenants_cache),
                 outage: millis(settings.tenants_outage),
             },
-            questions,
-            // Discovery and keys.
-            patience: settings.timeout * 2 + Duration::from_secs(1),
+            requests,
+            // One request for the discovery document, one for the keys.
+            timeout: settings.timeout * 2 + Duration::from_secs(1),
             clock,
             warned: AtomicI64::new(0),
         })
     }
 
-    /// Has every token verified again.
-    pub(super) fn forget(&self) {
-        forget(&self.memory);
+    /// Forces every token to be verified again.
+    pub(super) fn clear_cache(&self) {
+        clear(&self.cache);
     }
 
-    /// Who calls with this value of the header `authorization`: a token, with or without the prefix
-    /// `Bearer ` in any case (gateway-behaviour §6).
+    /// Identifies the caller by an `authorization` header. The prefix `Bearer ` is optional and
+    /// case-insensitive (gateway-behaviour §6).
     ///
     /// # Errors
-    /// Why the call is refused.
+    /// The reason for refusing the call.
     pub(super) async fn identify(&self, value: Option<&[u8]>) -> Result<Identity, Refusal> {
         let value = value.ok_or(Refusal::Missing)?;
-        let token = match value.split_at_checked(BEARER.len()) {
-            Some((scheme, token)) if scheme.eq_ignore_ascii_case(BEARER) => token.trim_ascii(),
-            _ => value,
-        };
-        let token = std::str::from_utf8(token).map_err(|_| Refusal::Malformed("no text"))?;
-        let known = self.known(token).await?;
-        let tenants = match (self.multi_tenancy, self.asks) {
+        let token = bearer_token(value).unwrap_or(value);
+        let token = std::str::from_utf8(token).map_err(|_| Refusal::Malformed("not UTF-8"))?;
+        let cached = self.verify(token).await?;
+        let tenants = match (self.multi_tenancy, self.fetches_tenants) {
             (false, _) => None,
-            (true, false) => Some(Arc::clone(&known.claimed)),
-            (true, true) => Some(self.all_tenants(token, &known).await?),
+            (true, false) => Some(Arc::clone(&cached.claimed)),
+            (true, true) => Some(self.all_tenants(token, &cached).await?),
         };
-        let (name, subject) = (known.name.clone(), Arc::clone(&known.subject));
-        Ok(Identity { name, subject, tenants, expires: Some(known.expires) })
+        let (name, subject) = (cached.name.clone(), Arc::clone(&cached.subject));
+        Ok(Identity { name, subject, tenants, expires: Some(cached.expires) })
     }
 }
 
-/// What a withdrawn key or another mapping of tenants makes invalid.
-fn forget(memory: &Mutex<Memory>) {
-    let mut memory = locked(memory);
-    memory.withdrawals += 1;
-    memory.known.clear();
+/// Needed when a key is withdrawn or the tenant mapping changes.
+fn clear(cache: &Mutex<Cache>) {
+    let mut cache = locked(cache);
+    cache.generation += 1;
+    cache.tokens.clear();
 }
 
-fn keys_at(config: &Config, oidc: bool) -> Result<KeysAt, StartError> {
+fn key_source(config: &Config, oidc: bool) -> Result<KeySource, StartError> {
     let settings = &config.authentication;
     let backend = settings.issuer_backend_url.as_str();
     if !settings.jwks_url.is_empty() {
-        return Ok(KeysAt::Document(address("jwks_url", &settings.jwks_url, "")?));
+        return Ok(KeySource::Document(address("jwks_url", &settings.jwks_url, "")?));
     }
     if !oidc && settings.provider == IdentityProvider::Keycloak {
         let path = "/protocol/openid-connect/certs";
-        return Ok(KeysAt::Document(address("issuer_backend_url", backend, path)?));
+        return Ok(KeySource::Document(address("issuer_backend_url", backend, path)?));
     }
     let (key, base) = match backend {
         "" => ("issuer", settings.issuer.as_str()),
         backend => ("issuer_backend_url", backend),
     };
     let issuer = oidc.then(|| settings.issuer.clone());
-    Ok(KeysAt::Discovery(address(key, base, "/.well-known/openid-configuration")?, issuer))
+    Ok(KeySource::Discovery(address(key, base, "/.well-known/openid-configuration")?, issuer))
 }
 
 fn address(key: &'static str, base: &str, path: &str) -> Result<Uri, StartError> {
-    let text = format!("{}{path}", base.trim_end_matches('/'));
-    let parsed = text.parse::<Uri>().ok();
+    let url = format!("{}{path}", base.trim_end_matches('/'));
+    let parsed = url.parse::<Uri>().ok();
     let usable =
         |uri: &Uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
     parsed.filter(usable).ok_or_else(|| StartError::Address { key, value: base.to_owned() })
 }
 
 impl Tokens {
-    /// The token, verified now or before.
-    async fn known(&self, token: &str) -> Result<Arc<Known>, Refusal> {
+    /// Verifies the token unless it is cached.
+    async fn verify(&self, token: &str) -> Result<Arc<Cached>, Refusal> {
         let mut digest = Digest::default();
         digest.copy_from_slice(digest::digest(&digest::SHA256, token.as_bytes()).as_ref());
-        let (known, withdrawals) = {
-            let mut memory = locked(&self.memory);
-            (memory.known.get(&digest), memory.withdrawals)
+        let (cached, generation) = {
+            let mut cache = locked(&self.cache);
+            (cache.tokens.get(&digest), cache.generation)
         };
-        if let Some(known) = known {
-            if clock::wall() < known.expires {
-                return Ok(known);
+        if let Some(cached) = cached {
+            if clock::wall() < cached.expires {
+                return Ok(cached);
             }
-            locked(&self.memory).known.remove(&digest);
+            locked(&self.cache).tokens.remove(&digest);
             return Err(Refusal::Expired);
         }
         let parsed = Token::parse(token)?;
@@ -227,25 +221,26 @@ impl Tokens {
         let claims = parsed.verify(keys.iter().map(AsRef::as_ref))?;
         let Verified { expires, name, subject, tenants } =
             self.rules.check(&claims, clock::wall())?;
-        let mapped = self.mapping.load().of_claims(&claims);
-        let known = Arc::new(Known {
+        let mapped = self.mapping.load().for_claims(&claims);
+        let cached = Arc::new(Cached {
             expires,
             name: name.map(Arc::from),
             subject: Arc::new(subject),
             claimed: union(&tenants.unwrap_or_default().into(), mapped),
             tenants: Mutex::default(),
-            asking: tokio::sync::Mutex::default(),
+            fetching: tokio::sync::Mutex::default(),
         });
-        let mut memory = locked(&self.memory);
-        // Calls that waited for the keys together share one entry, so that one of them asks for tenants.
-        if let Some(first) = memory.known.get(&digest) {
+        let mut cache = locked(&self.cache);
+        // Calls that waited for the keys together share one entry, so only one of them fetches
+        // tenants.
+        if let Some(first) = cache.tokens.get(&digest) {
             return Ok(first);
         }
-        // The key may have been withdrawn meanwhile.
-        if memory.withdrawals == withdrawals {
-            memory.known.insert(digest, Arc::clone(&known));
+        // The key may have been withdrawn in the meantime.
+        if cache.generation == generation {
+            cache.tokens.insert(digest, Arc::clone(&cached));
         }
-        Ok(known)
+        Ok(cached)
     }
 
     async fn keys(&self, id: Option<&str>) -> Result<Vec<Arc<Key>>, Refusal> {
@@ -257,55 +252,55 @@ impl Tokens {
                 Lookup::Unavailable => return Err(Refusal::NoKeys),
                 Lookup::Fetch | Lookup::Wait => {}
             }
-            let ended = tokio::time::timeout(self.patience, fetches.changed()).await;
-            if !matches!(ended, Ok(Ok(()))) {
+            let finished = tokio::time::timeout(self.timeout, fetches.changed()).await;
+            if !matches!(finished, Ok(Ok(()))) {
                 break;
             }
         }
         Err(Refusal::NoKeys)
     }
 
-    /// Those that Identity names and those that are configured.
-    async fn all_tenants(&self, token: &str, known: &Known) -> Result<Arc<[String]>, Refusal> {
-        let named = self.tenants(token, known).await?;
-        Ok(union(&named, known.claimed.to_vec()))
+    /// The tenants from Identity and from mapping rules.
+    async fn all_tenants(&self, token: &str, cached: &Cached) -> Result<Arc<[String]>, Refusal> {
+        let fetched = self.tenants(token, cached).await?;
+        Ok(union(&fetched, cached.claimed.to_vec()))
     }
 
-    async fn tenants(&self, token: &str, known: &Known) -> Result<Arc<[String]>, Refusal> {
+    async fn tenants(&self, token: &str, cached: &Cached) -> Result<Arc<[String]>, Refusal> {
         let rule = self.freshness;
-        let began = self.clock.now();
-        let one_asks = rule.cached > Millis(0);
-        let turn = if one_asks { known.asking.try_lock().ok() } else { None };
-        let others = one_asks && turn.is_none();
-        if let Some(tenants) = known.tenants().usable(rule, others, began) {
+        let started = self.clock.now();
+        let single_flight = rule.cached > Millis(0);
+        let lock = if single_flight { cached.fetching.try_lock().ok() } else { None };
+        let others = single_flight && lock.is_none();
+        if let Some(tenants) = cached.tenants().usable(rule, others, started) {
             return Ok(tenants);
         }
-        let _turn = match turn {
-            None if one_asks => {
-                let turn = known.asking.lock().await;
-                // What the one before was told is the answer for those who waited, too.
-                let tenants = known.tenants();
+        let _lock = match lock {
+            None if single_flight => {
+                let lock = cached.fetching.lock().await;
+                // Calls that waited share the result of the previous fetch.
+                let tenants = cached.tenants();
                 if let Some(tenants) = tenants.usable(rule, false, self.clock.now()) {
                     return Ok(tenants);
                 }
-                if tenants.failed_since(began) {
+                if tenants.failed_since(started) {
                     return Err(Refusal::Tenants);
                 }
                 drop(tenants);
-                Some(turn)
+                Some(lock)
             }
-            turn => turn,
+            lock => lock,
         };
-        let asked = self.clock.now();
-        let error = match self.ask(token).await {
+        let requested_at = self.clock.now();
+        let error = match self.fetch_tenants(token).await {
             Ok(tenants) => {
-                known.tenants().named(Arc::clone(&tenants), asked);
+                cached.tenants().store(Arc::clone(&tenants), requested_at);
                 return Ok(tenants);
             }
             Err(error) => error,
         };
         self.warn(&error);
-        let mut tenants = known.tenants();
+        let mut tenants = cached.tenants();
         if error.is_outage() {
             return tenants.failed(rule, self.clock.now()).ok_or(Refusal::Tenants);
         }
@@ -313,13 +308,15 @@ impl Tokens {
         Err(Refusal::Tenants)
     }
 
-    async fn ask(&self, token: &str) -> Result<Arc<[String]>, FetchError> {
-        let (reply, answer) = oneshot::channel();
-        let question = TenantsOf { token: token.to_owned(), reply };
-        let gone = |what: &str| FetchError::Unreachable(what.to_owned());
-        self.questions.try_send(question).map_err(|_| gone("too many questions wait"))?;
-        let answer = tokio::time::timeout(self.patience, answer).await;
-        answer.map_err(|_| FetchError::TimedOut)?.map_err(|_| gone("the question was dropped"))?
+    async fn fetch_tenants(&self, token: &str) -> Result<Arc<[String]>, FetchError> {
+        let (reply, response) = oneshot::channel();
+        let request = TenantsRequest { token: token.to_owned(), reply };
+        let unavailable = |what: &str| FetchError::Unreachable(what.to_owned());
+        self.requests.try_send(request).map_err(|_| unavailable("too many queued requests"))?;
+        let response = tokio::time::timeout(self.timeout, response).await;
+        response
+            .map_err(|_| FetchError::TimedOut)?
+            .map_err(|_| unavailable("the request was dropped"))?
     }
 
     fn warn(&self, error: &FetchError) {
@@ -327,7 +324,7 @@ impl Tokens {
         let before = self.warned.load(Ordering::Relaxed);
         let claim =
             |at| self.warned.compare_exchange(at, now, Ordering::Relaxed, Ordering::Relaxed);
-        if now - before >= WARNING_PAUSE && claim(before).is_ok() {
+        if now - before >= WARNING_INTERVAL && claim(before).is_ok() {
             log::warn!("event=tenants_not_learned cause=\"{error}\"");
         }
     }

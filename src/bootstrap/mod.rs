@@ -1,9 +1,10 @@
-//! Starts everything in order, waits, and stops it in the reverse order.
+//! Starts everything in order, waits, and stops it in reverse order.
 //!
-//! The main thread waits for signals and reloads the configuration. Clients and operators are served on the
-//! threads of the actors; the embedded broker has one of its own.
+//! The main thread waits for signals and reloads the configuration. Clients and operators are
+//! served on the actors' threads; the embedded broker has its own.
 
 mod reload;
+mod security;
 mod seed;
 
 use std::io;
@@ -33,16 +34,16 @@ use beegate_metrics as metrics;
 use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, TlsError};
 
-/// Time that is needed to cut off what is left, and to give back the jobs in it.
+/// The time needed to abort the remaining calls and return their jobs.
 const CUT_OFF: Duration = Duration::from_millis(500);
 
-/// Why the process did not start, or had to end.
+/// An error that prevents the start or forces the process to exit.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// The embedded broker did not start.
     #[error("embedded broker: {0}")]
     Broker(#[from] BrokerError),
-    /// What is to be there at first cannot be.
+    /// The seed could not be applied.
     #[error(transparent)]
     Seed(#[from] seed::SeedError),
     /// The actors did not start.
@@ -51,11 +52,11 @@ pub enum RunError {
     /// The gRPC frontend did not start.
     #[error("gRPC frontend: {0}")]
     Grpc(#[from] grpc::ServeError),
-    /// Callers cannot be authenticated.
+    /// Authentication did not start.
     #[error("authentication: {0}")]
     Authentication(#[from] auth::StartError),
     /// Certificates or keys cannot be used.
-    #[error("TLS: {}", each(.0))]
+    #[error("TLS: {}", join(.0))]
     Tls(Vec<TlsError>),
     /// An HTTP port cannot be served.
     #[error(
@@ -63,13 +64,13 @@ pub enum RunError {
         config::not_bound(.table, "port", .cause)
     )]
     Http {
-        /// Table of the configuration.
+        /// The configuration table.
         table: &'static str,
         /// Its host.
         host: String,
         /// Its port.
         port: u16,
-        /// The system's reason.
+        /// The operating system's error.
         cause: io::Error,
     },
     /// Spans cannot be sent.
@@ -82,22 +83,22 @@ pub enum RunError {
     /// Signals cannot be received.
     #[error("cannot listen for signals: {0}")]
     Signals(io::Error),
-    /// A part that the gateway cannot do without failed too often.
+    /// An essential actor failed too often.
     #[error("gave up: {0}")]
     Fatal(String),
 }
 
-fn each(errors: &[TlsError]) -> String {
+fn join(errors: &[TlsError]) -> String {
     errors.iter().map(TlsError::to_string).collect::<Vec<_>>().join("; ")
 }
 
 /// Runs until a signal or a fatal failure.
 ///
 /// # Errors
-/// [`RunError`]; whatever was started is stopped again.
-pub fn run(force: &LiveConfig) -> Result<(), RunError> {
-    let began = Instant::now();
-    let mut config = Config::clone(&force.config());
+/// [`RunError`]. Everything that was started is stopped again.
+pub fn run(live: &LiveConfig) -> Result<(), RunError> {
+    let started = Instant::now();
+    let mut config = Config::clone(&live.config());
     tls::check(&config).map_err(RunError::Tls)?;
     let seed = seed::Seed::read(&config)?;
     let broker = match config.embedded_broker() {
@@ -108,7 +109,7 @@ pub fn run(force: &LiveConfig) -> Result<(), RunError> {
         config.use_embedded_broker(reads);
     }
     let result =
-        actix_rt::System::new().block_on(serve(&config, force, broker.as_ref(), seed, began));
+        actix_rt::System::new().block_on(serve(&config, live, broker.as_ref(), seed, started));
     if let Some(broker) = broker {
         broker.stop();
     }
@@ -116,8 +117,8 @@ pub fn run(force: &LiveConfig) -> Result<(), RunError> {
     result
 }
 
-/// How the gateway is a member. The embedded broker has the well-known ports, so the gateway beside it
-/// takes a free one.
+/// The gateway's membership settings. The embedded broker occupies the well-known ports, so a
+/// gateway in the same process uses a free one.
 fn member(config: &Config, broker: Option<&BrokerHandle>) -> Result<MemberOptions, StartError> {
     match broker {
         None => MemberOptions::configured(config),
@@ -127,26 +128,26 @@ fn member(config: &Config, broker: Option<&BrokerHandle>) -> Result<MemberOption
 
 async fn serve(
     config: &Config,
-    force: &LiveConfig,
+    live: &LiveConfig,
     broker: Option<&BrokerHandle>,
     seed: Option<seed::Seed>,
-    began: Instant,
+    started: Instant,
 ) -> Result<(), RunError> {
     let mut signals = Signals::new().map_err(RunError::Signals)?;
-    // Whoever sends it before everything runs must not end the process.
+    // Registered early, because by default SIGHUP terminates the process.
     let hangup = signal(SignalKind::hangup()).map_err(RunError::Signals)?;
     let (failed, mut failures) = mpsc::unbounded_channel();
-    let fatal = Fatal::new(move |why| {
-        if failed.send(why.to_owned()).is_err() {
-            log::error!("event=fatal_after_stop cause=\"{why}\"");
+    let fatal = Fatal::new(move |cause| {
+        if failed.send(cause.to_owned()).is_err() {
+            log::error!("event=fatal_after_stop cause=\"{cause}\"");
         }
     });
     let options = member(config, broker)?;
     let (gateway, shutdown) =
         Gateway::start(config.clone(), options, metrics::Registry::default(), fatal).await?;
-    // Before anybody can ask for anything.
+    // Before any client can connect.
     if let Some(seed) = seed
-        && let Err(error) = seed.plant(&gateway).await
+        && let Err(error) = seed.apply(&gateway).await
     {
         shutdown.stop(Duration::ZERO).await;
         return Err(error.into());
@@ -158,39 +159,39 @@ async fn serve(
             return Err(error);
         }
     };
-    let frontends = match Frontends::start(config, force, &gateway, broker) {
+    let frontends = match Frontends::start(config, live, &gateway, broker) {
         Ok(frontends) => frontends,
         Err(error) => {
             shutdown.stop(Duration::ZERO).await;
             return Err(error);
         }
     };
-    let took_ms = began.elapsed().as_millis();
+    let took_ms = started.elapsed().as_millis();
     log::info!("event=started took_ms={took_ms} {}", frontends.addresses());
     if let Some(warning) = config.open_to_the_network() {
         log::warn!("event=open_to_the_network {warning}");
     }
-    tell_systemd(NotifyState::Ready);
+    notify_systemd(NotifyState::Ready);
     let authenticator = frontends.authenticator.clone();
-    let reloading = reload::start(hangup, force.clone(), gateway, authenticator);
+    let reloading = reload::start(hangup, live.clone(), gateway, authenticator);
     let lifecycle = frontends.lifecycle.clone();
-    let (outcome, end) = tokio::select! {
-        name = signals.next() => (Ok(()), End::of(config, name.to_owned())),
-        who = lifecycle.shutdown_requested() => {
-            let end = End::of(config, format!("asked by {who}"));
-            // Whoever stops the process sends a signal in any case: that one is no second one.
-            (Ok(()), End { impatience: 2, ..end })
+    let (outcome, plan) = tokio::select! {
+        name = signals.next() => (Ok(()), ShutdownPlan::of(config, name.to_owned())),
+        requester = lifecycle.shutdown_requested() => {
+            let plan = ShutdownPlan::of(config, format!("asked by {requester}"));
+            // The supervisor will send a signal anyway, which must not count as a second one.
+            (Ok(()), ShutdownPlan { signals_to_abort: 2, ..plan })
         }
-        Some(why) = failures.recv() => {
-            let end = End { delay: Duration::ZERO, ..End::of(config, why.clone()) };
-            (Err(RunError::Fatal(why)), end)
+        Some(cause) = failures.recv() => {
+            let plan = ShutdownPlan { delay: Duration::ZERO, ..ShutdownPlan::of(config, cause.clone()) };
+            (Err(RunError::Fatal(cause)), plan)
         }
     };
-    tell_systemd(NotifyState::Stopping);
-    let impatience = end.impatience;
+    notify_systemd(NotifyState::Stopping);
+    let signals_to_abort = plan.signals_to_abort;
     tokio::select! {
-        () = frontends.stop(end, shutdown) => {}
-        name = signals.repeated(impatience) => {
+        () = frontends.stop(plan, shutdown) => {}
+        name = signals.repeated(signals_to_abort) => {
             log::warn!("event=stopping_now cause=\"second {name}\"");
         }
     }
@@ -199,14 +200,14 @@ async fn serve(
     outcome
 }
 
-/// Tells the service manager, where one asked to be told (`Type=notify`).
-fn tell_systemd(state: NotifyState<'_>) {
+/// Notifies the service manager, if there is one (`Type=notify`).
+fn notify_systemd(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
         log::warn!("event=service_manager_not_told cause=\"{error}\"");
     }
 }
 
-/// Who writes down what the request log tells of calls.
+/// The consumers of the request log.
 struct Recorders {
     request_log: Arc<RequestLog>,
     #[cfg(feature = "otlp")]
@@ -227,7 +228,7 @@ impl Recorders {
         })
     }
 
-    /// Has what is queued written and sent, within seconds.
+    /// Flushes what is queued. Takes a few seconds at most.
     fn stop(self) {
         self.request_log.flush();
         #[cfg(feature = "otlp")]
@@ -237,23 +238,23 @@ impl Recorders {
     }
 }
 
-/// How the gateway ends.
-struct End {
+/// The plan of a shutdown.
+struct ShutdownPlan {
     cause: String,
-    /// How long it serves as before, but says that it is not ready.
+    /// How long the gateway keeps serving while it reports that it is not ready.
     delay: Duration,
-    /// How long what is in flight may take after that.
+    /// How long requests in flight may take after that.
     timeout: Duration,
-    /// Signals after which all ends at once.
-    impatience: u32,
+    /// The number of further signals that abort the shutdown.
+    signals_to_abort: u32,
 }
 
-impl End {
+impl ShutdownPlan {
     fn of(config: &Config, cause: String) -> Self {
-        // Nobody else's clients are to be moved away from a gateway that takes its broker along.
+        // With the embedded broker there is no other gateway that clients could move to.
         let alone = config.embedded_broker();
         let delay = if alone { Duration::ZERO } else { config.drain.delay };
-        Self { cause, delay, timeout: config.drain.timeout, impatience: 1 }
+        Self { cause, delay, timeout: config.drain.timeout, signals_to_abort: 1 }
     }
 }
 
@@ -278,7 +279,7 @@ impl Signals {
         }
     }
 
-    /// The last of so many.
+    /// Waits for `count` signals and returns the name of the last.
     async fn repeated(&mut self, count: u32) -> &'static str {
         for _ in 1..count {
             let name = self.next().await;
@@ -311,8 +312,8 @@ impl Http {
         Self { address, handle: listening.server.handle() }
     }
 
-    /// Takes no more connections, and waits for the end of those there are: their clients are told to go,
-    /// see `api::http`. What is left after `drain.timeout` is cut.
+    /// Stops accepting connections and waits for the open ones, whose clients are asked to leave
+    /// (see `api::http`). Connections that remain after `drain.timeout` are closed.
     async fn drain(&self) {
         self.handle.stop(true).await;
     }
@@ -321,13 +322,13 @@ impl Http {
 impl Frontends {
     fn start(
         config: &Config,
-        force: &LiveConfig,
+        live: &LiveConfig,
         gateway: &Gateway,
         broker: Option<&BrokerHandle>,
     ) -> Result<Self, RunError> {
         let lifecycle = Lifecycle::default();
         let authenticator = Authenticator::start(config)?;
-        gateway.metrics().add(Arc::new(reload::ReloadMetrics(force.clone())));
+        gateway.metrics().add(Arc::new(reload::ReloadMetrics(live.clone())));
         gateway.metrics().add(Arc::new(AuthMetrics::new(authenticator.clone())));
         let rest = match config.rest.enabled {
             true => Some(Http::new(
@@ -342,7 +343,7 @@ impl Frontends {
             false => None,
         };
         let monitoring = serve_monitoring_in_force(
-            force,
+            live,
             gateway.clone(),
             lifecycle.clone(),
             broker.map(|broker| test_broker(broker.controls())),
@@ -350,7 +351,8 @@ impl Frontends {
         .map_err(|e| {
             http_error("monitoring", &config.monitoring.host, config.monitoring.port, e)
         })?;
-        let observations = observations(force, broker);
+        let mut observations = observations(live, broker);
+        observations.push(security::observation(config, authenticator.clone()));
         let admin = match config.admin.enabled {
             true => Some(Http::new(
                 &serve_admin(config, gateway.clone(), lifecycle.clone(), observations)
@@ -374,15 +376,15 @@ impl Frontends {
     }
 
     fn addresses(&self) -> String {
-        let shown = |http: Option<&Http>| {
+        let address = |http: Option<&Http>| {
             http.and_then(|http| http.address).map_or("off".to_owned(), |a| a.to_string())
         };
         format!(
             "grpc={} rest={} monitoring={} admin={}",
             self.grpc.address(),
-            shown(self.rest.as_ref()),
-            shown(Some(&self.monitoring)),
-            shown(self.admin.as_ref()),
+            address(self.rest.as_ref()),
+            address(Some(&self.monitoring)),
+            address(self.admin.as_ref()),
         )
     }
 
@@ -394,21 +396,21 @@ impl Frontends {
         self.grpc.closed().await;
     }
 
-    /// Not ready first, then no new connections, then the end of the calls that run, then the actors;
-    /// the monitoring port last, so that the stop can be watched.
+    /// Reports "not ready", closes the ports, waits for running calls, then stops the actors. The
+    /// monitoring port closes last, so that the shutdown can be observed.
     ///
-    /// Commands are taken until the frontends are done: a client that has not yet heard that it
-    /// should go elsewhere must not have its call refused.
-    async fn stop(self, end: End, actors: Shutdown) {
-        let End { cause, delay, timeout, .. } = end;
+    /// Commands are accepted until the frontends are done: a client that has not received its
+    /// GOAWAY yet must not have its call refused.
+    async fn stop(self, plan: ShutdownPlan, actors: Shutdown) {
+        let ShutdownPlan { cause, delay, timeout, .. } = plan;
         let millis = |span: Duration| span.as_millis();
         log::info!("event=announcing cause=\"{cause}\" delay_ms={}", millis(delay));
         self.lifecycle.announce(&cause);
         self.grpc.announce_end();
         self.fleet.leave();
         tokio::time::sleep(delay).await;
-        let began = Instant::now();
-        // Before anybody is sent away: workers ask again at once, and must not meet a port that is closing.
+        let started = Instant::now();
+        // Before any GOAWAY: workers reconnect at once, and must not reach a port that is closing.
         if tokio::time::timeout(CUT_OFF, self.close_ports()).await.is_err() {
             log::warn!("event=ports_close_late");
         }
@@ -421,16 +423,16 @@ impl Frontends {
             }
         };
         let stopped = self.grpc.stopped();
-        // The gRPC frontend cuts what is left after the same time.
+        // The gRPC frontend aborts its remaining calls after the same timeout.
         let frontends = async { tokio::join!(stopped.cancelled(), rest) };
         if tokio::time::timeout(timeout + CUT_OFF, frontends).await.is_err() {
             log::warn!("event=requests_cut_off");
         }
-        let left = actors.stop(timeout.saturating_sub(began.elapsed()).max(CUT_OFF)).await;
+        let left = actors.stop(timeout.saturating_sub(started.elapsed()).max(CUT_OFF)).await;
         if left > 0 {
             log::warn!("event=commands_cut_off count={left}");
         }
-        log::info!("event=drained took_ms={}", millis(began.elapsed()));
+        log::info!("event=drained took_ms={}", millis(started.elapsed()));
         if let Some(admin) = &self.admin {
             admin.handle.stop(false).await;
         }
@@ -438,7 +440,7 @@ impl Frontends {
     }
 }
 
-/// What the monitoring port lets tests do.
+/// The embedded broker's controls for process tests, served on the monitoring port.
 fn test_broker(controls: broker::Controls) -> TestBroker {
     let purged = controls.clone();
     TestBroker {
@@ -460,19 +462,20 @@ fn test_broker(controls: broker::Controls) -> TestBroker {
     }
 }
 
-/// What else the admin port shows.
-fn observations(force: &LiveConfig, broker: Option<&BrokerHandle>) -> Vec<Observation> {
-    let events = broker.filter(|_| force.config().broker.keeps_records());
-    let force = force.clone();
-    let shows = "the configuration in force, where each value is from, how the last reload ended";
-    let config = Observation::new("/config", shows, move || force.snapshot());
+/// Additional endpoints of the admin port.
+fn observations(live: &LiveConfig, broker: Option<&BrokerHandle>) -> Vec<Observation> {
+    let events = broker.filter(|_| live.config().broker.keeps_records());
+    let live = live.clone();
+    let description =
+        "the effective configuration, the source of each value, the result of the last reload";
+    let config = Observation::new("/config", description, move || live.snapshot());
     let broker = broker.map(|broker| {
-        let shows = "the embedded broker: partitions, their engines, open incidents";
-        Observation::new("/broker", shows, broker.observer())
+        let description = "the embedded broker: partitions, their engines, open incidents";
+        Observation::new("/broker", description, broker.observer())
     });
     let events = events.map(|broker| {
-        let shows = "what happens at the embedded broker, live, as lines of JSON";
-        Observation::live(EVENTS, shows, broker.events())
+        let description = "the embedded broker's events, live, as JSON lines";
+        Observation::live(EVENTS, description, broker.events())
     });
     std::iter::once(config).chain(broker).chain(events).collect()
 }

@@ -1,4 +1,4 @@
-//! Reads the configuration again on SIGHUP and when its file changed, and passes it on.
+//! Reloads the configuration on SIGHUP and when its file changes, and publishes the result.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -17,38 +17,38 @@ use beegate_model::Millis;
 use beegate_runtime::clock;
 use beegate_runtime::task;
 
-/// What monitoring tells of reloads.
+/// Metrics of reloads.
 #[derive(Debug)]
 pub(super) struct ReloadMetrics(pub(super) LiveConfig);
 
 impl Source for ReloadMetrics {
     fn expose(&self, out: &mut Exposition) {
-        let told = self.0.stats();
+        let stats = self.0.stats();
         const RELOADS: &str = "beegate_config_reloads_total";
-        out.family(RELOADS, Kind::Counter, "Times that the configuration was read again.");
-        out.sample(RELOADS, &[], told.reloads);
+        out.family(RELOADS, Kind::Counter, "Configuration reloads.");
+        out.sample(RELOADS, &[], stats.reloads);
         const REFUSED: &str = "beegate_config_refused";
-        let help = "Whether the configuration could not be used when it was last read again.";
+        let help = "Whether the last reload was rejected.";
         out.family(REFUSED, Kind::Gauge, help);
-        out.sample(REFUSED, &[], u8::from(told.refused));
+        out.sample(REFUSED, &[], u8::from(stats.refused));
         const WAITING: &str = "beegate_config_waiting_for_restart";
         out.family(WAITING, Kind::Gauge, "Keys with a new value that needs a restart.");
-        out.sample(WAITING, &[], told.waiting);
+        out.sample(WAITING, &[], stats.waiting);
     }
 }
 
-/// Answers SIGHUP, also one that came before, and looks at the file, until the task is aborted. Call it
-/// inside an actix system.
+/// Handles SIGHUP, including one that arrived earlier, and watches the file until the task is
+/// aborted. Must be called inside an actix system.
 pub(super) fn start(
     mut hangup: Signal,
-    force: LiveConfig,
+    live: LiveConfig,
     gateway: Gateway,
     authenticator: Option<Authenticator>,
 ) -> JoinHandle<()> {
     task::spawn_here(async move {
         let seen = Seen::default();
-        seen.renew(&force).await;
-        let mut changes = watch_file(force.clone(), seen.clone());
+        seen.refresh(&live).await;
+        let mut changes = watch_file(live.clone(), seen.clone());
         loop {
             let cause = tokio::select! {
                 Some(()) = hangup.recv() => {
@@ -58,14 +58,14 @@ pub(super) fn start(
                 Some(()) = changes.recv() => "file",
                 else => return,
             };
-            if seen.renew(&force).await || cause == "SIGHUP" {
-                reload(&force, &gateway, authenticator.as_ref(), cause).await;
+            if seen.refresh(&live).await || cause == "SIGHUP" {
+                reload(&live, &gateway, authenticator.as_ref(), cause).await;
             }
         }
     })
 }
 
-/// The file's text at the last reload.
+/// The file's content at the last reload.
 #[derive(Clone, Default)]
 struct Seen(Arc<Mutex<Option<String>>>);
 
@@ -74,37 +74,38 @@ impl Seen {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A file that is gone for a moment is being replaced.
+    /// A missing file is probably being replaced.
     fn is_outdated_by(&self, text: Option<&str>) -> bool {
         text.is_some() && text != self.lock().as_deref()
     }
 
-    /// True if the file has changed. Reading may block for long, where it is on another machine.
-    async fn renew(&self, force: &LiveConfig) -> bool {
-        let force = force.clone();
-        let text = tokio::task::spawn_blocking(move || force.file_text()).await.ok().flatten();
+    /// Returns whether the file has changed. Reading may block for a long time on a network file
+    /// system.
+    async fn refresh(&self, live: &LiveConfig) -> bool {
+        let live = live.clone();
+        let text = tokio::task::spawn_blocking(move || live.file_text()).await.ok().flatten();
         let changed = self.is_outdated_by(text.as_deref());
         *self.lock() = text;
         changed
     }
 }
 
-/// What changes with a file's text, and costs less to read.
+/// File metadata that changes with the content and is cheaper to read.
 #[derive(Debug, PartialEq)]
 struct Stamp {
     inode: (u64, u64),
     len: u64,
-    /// No program can set this time back.
+    /// The ctime, which no program can set back.
     changed: (i64, i64),
 }
 
 impl Stamp {
-    /// Some file systems count whole seconds, or two.
+    /// Some file systems have a resolution of one or two seconds.
     const COARSE: Millis = Millis(3_000);
 
-    /// None for a file that changed so lately that it may again, with the same stamp.
+    /// `None` if the file changed so recently that another change could leave the same stamp.
     fn of(path: &Path, now: Millis) -> Option<Self> {
-        // Opened, because only then a network file system asks its server.
+        // A network file system contacts its server only when the file is opened.
         let file = std::fs::File::open(path).ok()?.metadata().ok()?;
         let (inode, changed) = ((file.dev(), file.ino()), (file.ctime(), file.ctime_nsec()));
         let is_settled = Millis(changed.0.saturating_mul(1000)) < now - Self::COARSE;
@@ -112,20 +113,21 @@ impl Stamp {
     }
 }
 
-/// Tells when the file has changed. A thread of its own reads it, so no other wakes up for nothing.
-fn watch_file(force: LiveConfig, seen: Seen) -> mpsc::Receiver<()> {
-    let ((changed, changes), every) = (mpsc::channel(1), force.config().reload.check_every);
+/// Signals changes of the file. A dedicated thread polls it, so that no other thread has to wake
+/// up.
+fn watch_file(live: LiveConfig, seen: Seen) -> mpsc::Receiver<()> {
+    let ((changed, changes), interval) = (mpsc::channel(1), live.config().reload.check_every);
     let watch = move || {
-        let (path, mut same_as) = (force.file_path().unwrap_or_default(), None);
-        while !every.is_zero() && !changed.is_closed() {
-            std::thread::sleep(every);
+        let (path, mut unchanged) = (live.file_path().unwrap_or_default(), None);
+        while !interval.is_zero() && !changed.is_closed() {
+            std::thread::sleep(interval);
             let stamp = Stamp::of(&path, clock::wall());
-            if stamp.is_some() && stamp == same_as {
+            if stamp.is_some() && stamp == unchanged {
                 continue;
             }
-            let text = force.file_text();
+            let text = live.file_text();
             let is_outdated = seen.is_outdated_by(text.as_deref());
-            same_as = stamp.filter(|_| text.is_some() && !is_outdated);
+            unchanged = stamp.filter(|_| text.is_some() && !is_outdated);
             if is_outdated && changed.blocking_send(()).is_err() {
                 return;
             }
@@ -138,16 +140,16 @@ fn watch_file(force: LiveConfig, seen: Seen) -> mpsc::Receiver<()> {
 }
 
 async fn reload(
-    force: &LiveConfig,
+    live: &LiveConfig,
     gateway: &Gateway,
     authenticator: Option<&Authenticator>,
     cause: &'static str,
 ) {
-    let (now, reading) = (clock::wall().0, force.clone());
+    let (now, reading) = (clock::wall().0, live.clone());
     let outcome = tokio::task::spawn_blocking(move || reading.reload(cause, now)).await;
     match outcome {
         Ok(Reloaded::Changed(_)) => {
-            let config = force.config();
+            let config = live.config();
             let rust_log = std::env::var("RUST_LOG").ok();
             logging::logger().reconfigure(&config.log, rust_log.as_deref());
             if let Some(authenticator) = authenticator {
@@ -165,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stamp_counts_only_when_it_has_settled_and_changes_with_the_file() {
+    fn a_settled_stamp_changes_with_the_file() {
         let folder = tempfile::tempdir().unwrap();
         let [path, other] = ["config.toml", "next.toml"].map(|name| folder.path().join(name));
         let later = clock::wall() + Millis(60_000);

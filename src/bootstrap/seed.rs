@@ -1,4 +1,4 @@
-//! `broker.seed`: processes and instances that are there before anybody can ask for anything.
+//! `broker.seed`: deploys processes and starts instances before the gateway accepts requests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,14 +18,14 @@ use beegate_wire::record::{
     Record as _,
 };
 
-/// What a folder's list is called.
-const LIST: &str = "seed.json";
-/// What is deployed of a folder, by the end of its name.
-const KINDS: [&str; 3] = ["bpmn", "dmn", "form"];
-/// How long the broker's partitions may take to be found.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The name of the manifest in a seed directory.
+const MANIFEST: &str = "seed.json";
+/// The extensions of the files that are deployed from a directory.
+const EXTENSIONS: [&str; 3] = ["bpmn", "dmn", "form"];
+/// How long to wait for the broker's partitions.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Why there is no such state.
+/// A seed that cannot be read or applied.
 #[derive(Debug, thiserror::Error)]
 #[error("`broker.seed`: {what}: {cause}")]
 pub struct SeedError {
@@ -33,15 +33,15 @@ pub struct SeedError {
     cause: String,
 }
 
-fn wrong(what: impl ToString, cause: impl ToString) -> SeedError {
+fn seed_error(what: impl ToString, cause: impl ToString) -> SeedError {
     SeedError { what: what.to_string(), cause: cause.to_string() }
 }
 
-/// The list.
+/// The content of `seed.json`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct List {
-    /// Files and folders beside it; without it, all beside it.
+struct Manifest {
+    /// Files and directories, relative to the manifest. By default, its own directory.
     deploy: Option<Vec<PathBuf>>,
     #[serde(default)]
     start: Vec<Start>,
@@ -61,7 +61,7 @@ const fn once() -> u32 {
     1
 }
 
-/// What is to be there, read and checked.
+/// A validated seed.
 #[derive(Debug)]
 pub struct Seed {
     files: Vec<DeploymentResource>,
@@ -69,7 +69,7 @@ pub struct Seed {
 }
 
 impl Seed {
-    /// Reads it; `None` if none is configured, or if the broker goes on with what it has kept.
+    /// Reads the seed. Returns `None` if none is configured, or if the broker has stored data.
     ///
     /// # Errors
     /// A file cannot be used.
@@ -80,40 +80,44 @@ impl Seed {
             return Ok(None);
         }
         if !has_broker {
-            return Err(wrong(&config.seed, "only the embedded broker takes it, and that is off"));
+            return Err(seed_error(
+                &config.seed,
+                "only the embedded broker can be seeded, and it is disabled",
+            ));
         }
-        let kept = Path::new(&config.data).join("partition-1.db");
-        if !config.data.is_empty() && kept.exists() {
-            log::info!("event=not_seeded cause=\"{} is there already\"", kept.display());
+        let stored = Path::new(&config.data).join("partition-1.db");
+        if !config.data.is_empty() && stored.exists() {
+            log::info!("event=not_seeded cause=\"{} already exists\"", stored.display());
             return Ok(None);
         }
         let given = Path::new(&config.seed);
-        let is_folder = fs::metadata(given).map_err(|e| wrong(given.display(), e))?.is_dir();
-        let file = if is_folder { given.join(LIST) } else { given.to_owned() };
-        let list = match fs::read(&file) {
+        let is_folder = fs::metadata(given).map_err(|e| seed_error(given.display(), e))?.is_dir();
+        let file = if is_folder { given.join(MANIFEST) } else { given.to_owned() };
+        let manifest = match fs::read(&file) {
             Err(error) if is_folder && error.kind() == std::io::ErrorKind::NotFound => {
-                List::default()
+                Manifest::default()
             }
             read => {
-                let text = read.map_err(|error| wrong(file.display(), error))?;
-                serde_json::from_slice(&text).map_err(|error| wrong(file.display(), error))?
+                let text = read.map_err(|error| seed_error(file.display(), error))?;
+                serde_json::from_slice(&text).map_err(|error| seed_error(file.display(), error))?
             }
         };
-        let beside = file.parent().unwrap_or(Path::new(""));
+        let directory = file.parent().unwrap_or(Path::new(""));
         let mut files = Vec::new();
-        for path in list.deploy.unwrap_or_else(|| vec![PathBuf::new()]) {
-            collect(&beside.join(path), &mut files)?;
+        for path in manifest.deploy.unwrap_or_else(|| vec![PathBuf::new()]) {
+            collect(&directory.join(path), &mut files)?;
         }
-        Ok(Some(Self { files, start: list.start }))
+        Ok(Some(Self { files, start: manifest.start }))
     }
 
-    /// Has the broker do it.
+    /// Sends the commands to the broker.
     ///
     /// # Errors
-    /// It refuses something.
-    pub async fn plant(self, gateway: &Gateway) -> Result<(), SeedError> {
+    /// The broker rejects one.
+    pub async fn apply(self, gateway: &Gateway) -> Result<(), SeedError> {
         let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
-        let session = gateway.open_session(info).map_err(|error| wrong("the gateway", error))?;
+        let session =
+            gateway.open_session(info).map_err(|error| seed_error("the gateway", error))?;
         let (files, instances) =
             (self.files.len(), self.start.iter().map(|it| it.times).sum::<u32>());
         let mut processes = Vec::new();
@@ -126,18 +130,18 @@ impl Seed {
             let route = Route::Partition(PartitionId::DEPLOYMENT);
             let deploy = command(CommandKind::Deploy, route, record.to_bytes());
             let deployed = execute(&session, deploy).await;
-            let deployed = deployed.map_err(|error| wrong("a deployment", error))?;
+            let deployed = deployed.map_err(|error| seed_error("a deployment", error))?;
             let deployed = DeploymentRecord::from_bytes(&deployed.value);
-            processes = deployed.map_err(|e| wrong("a deployment", e))?.processes_metadata;
+            processes = deployed.map_err(|e| seed_error("a deployment", e))?.processes_metadata;
         }
         for Start { process, variables, times } in self.start {
             if processes.iter().all(|known| known.bpmn_process_id != process) {
-                return Err(wrong(&process, "none of the files has this process"));
+                return Err(seed_error(&process, "none of the files has this process"));
             }
             let text = serde_json::Value::Object(variables).to_string();
             let variables = document_from_json(&text, JsonDialect::Strict);
             let record = ProcessInstanceCreationRecord {
-                variables: variables.map_err(|error| wrong(&process, error))?,
+                variables: variables.map_err(|error| seed_error(&process, error))?,
                 bpmn_process_id: process.clone(),
                 version: -1,
                 tenant_id: DEFAULT_TENANT.to_owned(),
@@ -146,7 +150,9 @@ impl Seed {
             let start =
                 command(CommandKind::CreateProcessInstance, Route::Creation, record.to_bytes());
             for _ in 0..times {
-                execute(&session, start.clone()).await.map_err(|error| wrong(&process, error))?;
+                execute(&session, start.clone())
+                    .await
+                    .map_err(|error| seed_error(&process, error))?;
             }
         }
         log::info!("event=seeded files={files} instances={instances}");
@@ -154,9 +160,9 @@ impl Seed {
     }
 }
 
-/// A file, or the models of a folder.
+/// Adds a file, or the models in a directory.
 fn collect(path: &Path, files: &mut Vec<DeploymentResource>) -> Result<(), SeedError> {
-    let failed = |error| wrong(path.display(), error);
+    let failed = |error| seed_error(path.display(), error);
     if !fs::metadata(path).map_err(failed)?.is_dir() {
         let content = fs::read(path).map_err(failed)?;
         let resource_name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -167,7 +173,7 @@ fn collect(path: &Path, files: &mut Vec<DeploymentResource>) -> Result<(), SeedE
     let mut found: Vec<PathBuf> = entries.map_err(failed)?.iter().map(|it| it.path()).collect();
     found.retain(|file| {
         let kind = file.extension().and_then(|kind| kind.to_str());
-        kind.is_some_and(|kind| KINDS.contains(&kind)) && file.is_file()
+        kind.is_some_and(|kind| EXTENSIONS.contains(&kind)) && file.is_file()
     });
     found.sort();
     found.iter().try_for_each(|file| collect(file, files))
@@ -186,9 +192,10 @@ fn command(kind: CommandKind, route: Route, value: bytes::Bytes) -> Command {
     }
 }
 
-/// The gateway may not have found the broker yet, and a new process may not have come to each partition.
+/// Retries while the gateway has not found the broker, or a new process has not reached every
+/// partition.
 async fn execute(session: &SessionHandle, command: Command) -> Result<Reply, GatewayError> {
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
         match session.execute(command.clone()).await {
             Ok(reply) => return Ok(reply),
@@ -196,7 +203,7 @@ async fn execute(session: &SessionHandle, command: Command) -> Result<Reply, Gat
                 GatewayError::NoTopology
                 | GatewayError::PartitionNotFound(_)
                 | GatewayError::Rejected { rejection: RejectionType::NotFound, .. },
-            ) if began.elapsed() < PATIENCE => {
+            ) if started.elapsed() < TIMEOUT => {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
             Err(error) => return Err(error),
@@ -216,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_read_with_its_list_and_a_list_alone_too() {
+    fn a_seed_is_a_directory_or_a_manifest() {
         let folder = tempfile::tempdir().expect("a folder");
         let at = |name: &str| folder.path().join(name);
         for name in ["b.bpmn", "a.dmn", "notes.txt"] {
@@ -227,34 +234,34 @@ mod tests {
         let found = read(folder.path(), |_| ()).expect("usable").expect("there");
         assert_eq!((found.start.len(), names(found)), (0, vec!["a.dmn".into(), "b.bpmn".into()]));
 
-        let list = r#"{"deploy": ["notes.txt"], "start": [{"process": "p", "times": 2}]}"#;
-        fs::write(at(LIST), list).expect("written");
-        for given in [folder.path().to_owned(), at(LIST)] {
+        let manifest = r#"{"deploy": ["notes.txt"], "start": [{"process": "p", "times": 2}]}"#;
+        fs::write(at(MANIFEST), manifest).expect("written");
+        for given in [folder.path().to_owned(), at(MANIFEST)] {
             let found = read(&given, |_| ()).expect("usable").expect("there");
             assert_eq!((found.start[0].times, names(found)), (2, vec!["notes.txt".into()]));
         }
     }
 
     #[test]
-    fn what_cannot_be_used_is_named() {
+    fn errors_name_the_file() {
         let folder = tempfile::tempdir().expect("a folder");
-        let list = folder.path().join(LIST);
-        fs::write(&list, r#"{"strat": []}"#).expect("written");
-        let error = read(folder.path(), |_| ()).expect_err("an unknown member");
+        let manifest = folder.path().join(MANIFEST);
+        fs::write(&manifest, r#"{"strat": []}"#).expect("written");
+        let error = read(folder.path(), |_| ()).expect_err("an unknown field");
         assert!(error.contains("seed.json: unknown field `strat`"), "{error}");
-        fs::write(&list, r#"{"deploy": ["none.bpmn"]}"#).expect("written");
-        let error = read(folder.path(), |_| ()).expect_err("a file that is not there");
+        fs::write(&manifest, r#"{"deploy": ["none.bpmn"]}"#).expect("written");
+        let error = read(folder.path(), |_| ()).expect_err("a missing file");
         assert!(error.contains("none.bpmn: No such file"), "{error}");
-        let error = read(&list, |config| config.broker.enabled = false).expect_err("no broker");
+        let error = read(&manifest, |config| config.broker.enabled = false).expect_err("no broker");
         assert!(error.contains("only the embedded broker"), "{error}");
     }
 
     #[test]
-    fn a_broker_that_has_something_gets_nothing() {
+    fn a_broker_with_stored_data_is_not_seeded() {
         let folder = tempfile::tempdir().expect("a folder");
         fs::write(folder.path().join("partition-1.db"), "").expect("written");
-        let kept = folder.path().display().to_string();
-        let found = read(folder.path(), |config| config.broker.data = kept).expect("usable");
+        let stored = folder.path().display().to_string();
+        let found = read(folder.path(), |config| config.broker.data = stored).expect("usable");
         assert!(found.is_none());
     }
 }

@@ -5,6 +5,7 @@
 //! `validation` checks the result.
 
 mod base_path;
+mod claim_path;
 mod cli;
 mod config;
 mod convert;
@@ -22,6 +23,7 @@ mod validation;
 mod value;
 
 pub use base_path::BasePath;
+pub use claim_path::ClaimPath;
 pub use cli::{
     Arguments, DeployArguments, EventsArguments, GatewayArguments, HealthArguments, JobsArguments,
     PublishArguments, ResolveArguments, StartArguments, StatusArguments, Task,

@@ -17,18 +17,35 @@ fn variables(manifest: &str) -> Vec<(String, String)> {
     found
 }
 
-#[test]
-fn the_manifest_configures_a_gateway_without_warnings() {
-    let (_, rest) = KUBERNETES.split_once("config.toml: |\n").expect("a file in the ConfigMap");
+/// The `config.toml` in a manifest's ConfigMap.
+fn config_map(manifest: &str) -> String {
+    let (_, rest) = manifest.split_once("config.toml: |\n").expect("a file in the ConfigMap");
     let lines = rest.lines().take_while(|line| line.is_empty() || line.starts_with("    "));
-    let text: String = lines.flat_map(|line| [line.trim_start(), "\n"]).collect();
-    let (file, environment) = (Some(("config.toml".to_owned(), text)), variables(KUBERNETES));
-    assert_eq!(environment.len(), 2);
-    let loaded = Layers { file, environment, ..Layers::default() }.load().expect("valid");
-    assert_eq!(loaded.warnings, Vec::<String>::new());
-    assert_eq!(loaded.config.validate(), Ok(()));
-    assert_eq!(loaded.config.cluster.initial_contact_points, ["zeebe-broker:26502"]);
-    assert_eq!(loaded.config.cluster.advertised_host, "10.0.0.7");
+    lines.flat_map(|line| [line.trim_start(), "\n"]).collect()
+}
+
+#[test]
+fn every_sample_is_valid_and_requires_credentials() {
+    let deploy = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy");
+    let read = |path| std::fs::read_to_string(path).expect("readable");
+    let manifests = std::fs::read_dir(deploy.join("kubernetes")).expect("a directory");
+    let mut samples: Vec<_> =
+        manifests.map(|entry| config_map(&read(entry.expect("an entry").path()))).collect();
+    samples.push(read(deploy.join("systemd/config.toml")));
+    assert!(samples.len() >= 4);
+    for sample in samples {
+        let file = Some(("config.toml".to_owned(), sample.clone()));
+        let layers = Layers { file, environment: variables(KUBERNETES), ..Layers::default() };
+        let loaded = layers.load().expect("valid");
+        assert_eq!((loaded.config.validate(), loaded.warnings), (Ok(()), vec![]), "{sample}");
+        assert_eq!(loaded.config.cluster.advertised_host, "10.0.0.7");
+        let settings = loaded.config.authentication;
+        assert!(settings.mode.is_enforced(), "{sample}");
+        if settings.mode == crate::AuthenticationMode::Oidc {
+            let of_the_chart = ["orchestration", "orchestration-api", "web-modeler-api"];
+            assert_eq!(settings.audience, of_the_chart);
+        }
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
-//! Both sides among members of the cluster, as JVM members do it (cluster-protocol §1.8).
+//! TLS between cluster members, compatible with JVM members (cluster-protocol §1.8).
 //!
-//! A peer is trusted if its certificate is one of our own chain file, whatever else it says, or was
-//! issued by one of them. Its name does not matter: members are addressed by what they advertise.
+//! A peer is trusted if its certificate is in our own chain file, or was issued by one that is. Its
+//! name is not checked, because members are addressed by what they advertise.
 
 use std::sync::Arc;
 
@@ -17,11 +17,11 @@ use rustls::{
 
 use super::material::{self, Material, Part, Problem};
 use super::provider;
-use super::server::Own;
-use super::watch::{Contents, Files, InForce, Reloading, TlsError};
+use super::server::CertResolver;
+use super::watch::{Contents, Files, Loaded, Reloading, TlsError};
 use beegate_config as config;
 
-/// TLS of a member. Cheap to clone; clones share what is in force.
+/// The TLS settings of a member. Cheap to clone; clones share the loaded certificates.
 #[derive(Clone, Debug)]
 pub struct ClusterTls {
     reloading: Arc<Reloading<Current>>,
@@ -29,7 +29,7 @@ pub struct ClusterTls {
     server: Arc<ServerConfig>,
 }
 
-/// What is in force.
+/// The certificates in effect.
 #[derive(Debug)]
 struct Current {
     material: Material,
@@ -37,8 +37,7 @@ struct Current {
 }
 
 impl ClusterTls {
-    /// Reads and checks the files of `[cluster.tls]`, and goes on watching them. `None` when it is not
-    /// enabled.
+    /// Loads the files of `[cluster.tls]` and watches them. Returns `None` if TLS is disabled.
     ///
     /// # Errors
     /// [`TlsError`] names the key and the file.
@@ -63,27 +62,27 @@ impl ClusterTls {
         }))
     }
 
-    /// For connections that we open; it follows the files.
+    /// The settings for outgoing connections. They reflect reloads.
     #[must_use]
     pub fn client_config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.client)
     }
 
-    /// For connections that we accept; it follows the files.
+    /// The settings for incoming connections. They reflect reloads.
     #[must_use]
     pub fn server_config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.server)
     }
 
-    /// When the certificate in force ends, in seconds since 1970.
+    /// The expiry of the current certificate, in seconds since the Unix epoch.
     #[must_use]
     pub fn not_after(&self) -> i64 {
         self.reloading.current().material.not_after
     }
 
-    /// Looks at the files now, not only when it is time.
+    /// Checks the files for changes immediately.
     pub fn reload(&self) {
-        self.reloading.look();
+        self.reloading.check();
     }
 }
 
@@ -95,7 +94,7 @@ impl Current {
     }
 }
 
-impl InForce for Current {
+impl Loaded for Current {
     fn material(&self) -> &Material {
         &self.material
     }
@@ -105,9 +104,9 @@ fn client(current: &Arc<Reloading<Current>>) -> Result<ClientConfig, Error> {
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Peers(Arc::clone(current))))
+        .with_custom_certificate_verifier(Arc::new(PeerVerifier(Arc::clone(current))))
         .with_no_client_auth();
-    // Every connection proves itself to the certificates of now. Names do not matter.
+    // Every connection is verified against the current certificates. Names are not checked.
     config.resumption = Resumption::disabled();
     config.enable_sni = false;
     Ok(config)
@@ -117,17 +116,17 @@ fn server(current: &Arc<Reloading<Current>>) -> Result<ServerConfig, Error> {
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])?
         .with_no_client_auth()
-        .with_cert_resolver(Arc::new(Own(Arc::clone(current))));
+        .with_cert_resolver(Arc::new(CertResolver(Arc::clone(current))));
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Ok(config)
 }
 
-/// Judges peers by the chain file in force.
+/// Verifies peers against the current chain file.
 #[derive(Debug)]
-struct Peers(Arc<Reloading<Current>>);
+struct PeerVerifier(Arc<Reloading<Current>>);
 
-impl ServerCertVerifier for Peers {
+impl ServerCertVerifier for PeerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -1,15 +1,14 @@
-//! TLS of the surfaces and of the cluster's connections: what to show, whom to believe, and both
-//! exchanged while connections live.
+//! TLS for the listeners and for connections between members, with certificates that can be
+//! replaced at run time.
 //!
-//! `pem` and `material` turn the text of files into a certificate and key that fit, or say what is
-//! wrong with them; `watch` reads the files, and reads them again. [`ServerTls`] is the side of the
-//! frontends, [`ClusterTls`] both sides among members, [`client`] that of whoever asks servers outside of
-//! the cluster, [`principal()`] who a client is by its certificate. `api`, `net` and `broker` run their
-//! sockets through these.
+//! `pem` and `material` parse and validate certificates and keys; `watch` reads the files and
+//! reloads them. [`ServerTls`] serves the frontends, [`ClusterTls`] both ends of a connection
+//! between members, and [`client`] requests to servers outside the cluster. [`principal()`] names a
+//! client by its certificate. `api`, `net` and `broker` wrap their sockets with these.
 //!
-//! Invariants: nothing is served with a certificate and key that do not fit or are not valid at the
-//! start; files that cannot be used later leave in force what was; a change never touches a
-//! connection that is open; private keys are never logged.
+//! Invariants: beegate does not start with a certificate that is invalid or does not match its key.
+//! Files that become unusable later leave the previous certificate in effect. A reload never
+//! affects open connections. Private keys are never logged.
 
 mod cluster;
 mod material;
@@ -37,23 +36,23 @@ use rustls::crypto::CryptoProvider;
 
 use beegate_config::Config;
 
-/// Reads all files that the configuration names and forgets them again: what a start would refuse.
+/// Validates all configured files as a start would, without keeping them.
 ///
 /// # Errors
-/// All that is wrong.
+/// Every problem that was found.
 pub fn check(config: &Config) -> Result<(), Vec<TlsError>> {
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     for (table, tls) in config.server_tls() {
-        wrong.extend(ServerTls::load(table, tls).err());
+        errors.extend(ServerTls::load(table, tls).err());
     }
-    wrong.extend(ClusterTls::load(&config.cluster.tls).err());
+    errors.extend(ClusterTls::load(&config.cluster.tls).err());
     if !config.rest.reads_from.is_empty() {
-        wrong.extend(client("rest.reads_ca_file", &config.rest.reads_ca_file).err());
+        errors.extend(client("rest.reads_ca_file", &config.rest.reads_ca_file).err());
     }
-    if wrong.is_empty() { Ok(()) } else { Err(wrong) }
+    if errors.is_empty() { Ok(()) } else { Err(errors) }
 }
 
-/// The one implementation of cryptography in the process.
+/// The process-wide cryptography provider.
 fn provider() -> Arc<CryptoProvider> {
     static PROVIDER: LazyLock<Arc<CryptoProvider>> =
         LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));

@@ -1,4 +1,4 @@
-//! A certificate, its chain and its key, checked against each other and against the time.
+//! Validates a certificate chain and its private key.
 
 use std::sync::Arc;
 
@@ -11,16 +11,16 @@ use x509_parser::revocation_list::CertificateRevocationList;
 use super::pem::{self, PemError};
 use super::provider;
 
-/// What is wrong with what a file holds.
+/// A problem with a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
     /// It cannot be read.
     #[error("cannot be read: {0}")]
     Unreadable(String),
-    /// It is longer than any such file.
+    /// It exceeds the size limit.
     #[error("is longer than {0} bytes")]
     TooLong(u64),
-    /// Its text is not what it should be.
+    /// It is not the expected kind of PEM.
     #[error(transparent)]
     Pem(#[from] PemError),
     /// A certificate in it is damaged or of an unknown kind.
@@ -38,59 +38,59 @@ pub enum Problem {
     /// The key in it is damaged or of an unknown kind.
     #[error("holds a private key that cannot be used: {0}")]
     Key(String),
-    /// The first certificate's time is over.
+    /// The first certificate has expired.
     #[error("holds a certificate that expired at {0}")]
     Expired(String),
-    /// The first certificate's time has not come.
+    /// The first certificate is not valid yet.
     #[error("holds a certificate that is not valid before {0}; is the clock right?")]
     NotYetValid(String),
     /// The key is that of a later certificate in the chain.
-    #[error("has the certificate of the private key in place {0}; it must be the first")]
+    #[error("has the certificate of the private key at position {0}; it must be the first")]
     Order(usize),
     /// The key belongs to none of the certificates.
     #[error("holds a certificate for another private key than the one configured")]
     Mismatch,
 }
 
-/// What is shown to the other side.
+/// The certificate that is presented to peers.
 #[derive(Clone, Debug)]
 pub struct Material {
     /// Chain and key.
     pub certified: Arc<CertifiedKey>,
-    /// When the first certificate ends, in seconds since 1970.
+    /// The expiry of the first certificate, in seconds since the Unix epoch.
     pub not_after: i64,
     /// Its subject, for the log.
     pub subject: String,
 }
 
 impl Material {
-    /// Checks that the key can be used, belongs to the first certificate of the chain, and that this
-    /// one is valid `now`.
+    /// Checks that the key is usable and belongs to the first certificate of the chain, and that
+    /// this certificate is valid `now`.
     ///
     /// # Errors
-    /// What is wrong, and with which of the two files: `Ok` is the chain's, `Err` the key's.
+    /// The problem, and the file that has it.
     pub fn new(chain: &[u8], key: &[u8], now: UnixTime) -> Result<Self, (Part, Problem)> {
-        let of_chain = |problem: Problem| (Part::Chain, problem);
-        let chain = pem::certificates(chain).map_err(|e| of_chain(e.into()))?;
+        let chain_error = |problem: Problem| (Part::Chain, problem);
+        let chain = pem::certificates(chain).map_err(|e| chain_error(e.into()))?;
         let key = pem::private_key(key).map_err(|e| (Part::Key, e.into()))?;
         let key = provider()
             .key_provider
             .load_private_key(key)
             .map_err(|e| (Part::Key, Problem::Key(reason(e))))?;
-        let first = chain.first().ok_or(of_chain(PemError::NoCertificate.into()))?;
-        let parsed = parse(first).map_err(of_chain)?;
+        let first = chain.first().ok_or(chain_error(PemError::NoCertificate.into()))?;
+        let parsed = parse(first).map_err(chain_error)?;
         let (not_after, subject) =
             (parsed.validity().not_after.timestamp(), parsed.subject().to_string());
         if parsed.version() != X509Version::V3 {
-            return Err(of_chain(Problem::Version));
+            return Err(chain_error(Problem::Version));
         }
-        belongs(&chain, &key).map_err(of_chain)?;
-        is_valid(&parsed, now).map_err(of_chain)?;
+        belongs(&chain, &key).map_err(chain_error)?;
+        is_valid(&parsed, now).map_err(chain_error)?;
         Ok(Self { certified: Arc::new(CertifiedKey::new(chain, key)), not_after, subject })
     }
 }
 
-/// The files of a certificate.
+/// The role of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     /// The certificate and its issuers.
@@ -103,13 +103,12 @@ pub enum Part {
     Lists,
 }
 
-/// The revocation lists of a file, and when the first of them should have been followed by another,
-/// in seconds since 1970.
+/// Parses revocation lists.
 ///
 /// # Errors
-/// The file holds none, or one that cannot be used.
-pub fn lists(text: &[u8]) -> Result<Lists, Problem> {
-    let found = pem::revocation_lists(text)?;
+/// The file contains none, or an unusable one.
+pub fn lists(pem_text: &[u8]) -> Result<Lists, Problem> {
+    let found = pem::revocation_lists(pem_text)?;
     let mut next: Option<i64> = None;
     for list in &found {
         let (_, parsed) = CertificateRevocationList::from_der(list)
@@ -120,21 +119,21 @@ pub fn lists(text: &[u8]) -> Result<Lists, Problem> {
     Ok((found, next))
 }
 
-/// See [`lists`].
+/// Revocation lists and their earliest `nextUpdate`, in seconds since the Unix epoch.
 pub type Lists = (Vec<CertificateRevocationListDer<'static>>, Option<i64>);
 
-/// The certificates of a file as those that may have issued others.
+/// Parses the certificates of a file as trust anchors.
 ///
 /// # Errors
-/// The file holds none, or one that cannot be used.
-pub fn authorities(text: &[u8]) -> Result<RootCertStore, Problem> {
-    anchors(&pem::certificates(text)?)
+/// The file contains none, or an unusable one.
+pub fn authorities(pem_text: &[u8]) -> Result<RootCertStore, Problem> {
+    anchors(&pem::certificates(pem_text)?)
 }
 
-/// These certificates as those that may have issued others.
+/// Converts certificates to trust anchors.
 ///
 /// # Errors
-/// One cannot be used.
+/// A certificate is unusable.
 pub fn anchors(certificates: &[CertificateDer<'static>]) -> Result<RootCertStore, Problem> {
     let mut store = RootCertStore::empty();
     for certificate in certificates {
@@ -150,19 +149,19 @@ fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>,
 }
 
 fn belongs(chain: &[CertificateDer<'static>], key: &Arc<dyn SigningKey>) -> Result<(), Problem> {
-    let fits = |certificate: &CertificateDer<'static>| {
+    let matches = |certificate: &CertificateDer<'static>| {
         use rustls::{Error, InconsistentKeys};
         let pair = CertifiedKey::new(vec![certificate.clone()], Arc::clone(key));
         match pair.keys_match() {
-            // Some keys do not tell; then the first handshake will.
+            // Some key types cannot be compared; the first handshake will reveal a mismatch.
             Ok(()) | Err(Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(true),
             Err(Error::InconsistentKeys(_)) => Ok(false),
             Err(other) => Err(Problem::Certificate(other.to_string())),
         }
     };
-    for (place, certificate) in chain.iter().enumerate() {
-        if fits(certificate)? {
-            return if place == 0 { Ok(()) } else { Err(Problem::Order(place + 1)) };
+    for (index, certificate) in chain.iter().enumerate() {
+        if matches(certificate)? {
+            return if index == 0 { Ok(()) } else { Err(Problem::Order(index + 1)) };
         }
     }
     Err(Problem::Mismatch)
@@ -182,13 +181,13 @@ fn is_valid(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), Prob
 
 fn reason(error: rustls::Error) -> String {
     match error {
-        rustls::Error::General(text) => text,
+        rustls::Error::General(message) => message,
         other => other.to_string(),
     }
 }
 
-/// A date for people: RFC 3339.
+/// Formats a time as RFC 3339.
 pub fn date(seconds: i64) -> String {
     jiff::Timestamp::from_second(seconds)
-        .map_or_else(|_| format!("second {seconds} of 1970"), |date| date.to_string())
+        .map_or_else(|_| format!("Unix time {seconds}"), |date| date.to_string())
 }

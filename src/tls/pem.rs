@@ -1,15 +1,15 @@
-//! PEM text to certificates and private keys, and a guess at what a file is that is neither.
+//! Parses PEM certificates and private keys, and recognizes other formats for the error message.
 
 use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 
-/// What is wrong with the text of a file.
+/// A problem with the content of a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PemError {
-    /// There is nothing in it.
+    /// It is empty.
     #[error("is empty")]
     Empty,
-    /// It is a key store of Java.
+    /// It is a Java key store.
     #[error(
         "is a JKS key store, not PEM; convert it: keytool -importkeystore -srckeystore FILE \
          -destkeystore store.p12 -deststoretype PKCS12, then {PKCS12}"
@@ -21,19 +21,19 @@ pub enum PemError {
     /// It is DER, probably a certificate or a key.
     #[error("is DER, not PEM; convert it: openssl x509 -inform DER, or openssl pkey -inform DER")]
     Der,
-    /// It is something else.
+    /// Its format is unknown.
     #[error("is not PEM: no line begins with -----BEGIN")]
     NotPem,
     /// It is PEM that cannot be read.
     #[error("is damaged PEM: {0}")]
     Damaged(String),
-    /// It has no certificate in it.
+    /// It contains no certificate.
     #[error("holds no certificate (-----BEGIN CERTIFICATE-----)")]
     NoCertificate,
-    /// It has no revocation list in it.
+    /// It contains no revocation list.
     #[error("holds no revocation list (-----BEGIN X509 CRL-----)")]
     NoList,
-    /// It has no private key in it.
+    /// It contains no private key.
     #[error("holds no private key (-----BEGIN PRIVATE KEY-----)")]
     NoKey,
     /// The key needs a password.
@@ -48,10 +48,10 @@ pub enum PemError {
 pub const PKCS12: &str = "openssl pkcs12 -in store.p12 -nokeys -out chain.pem, and openssl pkcs12 \
                           -in store.p12 -nocerts -nodes -out key.pem";
 
-/// All certificates of a file, in its order.
+/// All certificates of a file, in order.
 ///
 /// # Errors
-/// [`PemError`]; there is at least one.
+/// [`PemError`], also if there is none.
 pub fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, PemError> {
     is_pem(text)?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
@@ -62,7 +62,7 @@ pub fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, PemErro
 /// All revocation lists of a file.
 ///
 /// # Errors
-/// [`PemError`]; there is at least one.
+/// [`PemError`], also if there is none.
 pub fn revocation_lists(
     text: &[u8],
 ) -> Result<Vec<CertificateRevocationListDer<'static>>, PemError> {
@@ -78,7 +78,7 @@ pub fn revocation_lists(
 /// [`PemError`].
 pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
     is_pem(text)?;
-    // PKCS#8 says so in its label, the older forms in a header.
+    // PKCS#8 marks encryption in its label, the older formats in a header.
     if [&b"BEGIN ENCRYPTED PRIVATE KEY"[..], b"Proc-Type: 4,ENCRYPTED"]
         .iter()
         .any(|mark| contains(text, mark))

@@ -1,4 +1,4 @@
-//! Who a client is by its certificate.
+//! Derives a client's name from its certificate.
 
 use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
@@ -6,11 +6,12 @@ use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
 use beegate_model::{Principal, PrincipalSource};
 
-/// Longest name that is taken; a SPIFFE id has at most as many bytes.
+/// Maximum length of a name, in bytes: the limit of a SPIFFE id.
 const NAME_MAX: usize = 2048;
 
-/// The name in a certificate that was verified before: its first URI, else its first DNS name, else the common name of its subject, else its SHA-256. Names that are
-/// empty, too long or not plain text do not count.
+/// The name in a verified certificate: its first URI, else its first DNS name, else the common name
+/// of its subject, else its SHA-256. Names that are empty, too long or contain control characters
+/// are skipped.
 #[must_use]
 pub fn principal(certificate: &CertificateDer<'_>) -> Principal {
     let parsed = X509Certificate::from_der(certificate);
@@ -22,7 +23,7 @@ pub fn principal(certificate: &CertificateDer<'_>) -> Principal {
 
 fn named(certificate: &X509Certificate<'_>) -> Option<Principal> {
     let principal = |name: &str, source| Principal { name: name.into(), source };
-    // A damaged extension names nobody, and must not make the subject count instead.
+    // A malformed extension yields no name, and must not cause a fallback to the subject.
     let extension = certificate.subject_alternative_name().ok()?;
     let names = extension.map_or(&[][..], |names| names.value.general_names.as_slice());
     let uris = || {
@@ -31,7 +32,7 @@ fn named(certificate: &X509Certificate<'_>) -> Option<Principal> {
             _ => None,
         })
     };
-    // A SPIFFE id stands alone: with another URI beside it nobody may be taken for its bearer.
+    // A SPIFFE id is valid only as the sole URI of a certificate.
     let several = names.iter().filter(|name| matches!(name, GeneralName::URI(_))).count() > 1;
     if let Some(uri) = uris().find(|uri| !(several && is_spiffe(uri))) {
         return Some(principal(uri, PrincipalSource::Uri));
@@ -58,6 +59,6 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 fn usable(name: &str) -> Option<&str> {
-    let fits = !name.trim().is_empty() && name.len() <= NAME_MAX;
-    (fits && !name.chars().any(char::is_control)).then_some(name)
+    let valid = !name.trim().is_empty() && name.len() <= NAME_MAX;
+    (valid && !name.chars().any(char::is_control)).then_some(name)
 }

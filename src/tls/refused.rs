@@ -1,28 +1,28 @@
-//! Why a client's handshake came to nothing.
+//! Classifies failed handshakes.
 
 use std::io;
 
-/// Whose fault it is, as far as can be told.
+/// The cause of a failed handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refused {
     /// The client's certificate is missing, unknown, expired or revoked.
     ClientCertificate,
-    /// The client said that it does not like us: mostly our certificate.
+    /// The client sent an alert, usually because it does not trust our certificate.
     Alert,
-    /// The client does not speak TLS, or nothing that we do.
+    /// The client does not speak TLS, or shares no version and cipher with us.
     Protocol,
     /// The connection broke.
     Connection,
 }
 
-/// Why a handshake failed with this error. `None` when the client just went away: balancers look
-/// whether somebody listens.
+/// Classifies a handshake error. Returns `None` if the client simply closed the connection, as load
+/// balancers do in health checks.
 #[must_use]
 pub fn refused(error: &io::Error) -> Option<Refused> {
     let Some(cause) = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>())
     else {
-        let gone = error.kind() == io::ErrorKind::UnexpectedEof;
-        return (!gone).then_some(Refused::Connection);
+        let closed = error.kind() == io::ErrorKind::UnexpectedEof;
+        return (!closed).then_some(Refused::Connection);
     };
     Some(match cause {
         rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented => {
@@ -40,13 +40,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn causes_are_told_apart() {
-        let of = |error: Error| refused(&io::Error::new(io::ErrorKind::InvalidData, error));
+    fn causes_are_classified() {
+        let classify = |error: Error| refused(&io::Error::new(io::ErrorKind::InvalidData, error));
         let revoked = Error::InvalidCertificate(CertificateError::Revoked);
-        assert_eq!(of(revoked), Some(Refused::ClientCertificate));
-        assert_eq!(of(Error::NoCertificatesPresented), Some(Refused::ClientCertificate));
-        assert_eq!(of(Error::AlertReceived(AlertDescription::UnknownCA)), Some(Refused::Alert));
-        assert_eq!(of(Error::NoApplicationProtocol), Some(Refused::Protocol));
+        assert_eq!(classify(revoked), Some(Refused::ClientCertificate));
+        assert_eq!(classify(Error::NoCertificatesPresented), Some(Refused::ClientCertificate));
+        assert_eq!(
+            classify(Error::AlertReceived(AlertDescription::UnknownCA)),
+            Some(Refused::Alert)
+        );
+        assert_eq!(classify(Error::NoApplicationProtocol), Some(Refused::Protocol));
         assert_eq!(refused(&io::ErrorKind::ConnectionReset.into()), Some(Refused::Connection));
         assert_eq!(refused(&io::ErrorKind::UnexpectedEof.into()), None);
     }

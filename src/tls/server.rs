@@ -1,4 +1,4 @@
-//! The side of a frontend: which certificate it shows, and what it asks of clients.
+//! TLS for a frontend: its certificate, and the verification of client certificates.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,29 +20,29 @@ use beegate_config::{self as config, ClientCertificates};
 
 /// How long a client may take for its handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Sessions that are remembered for clients that come back without client certificates.
+/// Capacity of the session cache, which is used only without client certificates.
 const SESSIONS: usize = 1024;
 
-/// TLS of one frontend. Cheap to clone; clones share what is in force.
+/// The TLS settings of one frontend. Cheap to clone; clones share the loaded certificates.
 #[derive(Clone, Debug)]
 pub struct ServerTls {
     reloading: Arc<Reloading<Current>>,
     clients: ClientCertificates,
 }
 
-/// What is in force.
+/// The certificates in effect.
 #[derive(Debug)]
 pub(super) struct Current {
     material: Material,
     clients: Option<Arc<dyn ClientCertVerifier>>,
     lists_until: Option<i64>,
-    /// Forgotten with the certificate, so that nobody comes back to an old one.
+    /// Dropped with the certificate, so that no session resumes under an old one.
     sessions: Arc<dyn StoresServerSessions>,
 }
 
 impl ServerTls {
-    /// Reads and checks the files of a table of the configuration, and goes on watching them. `None`
-    /// when it is not enabled.
+    /// Loads the files of a configuration table and watches them. Returns `None` if TLS is
+    /// disabled.
     ///
     /// # Errors
     /// [`TlsError`] names the key and the file.
@@ -64,10 +64,10 @@ impl ServerTls {
         Ok(Some(Self { reloading, clients }))
     }
 
-    /// What a TLS server needs; it follows the files. `alpn` are the protocols offered, best first.
+    /// The server settings, which reflect reloads. `alpn` lists protocols in order of preference.
     ///
     /// # Errors
-    /// [`TlsError::Setup`]; none that depends on the files.
+    /// [`TlsError::Setup`], which does not depend on the files.
     pub fn server_config(&self, alpn: &[&[u8]]) -> Result<ServerConfig, TlsError> {
         let builder = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
@@ -75,37 +75,37 @@ impl ServerTls {
         let current = || Arc::clone(&self.reloading);
         let builder = match self.clients {
             ClientCertificates::None => builder.with_no_client_auth(),
-            asked => builder.with_client_cert_verifier(Arc::new(Clients {
+            policy => builder.with_client_cert_verifier(Arc::new(ClientVerifier {
                 current: current(),
-                required: asked == ClientCertificates::Required,
+                required: policy == ClientCertificates::Required,
             })),
         };
-        let mut config = builder.with_cert_resolver(Arc::new(Own(current())));
+        let mut config = builder.with_cert_resolver(Arc::new(CertResolver(current())));
         config.session_storage = Arc::new(Sessions(current()));
         config.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
         if self.clients != ClientCertificates::None {
-            // Every connection proves anew who it is, to the authorities of now.
+            // No resumption: every connection is verified against the current authorities.
             config.send_tls13_tickets = 0;
         }
         Ok(config)
     }
 
-    /// When the certificate in force ends, in seconds since 1970.
+    /// The expiry of the current certificate, in seconds since the Unix epoch.
     #[must_use]
     pub fn not_after(&self) -> i64 {
         self.reloading.current().material.not_after
     }
 
-    /// Looks at the files now, not only when it is time.
+    /// Checks the files for changes immediately.
     pub fn reload(&self) {
-        self.reloading.look();
+        self.reloading.check();
     }
 }
 
 impl Current {
     fn new(
         contents: &Contents,
-        asked: ClientCertificates,
+        policy: ClientCertificates,
         now: UnixTime,
     ) -> Result<Self, (Part, Problem)> {
         let material = Material::new(&contents.chain, &contents.key, now)?;
@@ -113,7 +113,7 @@ impl Current {
         let (lists, lists_until) = lists.map_err(|e| (Part::Lists, e))?.unwrap_or_default();
         let clients = match &contents.authorities {
             None => None,
-            Some(text) => Some(verifier(text, lists, asked)?),
+            Some(text) => Some(verifier(text, lists, policy)?),
         };
         let sessions: Arc<dyn StoresServerSessions> = match clients {
             None => ServerSessionMemoryCache::new(SESSIONS),
@@ -123,18 +123,18 @@ impl Current {
     }
 }
 
-/// Judges by these authorities and revocation lists. With lists, every certificate below the authority
-/// needs one of its issuer. One that should have been followed by another counts all the same: an
-/// issuer that is late must not lock everybody out.
+/// Builds the verifier of client certificates. With revocation lists, every certificate below the
+/// authority needs a list from its issuer. An outdated list still counts, so that a late issuer
+/// does not lock everybody out.
 fn verifier(
     text: &[u8],
     lists: Vec<CertificateRevocationListDer<'static>>,
-    asked: ClientCertificates,
+    policy: ClientCertificates,
 ) -> Result<Arc<dyn ClientCertVerifier>, (Part, Problem)> {
     let authorities = material::authorities(text).map_err(|e| (Part::Authorities, e))?;
     let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(authorities), provider());
     let builder = builder.with_crls(lists);
-    let builder = match asked {
+    let builder = match policy {
         ClientCertificates::Required => builder,
         ClientCertificates::None | ClientCertificates::Optional => builder.allow_unauthenticated(),
     };
@@ -146,7 +146,7 @@ fn verifier(
     })
 }
 
-impl super::watch::InForce for Current {
+impl super::watch::Loaded for Current {
     fn material(&self) -> &Material {
         &self.material
     }
@@ -156,36 +156,37 @@ impl super::watch::InForce for Current {
     }
 }
 
-/// Shows the certificate in force.
+/// Presents the current certificate.
 #[derive(Debug)]
-pub(super) struct Own<T>(pub(super) Arc<Reloading<T>>);
+pub(super) struct CertResolver<T>(pub(super) Arc<Reloading<T>>);
 
-impl<T: super::watch::InForce> ResolvesServerCert for Own<T> {
+impl<T: super::watch::Loaded> ResolvesServerCert for CertResolver<T> {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(Arc::clone(&self.0.current().material().certified))
     }
 }
 
-/// Judges clients by the authorities in force.
+/// Verifies clients against the current authorities.
 #[derive(Debug)]
-struct Clients {
+struct ClientVerifier {
     current: Arc<Reloading<Current>>,
     required: bool,
 }
 
-impl Clients {
+impl ClientVerifier {
     fn verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, Error> {
         let none = || Error::General("no authorities for clients".to_owned());
         self.current.current().clients.clone().ok_or_else(none)
     }
 }
 
-impl ClientCertVerifier for Clients {
+impl ClientCertVerifier for ClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.required
     }
 
-    /// None: they may change, and strangers need not know them. Clients send what they have.
+    /// No hints: the authorities may change, and unauthenticated peers need not learn them. Clients
+    /// send the certificate they have.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }
@@ -222,7 +223,7 @@ impl ClientCertVerifier for Clients {
     }
 }
 
-/// The sessions of the certificate in force.
+/// The session cache of the current certificate.
 #[derive(Debug)]
 struct Sessions(Arc<Reloading<Current>>);
 

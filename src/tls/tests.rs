@@ -1,4 +1,4 @@
-//! What is refused at the start, whom a certificate names, and what happens when files change.
+//! Tests of validation at startup, principals and reloading.
 
 use std::fs;
 use std::path::PathBuf;
@@ -56,26 +56,26 @@ impl Folder {
     }
 
     fn load(&self) -> ServerTls {
-        ServerTls::load("grpc.tls", &self.config.grpc.tls).expect("fits").expect("enabled")
+        ServerTls::load("grpc.tls", &self.config.grpc.tls).expect("loads").expect("enabled")
     }
 
-    /// What a start says.
+    /// The error message at startup.
     fn refusal(&self) -> String {
-        let wrong = check(&self.config).expect_err("must be refused");
-        let wrong: Vec<_> = wrong.iter().map(ToString::to_string).collect();
-        wrong.join("\n").replace(&self.files.path().display().to_string(), "DIR")
+        let errors = check(&self.config).expect_err("must be refused");
+        let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
+        errors.join("\n").replace(&self.files.path().display().to_string(), "DIR")
     }
 }
 
-fn good() -> Issued {
+fn valid() -> Issued {
     Authority::new("authority").issue("gateway")
 }
 
 #[test]
-fn what_fits_starts() {
-    let folder = Folder::new(&good());
+fn a_matching_certificate_and_key_are_accepted() {
+    let folder = Folder::new(&valid());
     assert!(check(&folder.config).is_ok());
-    // As some tools write them: chain with its issuer, text around, both in one file.
+    // As some tools write it: the chain with its issuer, comments and the key, all in one file.
     let authority = Authority::new("authority");
     let issued = authority.issue("gateway");
     let all = format!("subject=CN\n{}\n{}\n{}", issued.chain, authority.certificate, issued.key);
@@ -85,37 +85,37 @@ fn what_fits_starts() {
 }
 
 #[test]
-fn files_that_are_not_there_or_not_pem_are_refused() {
-    let folder = Folder::new(&good());
+fn missing_and_malformed_files_are_refused() {
+    let folder = Folder::new(&valid());
     fs::remove_file(folder.path("key.pem")).expect("removed");
     insta::assert_snapshot!(folder.refusal(), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file cannot be read: No such file or directory (os error 2)");
-    let folder = Folder::new(&good());
+    let folder = Folder::new(&valid());
     let refused = |name: &str, text: &[u8]| {
-        folder.put(&good());
+        folder.put(&valid());
         folder.write(name, text);
         folder.refusal()
     };
     insta::assert_snapshot!(refused("key.pem", b" \n"), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is empty");
     insta::assert_snapshot!(refused("chain.pem", b"hello"), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is not PEM: no line begins with -----BEGIN");
     insta::assert_snapshot!(refused("key.pem", b"hello"), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is not PEM: no line begins with -----BEGIN");
-    let der = CertificateDer::from_pem_slice(good().chain.as_bytes()).expect("a certificate");
+    let der = CertificateDer::from_pem_slice(valid().chain.as_bytes()).expect("a certificate");
     insta::assert_snapshot!(refused("chain.pem", &der), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is DER, not PEM; convert it: openssl x509 -inform DER, or openssl pkey -inform DER");
     let pkcs12 = [0x30, 0x82, 0x0a, 0x00, 0x02, 0x01, 0x03, 0x30];
     insta::assert_snapshot!(refused("chain.pem", &pkcs12), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is a PKCS#12 key store, not PEM; convert it: openssl pkcs12 -in store.p12 -nokeys -out chain.pem, and openssl pkcs12 -in store.p12 -nocerts -nodes -out key.pem");
     insta::assert_snapshot!(refused("key.pem", &[0xfe, 0xed, 0xfe, 0xed, 0, 0]), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is a JKS key store, not PEM; convert it: keytool -importkeystore -srckeystore FILE -destkeystore store.p12 -deststoretype PKCS12, then openssl pkcs12 -in store.p12 -nokeys -out chain.pem, and openssl pkcs12 -in store.p12 -nocerts -nodes -out key.pem");
-    let damaged = good().chain.replace("-----END", "--END");
+    let damaged = valid().chain.replace("-----END", "--END");
     insta::assert_snapshot!(refused("chain.pem", damaged.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is damaged PEM: a section has no end");
     let nonsense = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
     insta::assert_snapshot!(refused("chain.pem", nonsense.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate that cannot be used: Parsing requires 1 bytes/chars");
-    insta::assert_snapshot!(refused("chain.pem", good().key.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds no certificate (-----BEGIN CERTIFICATE-----)");
-    insta::assert_snapshot!(refused("key.pem", good().chain.as_bytes()), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds no private key (-----BEGIN PRIVATE KEY-----)");
+    insta::assert_snapshot!(refused("chain.pem", valid().key.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds no certificate (-----BEGIN CERTIFICATE-----)");
+    insta::assert_snapshot!(refused("key.pem", valid().chain.as_bytes()), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds no private key (-----BEGIN PRIVATE KEY-----)");
     let large = vec![b'a'; (1 << 20) + 1];
     insta::assert_snapshot!(refused("key.pem", &large), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is longer than 1048576 bytes");
 }
 
 #[test]
 fn keys_that_cannot_be_used_are_refused() {
-    let issued = good();
+    let issued = valid();
     let folder = Folder::new(&issued);
     let refused = |text: &str| {
         folder.write("key.pem", text);
@@ -128,7 +128,7 @@ fn keys_that_cannot_be_used_are_refused() {
     assert_eq!(refused(old), refused(&encrypted));
     let nonsense = "-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n";
     insta::assert_snapshot!(refused(nonsense), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds a private key that cannot be used: failed to parse private key as RSA, ECDSA, or EdDSA");
-    insta::assert_snapshot!(refused(&good().key), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate for another private key than the one configured");
+    insta::assert_snapshot!(refused(&valid().key), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate for another private key than the one configured");
 }
 
 #[test]
@@ -137,10 +137,10 @@ fn chains_begin_with_the_certificate_of_the_key() {
     let issued = authority.issue("gateway");
     let chain = format!("{}{}", authority.certificate, issued.chain);
     let folder = Folder::new(&Issued { chain, ..issued });
-    insta::assert_snapshot!(folder.refusal(), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file has the certificate of the private key in place 2; it must be the first");
+    insta::assert_snapshot!(folder.refusal(), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file has the certificate of the private key at position 2; it must be the first");
 }
 
-/// Of version 1, for a hundred years; made by openssl, and the key was thrown away.
+/// X.509 version 1, valid for a hundred years. Made with openssl; the key was discarded.
 const VERSION_1: &str = "\
 -----BEGIN CERTIFICATE-----
 MIIBFTCBvQIUPyGMax1yLWKK8yw+okPVq1m98vowCgYIKoZIzj0EAwIwDTELMAkG
@@ -154,7 +154,7 @@ ayp+4tTL2wIgevi8nXHW2Cym4Bvm3eCpEpCwCPLThfRw30BvMitpDyc=
 
 #[test]
 fn certificates_of_version_1_are_refused() {
-    let Issued { key, .. } = good();
+    let Issued { key, .. } = valid();
     let folder = Folder::new(&Issued { chain: VERSION_1.to_owned(), key });
     insta::assert_snapshot!(folder.refusal(), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds an X.509 certificate of version 1; issue it with extensions, as version 3 (openssl x509 -req needs -extfile or -copy_extensions for that)");
 }
@@ -173,22 +173,22 @@ fn certificates_must_be_valid_now() {
 
 #[test]
 fn authorities_of_clients_are_checked() {
-    let mut folder = Folder::new(&good());
+    let mut folder = Folder::new(&valid());
     folder.config.grpc.tls.client_certificates = ClientCertificates::Required;
     insta::assert_snapshot!(folder.refusal(), @"`grpc.tls.client_ca_file` = `DIR/ca.pem`: the file cannot be read: No such file or directory (os error 2)");
-    folder.write("ca.pem", &good().key);
+    folder.write("ca.pem", &valid().key);
     insta::assert_snapshot!(folder.refusal(), @"`grpc.tls.client_ca_file` = `DIR/ca.pem`: the file holds no certificate (-----BEGIN CERTIFICATE-----)");
     folder.write("ca.pem", &Authority::new("clients").certificate);
     assert!(check(&folder.config).is_ok());
 }
 
-/// Whether a client with this certificate gets in.
-fn gets_in(tls: &ServerTls, server: &Authority, shows: &Issued) -> Result<(), rustls::Error> {
+/// Runs a handshake with this client certificate.
+fn connect(tls: &ServerTls, server: &Authority, certificate: &Issued) -> Result<(), rustls::Error> {
     let mut roots = RootCertStore::empty();
     let root = CertificateDer::from_pem_slice(server.certificate.as_bytes()).expect("PEM");
     roots.add(root).expect("an authority");
-    let chain = vec![CertificateDer::from_pem_slice(shows.chain.as_bytes()).expect("PEM")];
-    let key = PrivateKeyDer::from_pem_slice(shows.key.as_bytes()).expect("PEM");
+    let chain = vec![CertificateDer::from_pem_slice(certificate.chain.as_bytes()).expect("PEM")];
+    let key = PrivateKeyDer::from_pem_slice(certificate.key.as_bytes()).expect("PEM");
     let client = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .expect("versions")
@@ -198,7 +198,7 @@ fn gets_in(tls: &ServerTls, server: &Authority, shows: &Issued) -> Result<(), ru
     let name = "localhost".try_into().expect("a name");
     let mut client = ClientConnection::new(client.into(), name).expect("a client");
     let server = tls.server_config(&[]).expect("a server").into();
-    shake(&mut client, &mut ServerConnection::new(server).expect("a server"))
+    handshake(&mut client, &mut ServerConnection::new(server).expect("a server"))
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn revoked_certificates_of_clients_are_refused() {
     let client = |serial: u64| {
         clients.issue_with("worker", move |params| params.serial_number = Some(serial.into()))
     };
-    let (good, bad) = (client(7), client(8));
+    let (valid, revoked_client) = (client(7), client(8));
     let mut folder = Folder::new(&server.issue("gateway"));
     folder.config.grpc.tls.client_certificates = ClientCertificates::Required;
     folder.config.grpc.tls.client_crl_file = folder.path("crl.pem").display().to_string();
@@ -217,28 +217,28 @@ fn revoked_certificates_of_clients_are_refused() {
     insta::assert_snapshot!(folder.refusal(), @"`grpc.tls.client_crl_file` = `DIR/crl.pem`: the file holds no revocation list (-----BEGIN X509 CRL-----)");
     folder.write("crl.pem", clients.revoked(&[]));
     let tls = folder.load();
-    assert_eq!(gets_in(&tls, &server, &good), Ok(()));
-    assert_eq!(gets_in(&tls, &server, &bad), Ok(()));
-    // Read again; one that cannot be used leaves the one before.
+    assert_eq!(connect(&tls, &server, &valid), Ok(()));
+    assert_eq!(connect(&tls, &server, &revoked_client), Ok(()));
+    // The list is reloaded; an unusable one leaves the previous one in effect.
     folder.write("crl.pem", clients.revoked(&[8]));
     tls.reload();
     let revoked = rustls::Error::InvalidCertificate(rustls::CertificateError::Revoked);
-    assert_eq!(gets_in(&tls, &server, &bad), Err(revoked.clone()));
-    assert_eq!(gets_in(&tls, &server, &good), Ok(()));
+    assert_eq!(connect(&tls, &server, &revoked_client), Err(revoked.clone()));
+    assert_eq!(connect(&tls, &server, &valid), Ok(()));
     folder.write("crl.pem", "-----BEGIN");
     tls.reload();
-    assert_eq!(gets_in(&tls, &server, &bad), Err(revoked));
-    // Nobody knows what an issuer without a list has revoked.
+    assert_eq!(connect(&tls, &server, &revoked_client), Err(revoked));
+    // Without a list from the issuer, the revocation status is unknown.
     folder.write("crl.pem", Authority::new("other").revoked(&[]));
     tls.reload();
-    assert!(gets_in(&tls, &server, &good).is_err());
+    assert!(connect(&tls, &server, &valid).is_err());
 }
 
 #[test]
 fn all_tables_are_checked() {
-    let mut folder = Folder::new(&good());
+    let mut folder = Folder::new(&valid());
     folder.config.cluster.tls.enabled = true;
-    folder.write("key.pem", &good().key);
+    folder.write("key.pem", &valid().key);
     insta::assert_snapshot!(folder.refusal(), @r#"
     `grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate for another private key than the one configured
     `cluster.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate for another private key than the one configured
@@ -261,7 +261,11 @@ fn principals_come_from_alternative_names_before_the_subject() {
     let spiffe = "spiffe://prod/worker";
     assert_eq!(of(vec![dns("worker.example"), uri(spiffe)]), is(spiffe, PrincipalSource::Uri));
     let beside = vec![dns("worker.example"), uri(spiffe), uri("urn:worker")];
-    assert_eq!(of(beside), is("urn:worker", PrincipalSource::Uri), "an id stands alone");
+    assert_eq!(
+        of(beside),
+        is("urn:worker", PrincipalSource::Uri),
+        "a SPIFFE id must be the only URI"
+    );
     let ids = vec![uri(spiffe), uri("SPIFFE://other/worker"), dns("worker.example")];
     assert_eq!(of(ids), is("worker.example", PrincipalSource::Dns));
     let two = vec![dns("worker.example"), uri("urn:worker")];
@@ -274,7 +278,7 @@ fn principals_come_from_alternative_names_before_the_subject() {
 }
 
 #[test]
-fn certificates_without_a_name_are_known_by_their_hash() {
+fn certificates_without_a_name_are_identified_by_their_hash() {
     let nameless = |params: &mut CertificateParams| {
         params.distinguished_name.remove(DnType::CommonName);
     };
@@ -283,14 +287,14 @@ fn certificates_without_a_name_are_known_by_their_hash() {
     assert_eq!(name.len(), "sha256:".len() + 64);
     let (other, _) = named(nameless);
     assert_ne!(name, other);
-    // Alternative names that cannot be read must not make another name count.
+    // Malformed alternative names must not cause a fallback to another name.
     let damaged = CustomExtension::from_oid_content(&[2, 5, 29, 17], vec![0x30, 0x05, 0x01]);
     let (_, source) = named(|params| params.custom_extensions = vec![damaged]);
     assert_eq!(source, PrincipalSource::Fingerprint);
 }
 
-/// Carries bytes between both ends until nobody has any.
-fn shake(
+/// Moves bytes between both ends until neither has more to send.
+fn handshake(
     client: &mut ClientConnection,
     server: &mut ServerConnection,
 ) -> Result<(), rustls::Error> {
@@ -314,8 +318,11 @@ fn shake(
     Ok(())
 }
 
-/// The certificate that a client is shown which trusts `authority`.
-fn shown(tls: &ServerTls, authority: &Authority) -> Result<CertificateDer<'static>, rustls::Error> {
+/// The certificate presented to a client that trusts `authority`.
+fn presented(
+    tls: &ServerTls,
+    authority: &Authority,
+) -> Result<CertificateDer<'static>, rustls::Error> {
     let mut roots = RootCertStore::empty();
     let root = CertificateDer::from_pem_slice(authority.certificate.as_bytes()).expect("PEM");
     roots.add(root).expect("an authority");
@@ -328,30 +335,30 @@ fn shown(tls: &ServerTls, authority: &Authority) -> Result<CertificateDer<'stati
     let mut client = ClientConnection::new(client.into(), name).expect("a client");
     let server = tls.server_config(&[]).expect("a server").into();
     let mut server = ServerConnection::new(server).expect("a server");
-    shake(&mut client, &mut server)?;
+    handshake(&mut client, &mut server)?;
     Ok(client.peer_certificates().expect("a certificate")[0].clone().into_owned())
 }
 
 #[test]
-fn changed_files_are_taken_and_bad_ones_are_not() {
+fn only_usable_files_are_reloaded() {
     let authority = Authority::new("authority");
     let der = |issued: &Issued| CertificateDer::from_pem_slice(issued.chain.as_bytes()).unwrap();
     let (first, second) = (authority.issue("first"), authority.issue("second"));
     let folder = Folder::new(&first);
     let tls = folder.load();
-    let seen = || shown(&tls, &authority).expect("a handshake");
+    let seen = || presented(&tls, &authority).expect("a handshake");
     assert_eq!(seen(), der(&first));
-    // Half replaced, unreadable, expired, gone: what was stays.
+    // Half replaced, unreadable, expired or missing: the previous certificate stays.
     let expired =
         authority.issue_with("expired", |params| params.not_after = date_time_ymd(2020, 1, 1));
-    let spoil: [&dyn Fn(); 4] = [
+    let damage: [&dyn Fn(); 4] = [
         &|| folder.write("chain.pem", &second.chain),
         &|| folder.write("chain.pem", "-----BEGIN"),
         &|| folder.put(&expired),
         &|| fs::remove_file(folder.path("key.pem")).expect("removed"),
     ];
-    for spoil in spoil {
-        spoil();
+    for damage in damage {
+        damage();
         tls.reload();
         tls.reload();
         assert_eq!(seen(), der(&first));
@@ -383,13 +390,13 @@ fn members(opens: &Folder, accepts: &Folder) -> Result<(), rustls::Error> {
     let load = |folder: &Folder| {
         let mut tls = folder.config.cluster.tls.clone();
         tls.enabled = true;
-        ClusterTls::load(&tls).expect("fits").expect("enabled")
+        ClusterTls::load(&tls).expect("loads").expect("enabled")
     };
     let (opens, accepts) = (load(opens), load(accepts));
     let name = "10.1.2.3".try_into().expect("a name");
     let mut client = ClientConnection::new(opens.client_config(), name).expect("a client");
     let mut server = ServerConnection::new(accepts.server_config()).expect("a server");
-    shake(&mut client, &mut server)
+    handshake(&mut client, &mut server)
 }
 
 #[test]
@@ -401,15 +408,15 @@ fn members_trust_their_own_chain_file_whatever_the_name() {
     };
     let (one, other) = (with_issuer("one"), with_issuer("other"));
     assert_eq!(members(&one, &other), Ok(()));
-    // The same file everywhere is enough, though no issuer is in it; not so two different ones.
+    // The same file everywhere works without an issuer in it; two different ones do not.
     let alone = Folder::new(&authority.issue("alone"));
     assert_eq!(members(&alone, &alone), Ok(()));
     assert!(members(&alone, &other).is_err());
-    assert!(members(&other, &Folder::new(&good())).is_err());
+    assert!(members(&other, &Folder::new(&valid())).is_err());
 }
 
 #[test]
-fn members_may_all_show_one_self_signed_authority() {
+fn members_can_share_one_self_signed_authority() {
     // What `openssl req -x509` makes by default.
     let key = rcgen::KeyPair::generate().expect("a key");
     let mut params = CertificateParams::default();

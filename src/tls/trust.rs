@@ -1,5 +1,5 @@
-//! Which servers beegate believes that it asks itself over https: identity providers, collectors, the cluster's
-//! REST API, other gateways.
+//! Trust settings for outgoing https: identity providers, collectors, the cluster's REST API and
+//! other gateways.
 
 use rustls::{ClientConfig, RootCertStore};
 
@@ -12,7 +12,7 @@ use super::{material, provider};
 /// [`TlsError`] names the setting and the file.
 pub fn client(key: &'static str, ca_file: &str) -> Result<ClientConfig, TlsError> {
     let authorities = match ca_file {
-        "" => of_the_system(),
+        "" => system_roots(),
         file => read(file, FILE_MAX).and_then(|text| material::authorities(&text)).map_err(
             |problem| TlsError::File { key: key.to_owned(), file: file.to_owned(), problem },
         )?,
@@ -24,13 +24,13 @@ pub fn client(key: &'static str, ca_file: &str) -> Result<ClientConfig, TlsError
         .with_no_client_auth())
 }
 
-fn of_the_system() -> RootCertStore {
+fn system_roots() -> RootCertStore {
     let mut store = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     for error in &found.errors {
         log::warn!("event=system_certificates_not_read cause=\"{error}\"");
     }
-    // Some systems ship certificates that are not quite right; the others are enough.
+    // Some systems ship malformed certificates; the remaining ones are enough.
     let (_, unusable) = store.add_parsable_certificates(found.certs);
     if unusable > 0 {
         log::debug!("event=system_certificates_unusable count={unusable}");

@@ -1,8 +1,8 @@
-//! Reads the files, and reads them again.
+//! Loads TLS files and reloads them when they change.
 //!
-//! A thread of its own looks every few seconds, at the content and not only at dates: mounted secrets
-//! are exchanged by links, and dates are coarse. Files that do not fit each other may be halfway
-//! through being replaced, so only what is still wrong at the next look is reported, once.
+//! A thread compares their content every few seconds. Modification times are not enough: they are
+//! coarse, and mounted secrets are swapped by symlink. Files that do not match may be in the middle
+//! of a replacement, so a problem is logged, once, only if the next check still finds it.
 
 use std::fmt;
 use std::fs::File;
@@ -15,14 +15,14 @@ use rustls::pki_types::UnixTime;
 
 use super::material::{Material, Part, Problem, date};
 
-/// Longest file that is read, in bytes; lists of revoked certificates grow long.
+/// Size limits of files, in bytes. Revocation lists can be large.
 pub(super) const FILE_MAX: u64 = 1 << 20;
 const LISTS_MAX: u64 = 16 << 20;
 const DAY: i64 = 24 * 3600;
-/// How long before the end of a certificate the log warns, in seconds; the last is the end itself.
+/// When to warn before a certificate expires, in seconds. The last entry is the expiry itself.
 const WARN_BEFORE: [i64; 4] = [30 * DAY, 7 * DAY, DAY, 0];
 
-/// Why TLS cannot be set up.
+/// An error in the TLS setup.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file cannot be used.
@@ -35,25 +35,25 @@ pub enum TlsError {
         /// What is wrong with it.
         problem: Problem,
     },
-    /// The library refused.
+    /// rustls rejected the settings.
     #[error("`{table}`: {cause}")]
     Setup {
         /// The table of the configuration.
         table: &'static str,
-        /// Its reason.
+        /// The error of rustls.
         cause: rustls::Error,
     },
-    /// There is no thread to watch the files.
+    /// The thread that watches the files cannot be started.
     #[error("cannot watch the files of `{table}`: {cause}")]
     Watch {
         /// The table of the configuration.
         table: &'static str,
-        /// The system's reason.
+        /// The operating system's error.
         cause: std::io::Error,
     },
 }
 
-/// Where the text is.
+/// The paths of the files.
 #[derive(Clone, Debug)]
 pub(super) struct Files {
     pub table: &'static str,
@@ -63,7 +63,7 @@ pub(super) struct Files {
     pub lists: Option<String>,
 }
 
-/// The text itself.
+/// The content of the files.
 #[derive(PartialEq, Eq)]
 pub(super) struct Contents {
     pub chain: Vec<u8>,
@@ -96,22 +96,22 @@ impl Files {
     }
 }
 
-pub(super) fn read(file: &str, most: u64) -> Result<Vec<u8>, Problem> {
+pub(super) fn read(file: &str, max: u64) -> Result<Vec<u8>, Problem> {
     let unreadable = |error: std::io::Error| Problem::Unreadable(error.to_string());
     let mut text = Vec::new();
     let opened = File::open(file).map_err(unreadable)?;
-    opened.take(most + 1).read_to_end(&mut text).map_err(unreadable)?;
-    if text.len() as u64 > most {
-        return Err(Problem::TooLong(most));
+    opened.take(max + 1).read_to_end(&mut text).map_err(unreadable)?;
+    if text.len() as u64 > max {
+        return Err(Problem::TooLong(max));
     }
     Ok(text)
 }
 
-/// What a connection is made with.
-pub(super) trait InForce: fmt::Debug + Send + Sync + 'static {
+/// The state that is built from the files and used for new connections.
+pub(super) trait Loaded: fmt::Debug + Send + Sync + 'static {
     fn material(&self) -> &Material;
 
-    /// When its revocation lists should have been followed by others, in seconds since 1970.
+    /// The earliest `nextUpdate` of its revocation lists, in seconds since the Unix epoch.
     fn lists_until(&self) -> Option<i64> {
         None
     }
@@ -119,34 +119,34 @@ pub(super) trait InForce: fmt::Debug + Send + Sync + 'static {
 
 type Build<T> = dyn Fn(&Contents, UnixTime) -> Result<T, (Part, Problem)> + Send + Sync;
 
-/// Something made of files that is made anew when they change.
+/// A value built from files, and rebuilt when they change.
 pub(super) struct Reloading<T> {
     files: Files,
     build: Box<Build<T>>,
     current: ArcSwap<T>,
     seen: Mutex<Seen>,
-    /// The thread ends when this is dropped.
+    /// The thread exits when this is dropped.
     _stop: mpsc::Sender<()>,
 }
 
-/// What the last looks found.
+/// The results of earlier checks.
 struct Seen {
-    in_force: Contents,
-    /// What could not be used, and whether the log has it.
+    loaded: Contents,
+    /// The latest problem, and whether it was logged.
     refused: Option<(String, bool)>,
-    /// How many of [`WARN_BEFORE`] the log was told of.
+    /// How many warnings of [`WARN_BEFORE`] were logged.
     warned: usize,
-    /// Whether the log was told that the revocation lists are old.
-    told_old: bool,
+    /// Whether outdated revocation lists were logged.
+    logged_outdated: bool,
 }
 
 impl Seen {
-    fn new(in_force: Contents) -> Self {
-        Self { in_force, refused: None, warned: 0, told_old: false }
+    fn new(loaded: Contents) -> Self {
+        Self { loaded, refused: None, warned: 0, logged_outdated: false }
     }
 }
 
-/// How many of [`WARN_BEFORE`] have been reached, so many seconds before the end.
+/// The number of [`WARN_BEFORE`] thresholds reached with `left` seconds remaining.
 fn reached(left: i64) -> usize {
     WARN_BEFORE.iter().filter(|before| left <= **before).count()
 }
@@ -157,7 +157,7 @@ impl<T> fmt::Debug for Reloading<T> {
     }
 }
 
-impl<T: InForce> Reloading<T> {
+impl<T: Loaded> Reloading<T> {
     /// Reads the files, and starts to watch them unless `interval` is zero.
     ///
     /// # Errors
@@ -167,9 +167,9 @@ impl<T: InForce> Reloading<T> {
         interval: Duration,
         build: impl Fn(&Contents, UnixTime) -> Result<T, (Part, Problem)> + Send + Sync + 'static,
     ) -> Result<Arc<Self>, TlsError> {
-        let of_file = |(part, problem)| files.error(part, problem);
-        let contents = files.read().map_err(of_file)?;
-        let first = build(&contents, UnixTime::now()).map_err(of_file)?;
+        let file_error = |(part, problem)| files.error(part, problem);
+        let contents = files.read().map_err(file_error)?;
+        let first = build(&contents, UnixTime::now()).map_err(file_error)?;
         let (stop, stopped) = mpsc::channel();
         let table = files.table;
         let reloading = Arc::new(Self {
@@ -195,17 +195,17 @@ impl<T: InForce> Reloading<T> {
         self.files.table
     }
 
-    /// What is in force. Not to be held over an await.
+    /// The current value. Do not hold it across an await.
     pub fn current(&self) -> Guard<Arc<T>> {
         self.current.load()
     }
 
-    /// Looks whether the files have changed, and takes what they hold if it can be used.
-    pub fn look(&self) {
+    /// Reloads the files if they have changed and are usable.
+    pub fn check(&self) {
         let mut seen = self.seen();
         let table = self.files.table;
         let found = self.files.read().and_then(|contents| {
-            if contents == seen.in_force {
+            if contents == seen.loaded {
                 return Ok(None);
             }
             let next = (self.build)(&contents, UnixTime::now())?;
@@ -223,15 +223,15 @@ impl<T: InForce> Reloading<T> {
             Err((part, problem)) => {
                 let cause = self.files.error(part, problem).to_string();
                 let before = seen.refused.take();
-                let known = before.as_ref().is_some_and(|(text, _)| *text == cause);
-                let told = before.is_some_and(|(_, told)| told && known);
-                if known && !told {
+                let repeated = before.as_ref().is_some_and(|(text, _)| *text == cause);
+                let logged = before.is_some_and(|(_, logged)| logged && repeated);
+                if repeated && !logged {
                     log::error!(
-                        "event=tls_not_reloaded table={table} kept=\"the certificate in force\" \
+                        "event=tls_not_reloaded table={table} kept=\"the previous certificate\" \
                          cause=\"{cause}\""
                     );
                 }
-                seen.refused = Some((cause, known));
+                seen.refused = Some((cause, repeated));
             }
         }
         self.warn(&mut seen);
@@ -249,23 +249,27 @@ impl<T: InForce> Reloading<T> {
         }
         seen.warned = reached;
         let old = current.lists_until().filter(|until| *until < now);
-        if let Some(until) = old.filter(|_| !seen.told_old) {
-            seen.told_old = true;
+        if let Some(until) = old.filter(|_| !seen.logged_outdated) {
+            seen.logged_outdated = true;
             let until = date(until);
             log::warn!("event=tls_revocations_old table={table} next_update={until}");
         }
     }
 
     fn seen(&self) -> std::sync::MutexGuard<'_, Seen> {
-        // What is inside is whole at every moment, also after a panic elsewhere.
+        // The state is consistent at every point where a panic can occur.
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn watch<T: InForce>(watched: &Weak<Reloading<T>>, stopped: &mpsc::Receiver<()>, every: Duration) {
-    while let Err(mpsc::RecvTimeoutError::Timeout) = stopped.recv_timeout(every) {
+fn watch<T: Loaded>(
+    watched: &Weak<Reloading<T>>,
+    stopped: &mpsc::Receiver<()>,
+    interval: Duration,
+) {
+    while let Err(mpsc::RecvTimeoutError::Timeout) = stopped.recv_timeout(interval) {
         let Some(reloading) = watched.upgrade() else { return };
-        reloading.look();
+        reloading.check();
     }
 }
 
@@ -274,7 +278,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_log_is_told_thirty_seven_and_one_day_before_the_end_and_then() {
+    fn warnings_are_due_30_7_and_1_days_before_the_expiry_and_at_it() {
         let at = |days: i64, seconds: i64| reached(days * DAY + seconds);
         assert_eq!([at(365, 0), at(30, 1)], [0, 0]);
         assert_eq!([at(30, 0), at(7, 1)], [1, 1]);

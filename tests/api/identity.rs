@@ -1,7 +1,9 @@
-//! Callers who have to prove who they are: what was recorded of the JVM gateway, and what this
-//! gateway does better, against a fake identity provider.
+//! Authentication against a mock identity provider and a mock cluster: the recorded behaviour of
+//! the JVM gateway, and where beegate differs.
 
 mod attacks;
+mod cluster;
+mod cluster_api;
 mod passwords;
 mod provider;
 mod quotas;
@@ -35,7 +37,7 @@ use tokens::{RSA_1, RSA_2, Signer};
 const CERTS: &str = "/realm/protocol/openid-connect/certs";
 const FOR_TOKEN: &str = "/api/tenants/for-token";
 
-/// The surfaces of a gateway with the embedded broker.
+/// The frontends of a gateway with the embedded broker.
 #[derive(Clone)]
 struct Whole {
     rest: SocketAddr,
@@ -61,7 +63,7 @@ fn whole<F: Future<Output = ()>>(
         let (gateway, shutdown) = beside(&config, &broker).await;
         let authenticator = Authenticator::start(&config).expect("starts");
         let surfaces = Surfaces::guarded(&config, &gateway, authenticator.clone());
-        let authenticator = authenticator.expect("callers have to prove who they are");
+        let authenticator = authenticator.expect("authentication is on");
         let (rest, channel) = (surfaces.rest, surfaces.channel().await);
         test(Whole { rest, channel, authenticator, config, gateway }, provider).await;
         surfaces.close().await;
@@ -78,7 +80,7 @@ fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs()
 }
 
-/// Claims that are good for an hour, for a caller of this name.
+/// Claims that are valid for an hour, for a caller of this name.
 fn claims(name: &str) -> Value {
     json!({"sub": name, "aud": "zeebe-api", "exp": now() + 3600})
 }
@@ -88,7 +90,7 @@ impl Whole {
         self.topology_as(&format!("Bearer {token}")).await
     }
 
-    /// The topology for who shows this value of the header `authorization`.
+    /// Requests the topology with this `authorization` header.
     async fn topology_as(&self, value: &str) -> Result<pb::TopologyResponse, Status> {
         let mut call = Call::new(pb::TopologyRequest {});
         call.metadata_mut().insert("authorization", value.parse().expect("a header"));
@@ -118,7 +120,7 @@ impl Whole {
 }
 
 #[test]
-fn health_is_for_everybody_and_nothing_else() {
+fn only_the_health_service_is_open() {
     let reflection = |config: &mut Config, provider: &Provider| {
         provider.identity(config);
         config.grpc.reflection = true;
@@ -142,12 +144,12 @@ fn health_is_for_everybody_and_nothing_else() {
             assert_eq!(failed.code(), Code::Unauthenticated, "{failed}");
             assert!(failed.details().is_empty());
         }
-        assert_eq!(provider.asked(FOR_TOKEN), 0);
+        assert_eq!(provider.requests(FOR_TOKEN), 0);
     });
 }
 
 #[test]
-fn a_token_counts_however_it_is_shown_and_without_the_name_of_its_key() {
+fn the_scheme_and_the_key_id_are_optional() {
     let identity = |config: &mut Config, provider: &Provider| provider.identity(config);
     whole(false, identity, |whole, provider| async move {
         let header = json!({"alg": "RS256", "typ": "JWT"});
@@ -166,7 +168,7 @@ fn a_token_counts_however_it_is_shown_and_without_the_name_of_its_key() {
 }
 
 #[test]
-fn tenants_are_asked_for_once_and_bridge_an_outage() {
+fn tenants_are_fetched_once_and_outlast_an_outage() {
     whole(
         false,
         |config, provider| {
@@ -178,19 +180,19 @@ fn tenants_are_asked_for_once_and_bridge_an_outage() {
             provider.grant(&token, &["t1"]);
             let calls = (0..20).map(|_| whole.topology(&token));
             let keys_come = async {
-                // Behind the others on their connection, so they all wait for the keys by then.
+                // It follows the others on their connection, so they are all waiting by now.
                 whole.topology("no token").await.expect_err("refused at once");
                 provider.state.lock().unwrap().slow = false;
             };
-            for answer in futures::join!(futures::future::join_all(calls), keys_come).0 {
-                answer.expect("passes");
+            for response in futures::join!(futures::future::join_all(calls), keys_come).0 {
+                response.expect("passes");
             }
             assert_eq!(whole.get("/v2/topology", &token).await.status, 200);
-            assert_eq!((provider.asked(CERTS), provider.asked(FOR_TOKEN)), (1, 1));
+            assert_eq!((provider.requests(CERTS), provider.requests(FOR_TOKEN)), (1, 1));
             provider.down(true);
             whole.topology(&token).await.expect("passes");
-            let stranger = signer().token(&claims("stranger"));
-            let refused = whole.topology(&stranger).await.expect_err("tenants are not known");
+            let other = signer().token(&claims("other"));
+            let refused = whole.topology(&other).await.expect_err("tenants are not known");
             assert_eq!(refused.code(), Code::Unauthenticated);
             assert!(refused.message().starts_with("Expected Identity"), "{refused}");
         },
@@ -198,7 +200,7 @@ fn tenants_are_asked_for_once_and_bridge_an_outage() {
 }
 
 #[test]
-fn with_no_cache_tenants_are_asked_for_each_call() {
+fn without_a_cache_tenants_are_fetched_for_each_call() {
     let fresh = |config: &mut Config, provider: &Provider| {
         provider.identity(config);
         config.authentication.tenants_cache = Duration::ZERO;
@@ -210,14 +212,14 @@ fn with_no_cache_tenants_are_asked_for_each_call() {
         for _ in 0..3 {
             whole.topology(&token).await.expect("passes");
         }
-        assert_eq!((provider.asked(CERTS), provider.asked(FOR_TOKEN)), (1, 3));
+        assert_eq!((provider.requests(CERTS), provider.requests(FOR_TOKEN)), (1, 3));
         provider.down(true);
         assert!(whole.topology(&token).await.is_err());
     });
 }
 
 #[test]
-fn a_poll_over_rest_takes_no_jobs_of_foreign_tenants() {
+fn a_poll_over_rest_gets_no_jobs_of_foreign_tenants() {
     whole(
         false,
         |config, provider| provider.identity(config),
@@ -232,10 +234,10 @@ fn a_poll_over_rest_takes_no_jobs_of_foreign_tenants() {
                 let expected = "tenant is not authorized to perform this request";
                 assert!(detail.as_str().expect("text").ends_with(expected), "{detail}");
             }
-            let myself = whole.get("/v2/authentication/me", &token).await.json();
-            assert_eq!(myself["username"], "good");
+            let me = whole.get("/v2/authentication/me", &token).await.json();
+            assert_eq!(me["username"], "good");
             assert_eq!(
-                myself["tenants"],
+                me["tenants"],
                 json!([{"tenantId": "t1", "name": "t1", "description": null}])
             );
             let body = json!({"processDefinitionId": "p", "tenantId": "<default>"});
@@ -259,12 +261,12 @@ fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_claim() 
         let token = signer().token(&claims);
         assert_eq!(whole.activation(&token, &json!(["t1"])).await.status, 200);
         assert_eq!(whole.activation(&token, &json!(["t2"])).await.status, 401);
-        let mut stranger = claims.clone();
-        stranger["iss"] = json!("https://elsewhere");
-        let refused = whole.get("/v2/topology", &signer().token(&stranger)).await;
+        let mut other = claims.clone();
+        other["iss"] = json!("https://elsewhere");
+        let refused = whole.get("/v2/topology", &signer().token(&other)).await;
         assert_eq!(refused.json()["detail"], "the provided claims are invalid");
 
-        // Keys are rotated: both are good, then only the new one.
+        // Keys are rotated: both are valid, then only the new one.
         let new = Signer::rsa("k2", RSA_2, "RS512");
         tokio::time::sleep(Duration::from_millis(500)).await;
         provider.state.lock().unwrap().keys = tokens::jwks(&[&signer(), &new]);
@@ -272,27 +274,27 @@ fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_claim() 
         assert_eq!(whole.get("/v2/topology", &renewed).await.status, 200);
         whole.topology(&token).await.expect("the old one still counts");
 
-        // However many keys that nobody knows, and whether or not the provider answers.
-        let before = provider.asked("/keys");
-        let began = Instant::now();
+        // Fetches stay bounded, however many unknown keys arrive and even if the provider is down.
+        let before = provider.requests("/keys");
+        let started = Instant::now();
         provider.down(true);
         for i in 0..200 {
             let unknown = Signer::rsa(&format!("x{i}"), RSA_2, "RS256").token(&claims);
             let refused = whole.topology(&unknown).await.expect_err("unknown");
             assert_eq!(refused.code(), Code::Unauthenticated);
         }
-        let fetches = provider.asked("/keys") - before;
-        let allowed = began.elapsed().as_millis() / 500 + 1;
+        let fetches = provider.requests("/keys") - before;
+        let allowed = started.elapsed().as_millis() / 500 + 1;
         assert!((fetches as u128) <= allowed, "{fetches} fetches, {allowed} allowed");
         // Tokens that were never seen before pass in the outage.
         claims["sub"] = json!("another");
         whole.topology(&new.token(&claims)).await.expect("passes");
-        assert_eq!(whole.get("/v2/license", &signer().token(&claims)).await.status, 200);
+        assert_eq!(whole.get("/v2/topology", &signer().token(&claims)).await.status, 200);
     });
 }
 
 #[test]
-fn a_provider_that_is_not_trusted_gives_no_keys() {
+fn keys_of_an_untrusted_provider_are_not_fetched() {
     whole(
         true,
         |config, provider| provider.oidc(config),
@@ -304,7 +306,7 @@ fn a_provider_that_is_not_trusted_gives_no_keys() {
                 (refused.status, refused.json()["detail"].clone()),
                 (401, json!("JWKS error"))
             );
-            assert_eq!(provider.asked("/keys"), 0);
+            assert_eq!(provider.requests("/keys"), 0);
         },
     );
 }

@@ -1,4 +1,4 @@
-//! TLS: what is offered, who gets in, and certificates that change under load.
+//! TLS: protocol negotiation, client certificates, and rotation under load.
 
 #[path = "../support/certificates.rs"]
 mod certificates;
@@ -38,13 +38,13 @@ use tonic::transport::{Channel, Endpoint};
 use crate::whole::{Surfaces, beside, config};
 use certificates::{Authority, Issued};
 
-/// A gateway with the embedded broker, all of whose surfaces speak TLS.
+/// A gateway with the embedded broker and TLS on every listener.
 struct Stage {
     grpc: SocketAddr,
     rest: SocketAddr,
     admin: SocketAddr,
     monitoring: SocketAddr,
-    /// Issued what the gateway shows.
+    /// The issuer of the gateway's certificate.
     authority: Authority,
     files: tempfile::TempDir,
     gateway: Gateway,
@@ -140,7 +140,7 @@ async fn start(
     (stage, Running { surfaces, handles, shutdown })
 }
 
-/// Puts a certificate and its key where the gateway looks for them.
+/// Writes a certificate and its key to the gateway's files.
 fn put(files: &tempfile::TempDir, issued: &Issued) {
     fs::write(files.path().join("chain.pem"), &issued.chain).expect("written");
     fs::write(files.path().join("key.pem"), &issued.key).expect("written");
@@ -151,8 +151,8 @@ fn der(pem: &str) -> CertificateDer<'static> {
 }
 
 impl Client {
-    /// A client that trusts this authority, shows this certificate and offers these protocols.
-    fn new(authority: &Authority, shows: Option<&Issued>, alpn: &[&[u8]]) -> Self {
+    /// A client that trusts an authority, presents a certificate and offers the given protocols.
+    fn new(authority: &Authority, identity: Option<&Issued>, alpn: &[&[u8]]) -> Self {
         let mut roots = RootCertStore::empty();
         roots.add(der(&authority.certificate)).expect("an authority");
         let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -160,7 +160,7 @@ impl Client {
             .with_safe_default_protocol_versions()
             .expect("versions")
             .with_root_certificates(roots);
-        let mut tls = match shows {
+        let mut tls = match identity {
             None => builder.with_no_client_auth(),
             Some(issued) => {
                 let key = PrivateKeyDer::from_pem_slice(issued.key.as_bytes()).expect("a key");
@@ -177,7 +177,7 @@ impl Client {
         TlsConnector::from(Arc::clone(&self.tls)).connect(name, tcp).await
     }
 
-    /// A channel with a connection that is open.
+    /// A connected channel.
     async fn grpc(
         &self,
         to: SocketAddr,
@@ -187,17 +187,17 @@ impl Client {
             let client = client.clone();
             async move { client.connect(to).await.map(TokioIo::new) }
         });
-        // The connector speaks TLS; the library need not know.
+        // The connector handles TLS, so tonic sees plain HTTP.
         let endpoint = Endpoint::from_static("http://localhost");
         endpoint.connect_with_connector(connector).await.map(GatewayClient::new)
     }
 
-    /// The answer to a GET over a connection of its own, by the protocol that is agreed on.
+    /// Sends a GET over a new connection, with the negotiated protocol.
     async fn get(
         &self,
         at: SocketAddr,
         path: &str,
-    ) -> Result<Answer, Box<dyn Error + Send + Sync>> {
+    ) -> Result<Response, Box<dyn Error + Send + Sync>> {
         let stream = self.connect(at).await?;
         let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
         let request =
@@ -215,12 +215,12 @@ impl Client {
         };
         let (status, version) = (response.status().as_u16(), response.version());
         let body = response.into_body().collect().await?.to_bytes();
-        Ok(Answer { status, version, body, _open: open })
+        Ok(Response { status, version, body, _open: open })
     }
 }
 
-/// What was answered. The connection ends with it.
-struct Answer {
+/// A response. Dropping it closes the connection.
+struct Response {
     status: u16,
     version: Version,
     body: Bytes,
@@ -231,76 +231,76 @@ async fn topology(client: &mut GatewayClient<Channel>) -> Result<i32, tonic::Sta
     client.topology(pb::TopologyRequest {}).await.map(|it| it.into_inner().partitions_count)
 }
 
-/// What comes back for bytes that are no TLS.
-async fn spoken_plainly(at: SocketAddr, bytes: &[u8]) -> Vec<u8> {
+/// Sends bytes without TLS and returns what the server responds.
+async fn send_plaintext(at: SocketAddr, bytes: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(at).await.expect("connects");
     stream.write_all(bytes).await.expect("sends");
-    let mut answer = Vec::new();
-    // A reset is as good as the end.
-    drop(stream.read_to_end(&mut answer).await);
-    answer
+    let mut response = Vec::new();
+    // A reset counts as the end of the response.
+    drop(stream.read_to_end(&mut response).await);
+    response
 }
 
 #[test]
-fn all_surfaces_speak_tls_and_nothing_else() {
+fn all_listeners_require_tls() {
     with_stage(
         |_| {},
         |stage| async move {
             let plain = Client::new(&stage.authority, None, &[b"h2"]);
             let mut client = plain.grpc(stage.grpc).await.expect("connects");
-            assert_eq!(topology(&mut client).await.expect("an answer"), 3);
+            assert_eq!(topology(&mut client).await.expect("a response"), 3);
             let http = Client::new(&stage.authority, None, &[]);
             for (at, path) in [
                 (stage.rest, "/v2/topology"),
                 (stage.admin, "/cluster"),
                 (stage.monitoring, "/actuator/health/liveness"),
             ] {
-                let answer = http.get(at, path).await.expect("an answer");
-                assert_eq!(answer.status, 200, "{path}");
+                let response = http.get(at, path).await.expect("a response");
+                assert_eq!(response.status, 200, "{path}");
                 let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
-                let answer = spoken_plainly(at, request.as_bytes()).await;
-                assert!(!answer.starts_with(b"HTTP"), "{path} without TLS");
+                let response = send_plaintext(at, request.as_bytes()).await;
+                assert!(!response.starts_with(b"HTTP"), "{path} without TLS");
             }
             let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-            let answer = spoken_plainly(stage.grpc, preface).await;
+            let response = send_plaintext(stage.grpc, preface).await;
             // At most an alert.
-            assert!(answer.is_empty() || answer.starts_with(&[21, 3]), "{answer:?}");
-            // Who does not know the authority does not believe.
-            let stranger = Client::new(&Authority::new("other"), None, &[b"h2"]);
-            assert!(stranger.connect(stage.grpc).await.is_err());
+            assert!(response.is_empty() || response.starts_with(&[21, 3]), "{response:?}");
+            // A client that does not trust the authority rejects the server.
+            let distrustful = Client::new(&Authority::new("other"), None, &[b"h2"]);
+            assert!(distrustful.connect(stage.grpc).await.is_err());
         },
     );
 }
 
 #[test]
-fn protocols_are_agreed_on_by_alpn() {
+fn protocols_are_negotiated_by_alpn() {
     with_stage(
         |_| {},
         |stage| async move {
-            let agreed = async |at, offered: &[&[u8]]| {
+            let negotiated = async |at, offered: &[&[u8]]| {
                 let stream = Client::new(&stage.authority, None, offered).connect(at).await?;
-                let agreed = stream.get_ref().1.alpn_protocol().unwrap_or_default();
-                std::io::Result::Ok(String::from_utf8_lossy(agreed).into_owned())
+                let negotiated = stream.get_ref().1.alpn_protocol().unwrap_or_default();
+                std::io::Result::Ok(String::from_utf8_lossy(negotiated).into_owned())
             };
-            assert_eq!(agreed(stage.grpc, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
-            assert_eq!(agreed(stage.grpc, &[]).await.expect("none is fine"), "");
-            assert!(agreed(stage.grpc, &[b"http/1.1"]).await.is_err());
-            assert_eq!(agreed(stage.rest, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
-            assert_eq!(agreed(stage.rest, &[b"http/1.1"]).await.expect("1.1"), "http/1.1");
-            let spoken = async |offered: &[&[u8]]| {
+            assert_eq!(negotiated(stage.grpc, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
+            assert_eq!(negotiated(stage.grpc, &[]).await.expect("none is fine"), "");
+            assert!(negotiated(stage.grpc, &[b"http/1.1"]).await.is_err());
+            assert_eq!(negotiated(stage.rest, &[b"http/1.1", b"h2"]).await.expect("h2"), "h2");
+            assert_eq!(negotiated(stage.rest, &[b"http/1.1"]).await.expect("1.1"), "http/1.1");
+            let version = async |offered: &[&[u8]]| {
                 let http = Client::new(&stage.authority, None, offered);
-                http.get(stage.rest, "/v2/topology").await.expect("an answer").version
+                http.get(stage.rest, "/v2/topology").await.expect("a response").version
             };
-            assert_eq!(spoken(&[b"h2"]).await, Version::HTTP_2);
-            assert_eq!(spoken(&[b"http/1.1"]).await, Version::HTTP_11);
+            assert_eq!(version(&[b"h2"]).await, Version::HTTP_2);
+            assert_eq!(version(&[b"http/1.1"]).await, Version::HTTP_11);
         },
     );
 }
 
-/// The principals of all sessions, as the admin port shows them.
+/// The principals of all sessions, from the admin port.
 async fn principals(stage: &Stage, admin: &Client) -> Vec<String> {
-    let answer = admin.get(stage.admin, "/actors").await.expect("an answer");
-    let actors: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
+    let response = admin.get(stage.admin, "/actors").await.expect("a response");
+    let actors: serde_json::Value = serde_json::from_slice(&response.body).expect("JSON");
     let actors = actors.as_array().cloned().unwrap_or_default();
     let sessions = actors.iter().filter(|actor| actor["kind"] == "session");
     let mut names: Vec<_> = sessions
@@ -318,34 +318,35 @@ async fn principals(stage: &Stage, admin: &Client) -> Vec<String> {
 }
 
 #[test]
-fn clients_show_who_they_are() {
+fn client_certificates_are_verified_and_name_the_session() {
     let clients = Authority::new("clients");
     let certificate = clients.certificate.clone();
-    let ask = move |config: &mut Config| {
+    let configure = move |config: &mut Config| {
         config.grpc.tls.client_certificates = ClientCertificates::Required;
         config.rest.tls.client_certificates = ClientCertificates::Optional;
         fs::write(&config.grpc.tls.client_ca_file, certificate).expect("written");
     };
-    with_stage(ask, |stage| async move {
+    with_stage(configure, |stage| async move {
         let spiffe = rcgen::SanType::URI("spiffe://prod/worker".try_into().expect("ASCII"));
         let worker = clients.issue_with("worker", |params| params.subject_alt_names = vec![spiffe]);
         let named = clients.issue_with("someone", |_| {});
         let foreign = Authority::new("foreign").issue_with("worker", |_| {});
         let expired = clients
             .issue_with("worker", |params| params.not_after = rcgen::date_time_ymd(2020, 1, 1));
-        let as_client = |shows: Option<&Issued>| Client::new(&stage.authority, shows, &[b"h2"]);
-        // TLS 1.3 tells a client only after the handshake that it is refused.
-        let reaches = async |at, shows: Option<&Issued>| match at == stage.grpc {
-            true => match as_client(shows).grpc(at).await {
+        let as_client =
+            |identity: Option<&Issued>| Client::new(&stage.authority, identity, &[b"h2"]);
+        // In TLS 1.3 a client learns of a refusal only after the handshake.
+        let reaches = async |at, identity: Option<&Issued>| match at == stage.grpc {
+            true => match as_client(identity).grpc(at).await {
                 Ok(mut client) => topology(&mut client).await.is_ok(),
                 Err(_) => false,
             },
             false => {
-                let answer = as_client(shows).get(at, "/v2/topology").await;
-                answer.is_ok_and(|answer| answer.status == 200)
+                let response = as_client(identity).get(at, "/v2/topology").await;
+                response.is_ok_and(|response| response.status == 200)
             }
         };
-        for (at, shows, expected) in [
+        for (at, identity, expected) in [
             (stage.grpc, Some(&worker), true),
             (stage.grpc, Some(&named), true),
             (stage.grpc, None, false),
@@ -355,13 +356,18 @@ fn clients_show_who_they_are() {
             (stage.rest, None, true),
             (stage.rest, Some(&foreign), false),
         ] {
-            assert_eq!(reaches(at, shows).await, expected, "{at} {:?}", shows.map(|s| &s.chain));
+            assert_eq!(
+                reaches(at, identity).await,
+                expected,
+                "{at} {:?}",
+                identity.map(|s| &s.chain)
+            );
         }
         let admin = Client::new(&stage.authority, None, &[]);
         let mut grpc = as_client(Some(&worker)).grpc(stage.grpc).await.expect("connects");
-        topology(&mut grpc).await.expect("an answer");
+        topology(&mut grpc).await.expect("a response");
         let rest = as_client(Some(&named));
-        let _open = rest.get(stage.rest, "/v2/topology").await.expect("an answer");
+        let _open = rest.get(stage.rest, "/v2/topology").await.expect("a response");
         let mut seen = Vec::new();
         let mut retry = Retry::default();
         // The sessions of the clients above end when their connections do.

@@ -10,3 +10,4 @@ mod metrics;
 #[path = "../support/process.rs"]
 mod process;
 mod reload;
+mod security;

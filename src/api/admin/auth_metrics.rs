@@ -1,11 +1,11 @@
-//! How callers fared who had to prove who they are.
+//! Metrics of authentication.
 
 use std::fmt;
 
 use beegate_auth::Authenticator;
 use beegate_metrics::{Exposition, Kind, Source};
 
-/// The decisions of an authenticator; without one there are none.
+/// Exposes the decisions of the authenticator, if there is one.
 pub struct AuthMetrics(Option<Authenticator>);
 
 impl fmt::Debug for AuthMetrics {
@@ -15,7 +15,7 @@ impl fmt::Debug for AuthMetrics {
 }
 
 impl AuthMetrics {
-    /// Tells what this authenticator decided.
+    /// The metrics of this authenticator.
     #[must_use]
     pub fn new(authenticator: Option<Authenticator>) -> Self {
         Self(authenticator)
@@ -25,7 +25,7 @@ impl AuthMetrics {
 impl Source for AuthMetrics {
     fn expose(&self, out: &mut Exposition) {
         const DECISIONS: &str = "beegate_auth_decisions_total";
-        let help = "Calls whose caller proved who they are, and those refused, by reason.";
+        let help = "Authenticated calls, and refused calls by reason.";
         out.family(DECISIONS, Kind::Counter, help);
         let Some(authenticator) = &self.0 else { return };
         let (accepted, refused) = authenticator.decisions();

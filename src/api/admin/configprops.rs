@@ -168,7 +168,11 @@ const GATEWAY: &[Row] = &[
         given(&c.grpc.tls.private_key_file)
     }),
     ("security.authentication.mode", Some("authentication.mode"), |c| {
-        capitals(&json!(c.authentication.mode))
+        match c.authentication.mode {
+            // The JVM gateway's name for the default.
+            beegate_config::AuthenticationMode::Auto => json!("NONE"),
+            mode => capitals(&json!(mode)),
+        }
     }),
     ("security.authentication.identity.audience", Some("authentication.audience"), |c| {
         given(&c.authentication.audience.join(","))

@@ -1,16 +1,19 @@
-//! Who a call is made for: the tenants it may name, and what its commands carry as authorization
+//! The caller of a request: the tenants it may use and the authorization that its commands carry
 //! (gateway-behaviour §6, rest-v2 §4, command-api §2.4, §2.6).
 
 use std::sync::Arc;
 
-use beegate_auth::Identity;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+
+use beegate_auth::{Identity, Lease, Refusal};
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
 use beegate_model::{ANY_TENANT, Authorization, DEFAULT_TENANT, Frontend, Millis, Subject};
 use beegate_request_log as request_log;
 use beegate_wire::record::AuthInfo;
 
-/// Longest tenant identifier, in characters.
+/// Maximum length of a tenant identifier, in characters.
 const TENANT_LENGTH_MAX: usize = 31;
 
 /// The identity behind a call.
@@ -19,40 +22,53 @@ pub struct Caller {
     frontend: Frontend,
     multi_tenancy: bool,
     name: Option<Arc<str>>,
-    /// Nobody was asked for them where there is no authentication.
+    /// `None` without authentication.
     tenants: Option<Arc<[String]>>,
-    /// Whether it may use all there are.
+    /// Whether it may use every tenant.
     any_tenant: bool,
     authorization: Authorization,
     expires: Option<Millis>,
+    /// Set if the cluster verified the caller.
+    cluster: Option<ClusterTenancy>,
+    lease: Option<Lease>,
 }
 
-/// Why a call may not name a tenant.
+/// How the tenants of a caller that the cluster verified are checked.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterTenancy {
+    /// Whether a request must name a tenant (`multi_tenancy.enabled`). Otherwise it may.
+    pub required: bool,
+    /// Whether brokers check tenants, as they do from 8.8 on. Older ones trust the gateway, which
+    /// then enforces the tenants that the cluster reported.
+    pub brokers_check: bool,
+}
+
+/// The reason why a request may not use a tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fault {
+enum TenantError {
     Disabled,
     Missing,
     TooLong,
     Illegal,
-    NobodyAsked,
+    Unauthenticated,
     NotGranted,
 }
 
-impl Fault {
-    fn text(self) -> &'static str {
+impl TenantError {
+    fn message(self) -> &'static str {
         match self {
             Self::Disabled => "multi-tenancy is disabled",
             Self::Missing => "no tenant identifier was provided",
             Self::TooLong => "tenant identifier is longer than 31 characters",
             Self::Illegal => "tenant identifier contains illegal characters",
-            Self::NobodyAsked => "tenant could not be retrieved from the request context",
+            Self::Unauthenticated => "tenant could not be retrieved from the request context",
             Self::NotGranted => "tenant is not authorized to perform this request",
         }
     }
 }
 
 impl Caller {
-    /// Whoever calls where nobody is authenticated.
+    /// The caller of every request if authentication is off.
     #[must_use]
     pub fn unknown(frontend: Frontend, tenancy: &MultiTenancy) -> Self {
         match tenancy.open {
@@ -61,48 +77,90 @@ impl Caller {
         }
     }
 
-    /// A caller nobody authenticated.
+    /// An unauthenticated caller.
     #[must_use]
     pub fn anonymous(frontend: Frontend, multi_tenancy: bool) -> Self {
         let subject = Subject::anonymous().into();
-        let nobody = Identity { name: None, subject, tenants: None, expires: None };
-        Self::new(frontend, multi_tenancy, nobody)
+        let identity = Identity { name: None, subject, tenants: None, expires: None };
+        Self::new(frontend, multi_tenancy, identity)
     }
 
-    /// A caller who proved to be this one. Without multi-tenancy its tenants are ignored.
+    /// An authenticated caller. Without multi-tenancy its tenants are ignored.
     #[must_use]
     pub fn new(frontend: Frontend, multi_tenancy: bool, identity: Identity) -> Self {
         let Identity { name, subject, tenants, expires } = identity;
         let authorization = match (multi_tenancy, &tenants) {
             (true, Some(tenants)) => AuthInfo::of(&subject, tenants),
             (true, None) if frontend == Frontend::Grpc => AuthInfo::of::<&str>(&subject, &[]),
-            // Made once for all.
+            // Encoded once and shared.
             _ if subject.anonymous => AuthInfo::anonymous(),
             _ => AuthInfo::of(&subject, &[DEFAULT_TENANT]),
         };
-        Self { frontend, multi_tenancy, name, tenants, any_tenant: false, authorization, expires }
+        Self {
+            frontend,
+            multi_tenancy,
+            name,
+            tenants,
+            any_tenant: false,
+            authorization,
+            expires,
+            cluster: None,
+            lease: None,
+        }
     }
 
-    /// A caller nobody authenticated, in front of the embedded broker: all tenants are its own.
+    /// A caller that the cluster verified.
+    #[must_use]
+    pub fn of_cluster(frontend: Frontend, tenancy: ClusterTenancy, identity: Identity) -> Self {
+        Self { cluster: Some(tenancy), ..Self::new(frontend, true, identity) }
+    }
+
+    /// Makes the caller's access revocable.
+    #[must_use]
+    pub fn with_lease(self, lease: Lease) -> Self {
+        Self { lease: Some(lease), ..self }
+    }
+
+    /// The caller for data that beegate stores itself, where no broker checks the tenant.
+    #[must_use]
+    pub fn for_local_data(&self) -> Self {
+        let multi_tenancy = self.cluster.map_or(self.multi_tenancy, |tenancy| tenancy.required);
+        let tenants = self.tenants.clone().filter(|_| multi_tenancy);
+        Self { multi_tenancy, tenants, cluster: None, ..self.clone() }
+    }
+
+    /// The access that the cluster granted, if it is the authority.
+    #[must_use]
+    pub fn lease(&self) -> Option<&Lease> {
+        self.lease.as_ref()
+    }
+
+    /// Resolves when the cluster withdraws the caller's access; `None` if that cannot happen.
+    #[must_use]
+    pub fn revoked(&self) -> Option<BoxFuture<'static, Refusal>> {
+        self.lease.clone().map(|lease| lease.revoked().boxed())
+    }
+
+    /// An unauthenticated caller in front of the embedded broker, who may use every tenant.
     #[must_use]
     fn developer(frontend: Frontend) -> Self {
         let authorization = AuthInfo::of(&Subject::anonymous(), &[ANY_TENANT]);
         Self { any_tenant: true, authorization, ..Self::anonymous(frontend, true) }
     }
 
-    /// Its name, where it is known.
+    /// The caller's name, if known.
     #[must_use]
     pub fn name(&self) -> Option<&Arc<str>> {
         self.name.as_ref()
     }
 
-    /// When what it showed ends to be good, on the wall clock.
+    /// When the credentials expire, in wall-clock time.
     #[must_use]
     pub fn expires(&self) -> Option<Millis> {
         self.expires
     }
 
-    /// What its commands carry.
+    /// The authorization of its commands.
     #[must_use]
     pub fn authorization(&self) -> Authorization {
         self.authorization.clone()
@@ -115,14 +173,15 @@ impl Caller {
         granted.iter().map(String::as_str).chain(default)
     }
 
-    /// The same for who looks for itself what belongs to them; `None` where there are no others.
+    /// The tenants that a search must be restricted to, separated by commas; `None` for no
+    /// restriction.
     #[must_use]
     pub fn restriction(&self) -> Option<String> {
         (self.multi_tenancy && !self.any_tenant)
             .then(|| self.tenants().collect::<Vec<_>>().join(","))
     }
 
-    /// The tenant that a request is made for; `request` is its name in messages.
+    /// Checks the tenant of a request. `request` names the request in messages.
     ///
     /// # Errors
     /// [`GatewayError::InvalidArgument`] or [`GatewayError::TenantNotAuthorized`].
@@ -131,26 +190,34 @@ impl Caller {
         request: &str,
         given: impl Into<Option<String>>,
     ) -> Result<String, GatewayError> {
-        let given = given.into();
+        let given = match given.into() {
+            tenant if self.tenant_is_optional() && tenant.as_deref().is_none_or(is_blank) => {
+                Some(DEFAULT_TENANT.to_owned())
+            }
+            tenant => tenant,
+        };
         self.check(given.as_deref())
-            .map_err(|fault| self.refusal(request, given.as_deref(), fault))?;
+            .map_err(|error| self.refusal(request, given.as_deref(), error))?;
         Ok(match given {
             Some(tenant) if self.multi_tenancy => tenant,
             _ => DEFAULT_TENANT.to_owned(),
         })
     }
 
-    /// The tenants that a request takes jobs from; they are sent as given. Over REST the JVM gateway
-    /// looks at none; here only without multi-tenancy.
+    /// Checks the tenants of a job activation, which are then sent unchanged. The JVM gateway never
+    /// checks them over REST; beegate skips the check only without multi-tenancy.
     ///
     /// # Errors
-    /// As [`Caller::tenant`], for the first tenant that offends.
+    /// As [`Caller::tenant`], for the first invalid tenant.
     pub fn job_tenants(
         &self,
         request: &str,
         given: Vec<String>,
     ) -> Result<Vec<String>, GatewayError> {
         match (self.frontend, self.multi_tenancy) {
+            _ if self.tenant_is_optional() && given.iter().all(|tenant| is_blank(tenant)) => {
+                return Ok(vec![self.tenant(request, None)?]);
+            }
             (Frontend::Rest, false) => return Ok(given),
             (Frontend::Grpc, false) if given.is_empty() => {
                 return Ok(vec![DEFAULT_TENANT.to_owned()]);
@@ -161,7 +228,7 @@ impl Caller {
                      no tenant identifiers were provided."
                 )));
             }
-            // Brokers take an empty list for the default tenant, so it needs the right to that one.
+            // Brokers treat an empty list as the default tenant, so the caller needs that one.
             (Frontend::Rest, true) if given.is_empty() => {
                 self.tenant(request, DEFAULT_TENANT.to_owned())?;
             }
@@ -169,13 +236,13 @@ impl Caller {
         }
         for tenant in &given {
             let tenant = Some(tenant.as_str());
-            self.check(tenant).map_err(|fault| self.refusal(request, tenant, fault))?;
+            self.check(tenant).map_err(|error| self.refusal(request, tenant, error))?;
         }
         Ok(given)
     }
 
-    /// What its polls for jobs carry. The JVM gateway tells brokers nothing of callers over REST,
-    /// who so get jobs of the default tenant only; here that is so for callers nobody knows.
+    /// The authorization of its job activations. The JVM gateway sends none for REST callers, who
+    /// therefore get jobs of the default tenant only. beegate does so for unauthenticated callers.
     #[must_use]
     pub fn job_authorization(&self) -> Authorization {
         let known = self.multi_tenancy && (self.tenants.is_some() || self.any_tenant);
@@ -185,75 +252,82 @@ impl Caller {
         }
     }
 
-    /// The same of polls whose tenants nobody checked.
+    /// The authorization of job activations whose tenants were not checked.
     #[must_use]
     pub fn default_tenant_authorization(&self) -> Authorization {
         self.authorization().with_legacy(AuthInfo::unknown())
     }
 
-    /// The checks, in the order their answers are recorded.
-    fn check(&self, tenant: Option<&str>) -> Result<(), Fault> {
+    fn tenant_is_optional(&self) -> bool {
+        self.cluster.is_some_and(|tenancy| !tenancy.required)
+    }
+
+    /// Checks a tenant, in the same order as the JVM gateway.
+    fn check(&self, tenant: Option<&str>) -> Result<(), TenantError> {
         let tenant = tenant.filter(|tenant| !is_blank(tenant));
         if !self.multi_tenancy {
             return match tenant {
                 None | Some(DEFAULT_TENANT) => Ok(()),
-                Some(_) => Err(Fault::Disabled),
+                Some(_) => Err(TenantError::Disabled),
             };
         }
-        let tenant = tenant.ok_or(Fault::Missing)?;
+        let tenant = tenant.ok_or(TenantError::Missing)?;
         if tenant.chars().count() > TENANT_LENGTH_MAX {
-            return Err(Fault::TooLong);
+            return Err(TenantError::TooLong);
         }
         let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-');
         if tenant != DEFAULT_TENANT && !tenant.chars().all(legal) {
-            return Err(Fault::Illegal);
+            return Err(TenantError::Illegal);
         }
         if self.any_tenant {
             request_log::tenant(tenant);
             return Ok(());
         }
-        // Over REST whom nobody asked has the default tenant, over gRPC none.
+        // An unauthenticated caller has the default tenant over REST, and none over gRPC.
         if self.tenants.is_none() && self.frontend == Frontend::Grpc {
-            return Err(Fault::NobodyAsked);
+            return Err(TenantError::Unauthenticated);
         }
         if !self.tenants().any(|one| one == tenant) {
-            return Err(Fault::NotGranted);
+            // Not recorded, so that a caller cannot use up the quota of a tenant it lacks.
+            let brokers_check = self.cluster.is_some_and(|tenancy| tenancy.brokers_check);
+            return if brokers_check { Ok(()) } else { Err(TenantError::NotGranted) };
         }
         request_log::tenant(tenant);
         Ok(())
     }
 
-    /// The answer in the words of the frontend: clients parse them.
-    fn refusal(&self, request: &str, tenant: Option<&str>, fault: Fault) -> GatewayError {
-        let (handled, stops) = match self.frontend {
-            Frontend::Grpc => ("gRPC request", fault == Fault::Missing),
-            Frontend::Rest => {
-                ("request", matches!(fault, Fault::Missing | Fault::TooLong | Fault::Illegal))
-            }
+    /// Words the error as the JVM gateway's frontend does, because clients parse it.
+    fn refusal(&self, request: &str, tenant: Option<&str>, error: TenantError) -> GatewayError {
+        let (handled, has_period) = match self.frontend {
+            Frontend::Grpc => ("gRPC request", error == TenantError::Missing),
+            Frontend::Rest => (
+                "request",
+                matches!(error, TenantError::Missing | TenantError::TooLong | TenantError::Illegal),
+            ),
         };
-        let (tenant, why) = (tenant.unwrap_or("null"), fault.text());
-        let stop = if stops { "." } else { "" };
-        let text = format!(
-            "Expected to handle {handled} {request} with tenant identifier '{tenant}', but {why}{stop}"
+        let (tenant, reason) = (tenant.unwrap_or("null"), error.message());
+        let period = if has_period { "." } else { "" };
+        let message = format!(
+            "Expected to handle {handled} {request} with tenant identifier '{tenant}', but {reason}{period}"
         );
-        match fault {
-            Fault::NotGranted => GatewayError::TenantNotAuthorized(text),
-            _ => GatewayError::InvalidArgument(text),
+        match error {
+            TenantError::NotGranted => GatewayError::TenantNotAuthorized(message),
+            _ => GatewayError::InvalidArgument(message),
         }
     }
 }
 
-/// Blank as Java's `String.isBlank`: nothing but white space.
+/// Whether a string is empty or all white space, like Java's `String.isBlank`.
 #[must_use]
-pub fn is_blank(text: &str) -> bool {
-    text.chars().all(char::is_whitespace)
+pub fn is_blank(value: &str) -> bool {
+    value.chars().all(char::is_whitespace)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn text<T: std::fmt::Debug>(result: Result<T, GatewayError>) -> String {
+    fn message<T: std::fmt::Debug>(result: Result<T, GatewayError>) -> String {
         result.expect_err("must be refused").to_string()
     }
 
@@ -265,11 +339,11 @@ mod tests {
     }
 
     #[test]
-    fn without_multi_tenancy_only_the_default_tenant_is_taken() {
+    fn without_multi_tenancy_only_the_default_tenant_is_accepted() {
         let caller = Caller::anonymous(Frontend::Grpc, false);
         assert_eq!(caller.tenant("DeployResource", " ".to_owned()).unwrap(), DEFAULT_TENANT);
         assert_eq!(
-            text(caller.tenant("DeployResource", "foo".to_owned())),
+            message(caller.tenant("DeployResource", "foo".to_owned())),
             "Expected to handle gRPC request DeployResource with tenant identifier 'foo', but \
              multi-tenancy is disabled"
         );
@@ -283,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn the_checks_keep_their_order_and_each_frontend_its_words() {
+    fn checks_run_in_order_with_the_messages_of_each_frontend() {
         let table = [
             (" ", "no tenant identifier was provided.", "no tenant identifier was provided."),
             (&"!".repeat(32), "longer than 31 characters", "longer than 31 characters."),
@@ -293,8 +367,8 @@ mod tests {
         for (tenant, grpc, rest) in table {
             for (frontend, end) in [(Frontend::Grpc, grpc), (Frontend::Rest, rest)] {
                 let caller = Caller::anonymous(frontend, true);
-                let text = text(caller.tenant("Publish Message", tenant.to_owned()));
-                assert!(text.ends_with(end), "{text}");
+                let message = message(caller.tenant("Publish Message", tenant.to_owned()));
+                assert!(message.ends_with(end), "{message}");
             }
         }
         for frontend in [Frontend::Grpc, Frontend::Rest] {
@@ -304,7 +378,7 @@ mod tests {
             assert!(matches!(error, GatewayError::TenantNotAuthorized(_)));
         }
         let anonymous = Caller::anonymous(Frontend::Grpc, true);
-        assert!(text(anonymous.job_tenants("ActivateJobs", vec![])).contains("'[]'"));
+        assert!(message(anonymous.job_tenants("ActivateJobs", vec![])).contains("'[]'"));
     }
 
     #[test]
@@ -316,12 +390,40 @@ mod tests {
     }
 
     #[test]
+    fn only_brokers_that_check_tenants_are_left_to_decide() {
+        let caller = |frontend, required, brokers_check| {
+            let (subject, tenants) = (Subject::user("demo").into(), Some(["a".to_owned()].into()));
+            let identity = Identity { name: None, subject, tenants, expires: None };
+            Caller::of_cluster(frontend, ClusterTenancy { required, brokers_check }, identity)
+        };
+        for frontend in [Frontend::Grpc, Frontend::Rest] {
+            let newer = caller(frontend, false, true);
+            assert_eq!(newer.tenant("Publish", "b".to_owned()).unwrap(), "b");
+            assert_eq!(newer.tenant("Publish", String::new()).unwrap(), DEFAULT_TENANT);
+            assert_eq!(newer.job_tenants("Activate", vec![]).unwrap(), [DEFAULT_TENANT]);
+            assert!(message(newer.tenant("Publish", "ä".to_owned())).contains("illegal"));
+            assert!(newer.for_local_data().tenant("Get", "a".to_owned()).is_err());
+
+            let required = caller(frontend, true, true);
+            assert!(message(required.tenant("Publish", None)).contains("no tenant identifier"));
+            assert!(required.for_local_data().tenant("Get", "a".to_owned()).is_ok());
+            assert!(required.for_local_data().tenant("Get", "b".to_owned()).is_err());
+
+            let older = caller(frontend, false, false);
+            assert_eq!(older.job_tenants("Stream", vec!["a".to_owned()]).unwrap(), ["a"]);
+            assert!(older.job_tenants("Stream", vec!["b".to_owned()]).is_err());
+        }
+    }
+
+    #[test]
     fn developers_use_all_tenants() {
         for frontend in [Frontend::Grpc, Frontend::Rest] {
             let caller = Caller::developer(frontend);
             assert_eq!(caller.tenant("PublishMessage", "a".to_owned()).unwrap(), "a");
-            assert!(text(caller.tenant("PublishMessage", "ä".to_owned())).contains("illegal"));
-            assert!(text(caller.tenant("PublishMessage", None)).contains("no tenant identifier"));
+            assert!(message(caller.tenant("PublishMessage", "ä".to_owned())).contains("illegal"));
+            assert!(
+                message(caller.tenant("PublishMessage", None)).contains("no tenant identifier")
+            );
             assert_eq!(caller.restriction(), None);
             let all = AuthInfo::of(&Subject::anonymous(), &["*"]);
             assert_eq!((caller.authorization(), caller.job_authorization()), (all.clone(), all));

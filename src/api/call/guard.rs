@@ -1,66 +1,105 @@
-//! Who makes a call: nothing else is done with it before that is known (gateway-behaviour §6,
-//! rest-v2 §4).
+//! Authenticates a call before anything else is done with it (gateway-behaviour §6, rest-v2 §4).
 
 use std::sync::Arc;
 
-use super::Caller;
+use super::caller::{Caller, ClusterTenancy};
 use crate::physical_tenant;
 use beegate_actors::gateway::Gateway;
-use beegate_auth::{Authenticator, Refusal};
-use beegate_model::Frontend;
+use beegate_auth::{Access, Authenticator, Identity, Refusal};
+use beegate_config::{Config, MultiTenancy};
+use beegate_model::{Frontend, Release};
 use beegate_request_log::{Client, note};
 
-/// Turns what a call shows into its caller.
+/// Turns the credentials of a call into its [`Caller`].
 #[derive(Clone, Debug)]
 pub struct Guard {
     authenticator: Authenticator,
     frontend: Frontend,
-    multi_tenancy: bool,
+    tenancy: MultiTenancy,
+    gateway: Gateway,
 }
 
 impl Guard {
-    /// A guard for a gateway with or without tenants.
+    /// The guard of one frontend.
     #[must_use]
-    pub fn new(authenticator: Authenticator, frontend: Frontend, multi_tenancy: bool) -> Self {
-        Self { authenticator, frontend, multi_tenancy }
+    pub fn new(
+        authenticator: Authenticator,
+        frontend: Frontend,
+        config: &Config,
+        gateway: &Gateway,
+    ) -> Self {
+        let (tenancy, gateway) = (config.multi_tenancy.clone(), gateway.clone());
+        Self { authenticator, frontend, tenancy, gateway }
     }
 
-    /// The caller of a call of this client, which has this `authorization` header; `there` leads to the
-    /// physical tenant that the call is for, if that is not the default one.
+    /// Authenticates a call by its `authorization` header and its connection. `physical_tenant` is
+    /// `None` for the default one.
     ///
     /// # Errors
-    /// A [`Refusal`], which the frontend puts into words.
+    /// A [`Refusal`], which the frontend converts to a response.
     pub async fn caller(
         &self,
         authorization: Option<&[u8]>,
         client: &Client,
-        there: Option<&Gateway>,
+        physical_tenant: Option<&Gateway>,
     ) -> Result<Arc<Caller>, Refusal> {
-        let certificate = client.certificate.as_ref();
-        let from = client.peer.map(|peer| peer.ip());
-        let identity = self.authenticator.authenticate(authorization, certificate, from).await;
-        let mut identity = identity.inspect_err(|refusal| {
+        let (certificate, peer) = (client.certificate.as_ref(), client.peer.map(|peer| peer.ip()));
+        let group = physical_tenant.map(Gateway::group);
+        let access = self.authenticator.authenticate(authorization, certificate, peer, group).await;
+        let access = access.inspect_err(|refusal| {
             let frontend = match self.frontend {
                 Frontend::Grpc => "grpc",
                 Frontend::Rest => "rest",
             };
             log::debug!("event={frontend}_unauthenticated cause=\"{refusal}\"");
         })?;
-        note(|note| {
-            note.principal.clone_from(&identity.name);
-            note.subject =
-                identity.subject.token.get("sub").and_then(|sub| sub.as_str()).map(Arc::from);
-        });
-        client.set_principal(identity.name.clone());
-        if let (Some(there), Some(tenants)) = (there, &identity.tenants) {
-            identity.tenants = Some(physical_tenant::granted(there.group(), tenants));
-        }
-        Ok(Arc::new(Caller::new(self.frontend, self.multi_tenancy, identity)))
+        Ok(Arc::new(match access {
+            Access::Anonymous(lease) => {
+                Caller::unknown(self.frontend, &self.tenancy).with_lease(lease)
+            }
+            Access::Local(mut identity) => {
+                record(&identity, client);
+                if let (Some(group), Some(tenants)) = (group, &identity.tenants) {
+                    identity.tenants = Some(physical_tenant::granted(group, tenants));
+                }
+                Caller::new(self.frontend, self.tenancy.enabled, identity)
+            }
+            Access::Cluster(identity, lease) => {
+                record(&identity, client);
+                let view = physical_tenant.unwrap_or(&self.gateway).view();
+                let oldest = view.oldest_leader().map(|(_, broker)| broker.release());
+                let brokers_check = oldest.is_some_and(|release| release >= Release::V8_8);
+                let tenancy = ClusterTenancy { required: self.tenancy.enabled, brokers_check };
+                Caller::of_cluster(self.frontend, tenancy, identity).with_lease(lease)
+            }
+        }))
     }
 
-    /// What a response with status 401 asks for.
+    /// Whether the cluster, not beegate, is the authority on credentials.
+    #[must_use]
+    pub fn defers_to_cluster(&self) -> bool {
+        self.authenticator.defers_to_cluster()
+    }
+
+    /// Whether calls currently need credentials.
+    #[must_use]
+    pub fn is_enforcing(&self) -> bool {
+        self.authenticator.is_enforcing()
+    }
+
+    /// The `www-authenticate` header of a 401.
     #[must_use]
     pub fn challenge(&self) -> Option<&'static str> {
         self.authenticator.challenge()
     }
+}
+
+/// Names the caller in the request log and on its connection.
+fn record(identity: &Identity, client: &Client) {
+    note(|note| {
+        note.principal.clone_from(&identity.name);
+        let sub = identity.subject.token.get("sub");
+        note.subject = sub.and_then(|sub| sub.as_str()).map(Arc::from);
+    });
+    client.set_principal(identity.name.clone());
 }

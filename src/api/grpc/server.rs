@@ -199,8 +199,7 @@ fn common(
             xds: Xds::start(config, &gateway, shutdown.clone()),
             shutdown: shutdown.clone(),
         },
-        guard: authenticator
-            .map(|one| Guard::new(one, Frontend::Grpc, config.multi_tenancy.enabled)),
+        guard: authenticator.map(|one| Guard::new(one, Frontend::Grpc, config, &gateway)),
         anonymous: Arc::new(Caller::unknown(Frontend::Grpc, &config.multi_tenancy)),
         proxies: Proxies::new(config, config.grpc.proxy_protocol),
         gateway,

@@ -122,6 +122,8 @@ impl Frontend {
         };
         let metrics = Arc::new(HttpMetrics::new(&rows(ENDPOINTS), &rows(reads::ENDPOINTS)));
         gateway.metrics().add(metrics.clone());
+        let guard = authenticator.map(|one| Guard::new(one, Rest, config, &gateway));
+        let needs_credentials = guard.is_some() && config.authentication.mode.is_enforced();
         Ok(Self {
             fleet: Fleet::new(config, &gateway),
             gateway,
@@ -131,9 +133,9 @@ impl Frontend {
             base: config.rest.base_path.clone(),
             reads: Reads::new(config)?,
             description: openapi::document(&config.rest.base_path),
-            pages: Pages::new(authenticator.is_some(), &config.rest.allowed_origins),
+            pages: Pages::new(needs_credentials, &config.rest.allowed_origins),
             anonymous: Arc::new(Caller::unknown(Rest, &config.multi_tenancy)),
-            guard: authenticator.map(|one| Guard::new(one, Rest, config.multi_tenancy.enabled)),
+            guard,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             calls_max: config.limits.calls_per_connection,
             body_max: config.rest.max_body_size,

@@ -1,4 +1,5 @@
-//! How requests are answered where callers have to prove who they are (rest-v2 §4).
+//! Responses to requests that fail authentication, and the headers that authentication adds to all
+//! responses (rest-v2 §4).
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -8,33 +9,38 @@ use super::problem::Problem;
 use crate::call::Guard;
 use beegate_auth::Refusal;
 
-/// What responses carry where callers have to prove who they are.
-const HEADERS: [(HeaderName, &str); 3] = [
+/// Added to every response if authentication is on.
+const SECURITY_HEADERS: [(HeaderName, &str); 3] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::X_XSS_PROTECTION, "0"),
     (header::X_FRAME_OPTIONS, "DENY"),
 ];
 
-/// The same, for responses that do not say themselves how long they may be kept.
-const NOT_KEPT: [(HeaderName, &str); 3] = [
+/// Added as well, unless the response has its own caching headers.
+const NO_CACHE_HEADERS: [(HeaderName, &str); 3] = [
     (header::CACHE_CONTROL, "no-cache, no-store, max-age=0, must-revalidate"),
     (header::PRAGMA, "no-cache"),
     (header::EXPIRES, "0"),
 ];
 
-/// The media type of refusals, which alone names a charset.
+/// Unlike other problems, those of authentication name a charset.
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json;charset=UTF-8");
 
-/// Seconds after which passwords are likely to be checked again.
+/// In seconds.
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
-/// What somebody is told who may not call: status 401, or 503 when it cannot be found out now.
-pub(super) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResponse {
+/// A 401, or a 503 if the credentials could not be checked.
+pub(super) fn problem(refusal: Refusal) -> Problem {
     let (status, title) = match refusal.is_overload() {
         true => (StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable"),
         false => (StatusCode::UNAUTHORIZED, "Unauthorized"),
     };
-    let mut response = Problem::new(status, title, refusal.rest_detail()).response(path);
+    Problem::new(status, title, refusal.rest_detail())
+}
+
+/// The response to a refused request.
+pub(super) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResponse {
+    let mut response = problem(*refusal).response(path);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, PROBLEM);
     if refusal.is_overload() {
@@ -45,12 +51,12 @@ pub(super) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResp
     response
 }
 
-/// Adds the headers that every response of a guarded frontend carries.
+/// Adds the security headers.
 pub(super) fn secure(response: &mut HttpResponse) {
     let headers = response.headers_mut();
-    let keeps = NOT_KEPT.iter().any(|(name, _)| headers.contains_key(name));
-    let rest = if keeps { &[][..] } else { &NOT_KEPT[..] };
-    for (name, value) in HEADERS.iter().chain(rest) {
+    let has_caching = NO_CACHE_HEADERS.iter().any(|(name, _)| headers.contains_key(name));
+    let caching = if has_caching { &[][..] } else { &NO_CACHE_HEADERS[..] };
+    for (name, value) in SECURITY_HEADERS.iter().chain(caching) {
         headers.insert(name.clone(), HeaderValue::from_static(value));
     }
 }

@@ -1,7 +1,7 @@
 //! Signature algorithms of tokens (RFC 7518).
 
-/// The signature algorithms that are accepted, all of them with a public key. `none` and the HMAC
-/// family do not exist here, so that no key can be mistaken for a shared secret.
+/// The accepted signature algorithms, all of them asymmetric. `none` and the HMAC family are left
+/// out, so that a public key can never be used as a shared secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Algorithm {
     /// RSASSA-PKCS1-v1_5 with SHA-256.
@@ -19,7 +19,7 @@ pub enum Algorithm {
 }
 
 impl Algorithm {
-    /// The algorithm of this registered name.
+    /// Looks an algorithm up by its registered name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Some(match name {

@@ -1,4 +1,4 @@
-//! User and password as they stand in a header (RFC 7617).
+//! Parses the `authorization` header: Basic (RFC 7617) and Bearer (RFC 6750).
 
 use base64::Engine as _;
 use base64::alphabet::STANDARD;
@@ -6,43 +6,58 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 
 use super::refusal::Refusal;
 
-/// Longest value of the header, in bytes.
+/// Maximum length of a Basic header, in bytes.
 const VALUE_MAX: usize = 2048;
 
-/// Padding may be missing.
+/// Padding is optional.
 const LENIENT: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// What a caller says. It has no `Debug`: the password must not be shown by accident.
+/// A user name and password. It has no `Debug`, so that it cannot be logged by accident.
 #[derive(PartialEq, Eq)]
 pub struct Credentials {
-    /// Its name.
+    /// The user name.
     pub user: String,
-    /// Its password.
+    /// The password.
     pub password: Vec<u8>,
 }
 
+const BASIC: &[u8] = b"basic ";
+
+/// The token of a header with the scheme Bearer.
+#[must_use]
+pub fn bearer_token(value: &[u8]) -> Option<&[u8]> {
+    strip_scheme(value, b"bearer ")
+}
+
+fn strip_scheme<'v>(value: &'v [u8], scheme: &[u8]) -> Option<&'v [u8]> {
+    let (prefix, rest) = value.split_at_checked(scheme.len())?;
+    prefix.eq_ignore_ascii_case(scheme).then(|| rest.trim_ascii())
+}
+
 impl Credentials {
-    /// Reads the value of the header `authorization`.
+    /// Whether a header has the scheme Basic.
+    #[must_use]
+    pub fn is_basic(value: &[u8]) -> bool {
+        strip_scheme(value, BASIC).is_some()
+    }
+
+    /// Parses an `authorization` header.
     ///
     /// # Errors
     /// [`Refusal::NoCredentials`] for another scheme, [`Refusal::Malformed`].
     pub fn parse(value: &[u8]) -> Result<Self, Refusal> {
         if value.len() > VALUE_MAX {
-            return Err(Refusal::Malformed("longer than any user and password"));
+            return Err(Refusal::Malformed("too long"));
         }
-        let scheme = value.get(..6).ok_or(Refusal::NoCredentials)?;
-        if !scheme.eq_ignore_ascii_case(b"basic ") {
-            return Err(Refusal::NoCredentials);
-        }
-        let text = value.get(6..).unwrap_or_default().trim_ascii();
-        let pair = LENIENT.decode(text).map_err(|_| Refusal::Malformed("no base64"))?;
+        let encoded = strip_scheme(value, BASIC).ok_or(Refusal::NoCredentials)?;
+        let pair = LENIENT.decode(encoded).map_err(|_| Refusal::Malformed("not base64"))?;
         let colon = pair.iter().position(|byte| *byte == b':');
         let (user, password) =
             pair.split_at(colon.ok_or(Refusal::Malformed("no colon after the user"))?);
-        let user = String::from_utf8(user.to_vec()).map_err(|_| Refusal::Malformed("no text"))?;
+        let user = String::from_utf8(user.to_vec()).map_err(|_| Refusal::Malformed("not UTF-8"))?;
         Ok(Self { user, password: password.get(1..).unwrap_or_default().to_vec() })
     }
 }
@@ -58,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn user_and_password_are_read() {
+    fn user_and_password_are_parsed() {
         // The example of RFC 7617.
         let aladdin = ("Aladdin".to_owned(), b"open sesame".to_vec());
         for value in [
@@ -76,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn all_else_is_refused() {
+    fn other_schemes_and_malformed_values_are_refused() {
         for other in ["", "Basic", "Bearer abc", "QWxhZGRpbjpvcGVuIHNlc2FtZQ=="] {
             assert_eq!(parsed(other.as_bytes()), Err(Refusal::NoCredentials), "{other}");
         }
@@ -91,13 +106,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_written_is_read(user in "[^:]{0,40}", password in ".{0,40}") {
+        fn credentials_round_trip(user in "[^:]{0,40}", password in ".{0,40}") {
             let value = format!("Basic {}", LENIENT.encode(format!("{user}:{password}")));
             prop_assert_eq!(parsed(value.as_bytes()), Ok((user, password.into_bytes())));
         }
 
         #[test]
-        fn nothing_makes_it_panic(value in proptest::collection::vec(any::<u8>(), 0..64)) {
+        fn parsing_never_panics(value in proptest::collection::vec(any::<u8>(), 0..64)) {
             drop(parsed(&value));
             drop(parsed(&[b"Basic ", &value[..]].concat()));
         }

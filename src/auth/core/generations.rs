@@ -1,5 +1,5 @@
-//! A bounded map that forgets what was not used for longest, roughly: entries live in a young and an
-//! old half; when the young one is full it becomes the old one, whose entries are forgotten.
+//! A bounded map with approximate LRU eviction. Entries live in a young and an old half. When the
+//! young half is full, it replaces the old one.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -19,7 +19,7 @@ impl<K: Eq + Hash, V: Clone> Generations<K, V> {
         Self { half: (capacity / 2).max(1), young: HashMap::new(), old: HashMap::new() }
     }
 
-    /// The value of a key, which thereby counts as used.
+    /// Returns the value of a key and marks it as used.
     pub fn get(&mut self, key: &K) -> Option<V> {
         if let Some(value) = self.young.get(key) {
             return Some(value.clone());
@@ -38,13 +38,13 @@ impl<K: Eq + Hash, V: Clone> Generations<K, V> {
         self.young.insert(key, value);
     }
 
-    /// Forgets a key.
+    /// Removes a key.
     pub fn remove(&mut self, key: &K) {
         self.young.remove(key);
         self.old.remove(key);
     }
 
-    /// Forgets everything.
+    /// Removes all entries.
     pub fn clear(&mut self) {
         self.young.clear();
         self.old.clear();
@@ -56,7 +56,7 @@ impl<K: Eq + Hash, V: Clone> Generations<K, V> {
         self.young.len() + self.old.len()
     }
 
-    /// Whether there is no entry.
+    /// Whether the map is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0

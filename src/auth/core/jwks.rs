@@ -1,4 +1,4 @@
-//! The identity provider's public keys (RFC 7517) and what they signed.
+//! The identity provider's public keys (RFC 7517), and signature verification.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -9,21 +9,21 @@ use serde::Deserialize;
 use super::algorithm::Algorithm;
 use super::refusal::Refusal;
 
-/// Most keys that are kept of one document. Providers publish two or three.
+/// Maximum number of keys taken from one document. Providers publish two or three.
 const KEYS_MAX: usize = 64;
-/// Longest key id, in bytes.
+/// Maximum length of a key id, in bytes.
 const KEY_ID_MAX: usize = 256;
 /// Bytes of an RSA modulus: 2048 to 8192 bits.
 const MODULUS: std::ops::RangeInclusive<usize> = 256..=1024;
 
-/// Why a document gives no keys.
+/// An unusable key set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JwksError {
-    /// It is no key set.
+    /// The document is not a key set.
     #[error("it is not a JSON Web Key Set")]
     Unreadable,
-    /// It has no key of an accepted kind.
-    #[error("it has no key that tokens can be verified with")]
+    /// It contains no supported key.
+    #[error("it contains no supported signing key")]
     Empty,
 }
 
@@ -31,7 +31,7 @@ pub enum JwksError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Key {
     id: Option<String>,
-    /// The only algorithm it may be used with, where the provider says so.
+    /// The only permitted algorithm, if the provider specifies one.
     algorithm: Option<Algorithm>,
     material: Material,
 }
@@ -53,7 +53,7 @@ struct Document {
     keys: Vec<Jwk>,
 }
 
-/// A key as published. What is not text where text belongs makes this key useless, not the document.
+/// A published key. A field of the wrong type invalidates this key, not the whole document.
 #[derive(Deserialize)]
 struct Jwk {
     kty: Option<serde_json::Value>,
@@ -62,13 +62,13 @@ struct Jwk {
 }
 
 impl Jwk {
-    fn text(&self, name: &str) -> Option<&str> {
+    fn string(&self, name: &str) -> Option<&str> {
         self.rest.get(name)?.as_str()
     }
 
     fn bytes(&self, name: &str) -> Option<Vec<u8>> {
-        let text = self.text(name)?.trim_end_matches('=');
-        let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
+        let string = self.string(name)?.trim_end_matches('=');
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(string).ok()?;
         let leading = bytes.iter().take_while(|byte| **byte == 0).count();
         bytes.get(leading..).map(<[u8]>::to_vec)
     }
@@ -86,18 +86,18 @@ impl Jwk {
     }
 
     fn key(&self) -> Option<Key> {
-        if self.text("use").is_some_and(|purpose| purpose != "sig") {
+        if self.string("use").is_some_and(|purpose| purpose != "sig") {
             return None;
         }
-        let id = self.text("kid").map(str::to_owned);
+        let id = self.string("kid").map(str::to_owned);
         if id.as_ref().is_some_and(|id| id.len() > KEY_ID_MAX) {
             return None;
         }
-        let algorithm = match self.text("alg") {
+        let algorithm = match self.string("alg") {
             None => None,
             Some(name) => Some(Algorithm::named(name)?),
         };
-        let material = match (self.kty.as_ref()?.as_str()?, self.text("crv")) {
+        let material = match (self.kty.as_ref()?.as_str()?, self.string("crv")) {
             ("RSA", _) => {
                 let modulus = self.bytes("n").filter(|n| MODULUS.contains(&n.len()))?;
                 Material::Rsa { modulus, exponent: self.bytes("e")? }
@@ -111,7 +111,7 @@ impl Jwk {
     }
 }
 
-/// The usable keys of a document; others are left out.
+/// Parses a key set, skipping unsupported keys.
 ///
 /// # Errors
 /// [`JwksError`]
@@ -122,17 +122,17 @@ pub fn keys(document: &[u8]) -> Result<Vec<Key>, JwksError> {
 }
 
 impl Key {
-    /// Its id.
+    /// The key id.
     #[must_use]
     pub fn id(&self) -> Option<&str> {
         self.id.as_deref()
     }
 
-    /// Whether `signature` is this key's for `message`. The kind of the key, not the token, decides
-    /// which algorithms can be meant.
+    /// Verifies a signature. The type of the key, not the token, determines which algorithms are
+    /// possible.
     ///
     /// # Errors
-    /// [`Refusal::Algorithm`] when the key is not for this algorithm, [`Refusal::Signature`].
+    /// [`Refusal::Algorithm`] if the key does not support the algorithm, [`Refusal::Signature`].
     pub fn verify(
         &self,
         algorithm: Algorithm,
@@ -142,10 +142,10 @@ impl Key {
         if self.algorithm.is_some_and(|only| only != algorithm) {
             return Err(Refusal::Algorithm);
         }
-        let point = |how, point: &Vec<u8>| {
-            UnparsedPublicKey::new(how, point).verify(message, signature).is_ok()
+        let point = |parameters, point: &Vec<u8>| {
+            UnparsedPublicKey::new(parameters, point).verify(message, signature).is_ok()
         };
-        let good = match (&self.material, algorithm) {
+        let valid = match (&self.material, algorithm) {
             (Material::Rsa { modulus, exponent }, Algorithm::Rs256) => rsa(
                 &ring_signature::RSA_PKCS1_2048_8192_SHA256,
                 (modulus, exponent),
@@ -173,20 +173,20 @@ impl Key {
             (Material::P521(key), Algorithm::Es512) => p521(key, message, signature),
             _ => return Err(Refusal::Algorithm),
         };
-        if good { Ok(()) } else { Err(Refusal::Signature) }
+        if valid { Ok(()) } else { Err(Refusal::Signature) }
     }
 }
 
 fn rsa(
-    how: &'static ring_signature::RsaParameters,
+    parameters: &'static ring_signature::RsaParameters,
     (n, e): (&[u8], &[u8]),
     message: &[u8],
     signature: &[u8],
 ) -> bool {
-    RsaPublicKeyComponents { n, e }.verify(how, message, signature).is_ok()
+    RsaPublicKeyComponents { n, e }.verify(parameters, message, signature).is_ok()
 }
 
-/// The one curve that ring does not have.
+/// ring does not support this curve.
 fn p521(point: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let key = p521::ecdsa::VerifyingKey::from_sec1_bytes(point);
     let signature = p521::ecdsa::Signature::from_slice(signature);

@@ -1,5 +1,5 @@
-//! A JSON Web Token taken apart (RFC 7515, RFC 7519). Nothing in it is believed here: the header only
-//! says which key to look for, and the claims count when [`Token::verify`] has been called.
+//! Parses JSON Web Tokens (RFC 7515, RFC 7519). The header only selects a key, and the claims are
+//! accessible only after verification.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -9,12 +9,13 @@ use serde_json::{Map, Value};
 use super::algorithm::Algorithm;
 use super::jwks::Key;
 use super::refusal::Refusal;
+use beegate_config::ClaimPath;
+use beegate_model::Millis;
 
-/// Longest token that is read, in bytes; more than the headers of a call may hold.
+/// Maximum length of a token, in bytes.
 const TOKEN_MAX: usize = 16 * 1024;
 
-/// What a header may say that matters. Keys it carries or points to (`jwk`, `jku`, `x5u`) are not
-/// looked at.
+/// The relevant header fields. Embedded or linked keys (`jwk`, `jku`, `x5u`) are ignored.
 #[derive(Deserialize)]
 struct Header {
     alg: String,
@@ -22,12 +23,12 @@ struct Header {
     crit: Option<Value>,
 }
 
-/// A token that could be read.
+/// A well-formed token that is not verified yet.
 #[derive(Debug)]
 pub struct Token<'a> {
-    /// Algorithm it says it is signed by.
+    /// The signature algorithm that the header names.
     pub algorithm: Algorithm,
-    /// Id of the key it says it is signed with.
+    /// The key id that the header names.
     pub key_id: Option<String>,
     signed: &'a str,
     signature: Vec<u8>,
@@ -35,35 +36,37 @@ pub struct Token<'a> {
 }
 
 impl<'a> Token<'a> {
-    /// Takes a token apart.
+    /// Parses a token.
     ///
     /// # Errors
-    /// [`Refusal::Malformed`], or [`Refusal::Algorithm`] for one that is not accepted.
-    pub fn parse(text: &'a str) -> Result<Self, Refusal> {
-        if text.len() > TOKEN_MAX {
-            return Err(Refusal::Malformed("longer than any token"));
+    /// [`Refusal::Malformed`], or [`Refusal::Algorithm`] if the algorithm is not accepted.
+    pub fn parse(token: &'a str) -> Result<Self, Refusal> {
+        if token.len() > TOKEN_MAX {
+            return Err(Refusal::Malformed("too long"));
         }
-        let (signed, signature) = text.rsplit_once('.').ok_or(Refusal::Malformed("no parts"))?;
-        let (header, claims) = signed.split_once('.').ok_or(Refusal::Malformed("two parts"))?;
-        let header: Header = json(header, "header")?;
-        let claims = json(claims, "claims")?;
+        let incomplete = Refusal::Malformed("fewer than three parts");
+        let (signed, signature) = token.rsplit_once('.').ok_or(incomplete)?;
+        let (header, claims) = signed.split_once('.').ok_or(incomplete)?;
+        let header: Header = json(header.as_bytes(), "header")?;
+        let claims = json(claims.as_bytes(), "claims")?;
         if header.crit.is_some() {
-            return Err(Refusal::Malformed("header demands an extension"));
+            return Err(Refusal::Malformed("header requires an extension"));
         }
         let algorithm = Algorithm::named(&header.alg).ok_or(Refusal::Algorithm)?;
-        let signature = decoded(signature).ok_or(Refusal::Malformed("signature is not base64"))?;
+        let signature = BASE64_URL_SAFE_NO_PAD.decode(signature);
+        let signature = signature.map_err(|_| Refusal::Malformed("signature is not base64"))?;
         Ok(Self { algorithm, key_id: header.kid, signed, signature, claims })
     }
 
-    /// The claims, if one of `keys` signed them.
+    /// Returns the claims if one of `keys` signed them.
     ///
     /// # Errors
-    /// [`Refusal::Signature`], or [`Refusal::Algorithm`] when no key is for this algorithm.
+    /// [`Refusal::Signature`], or [`Refusal::Algorithm`] if no key supports the algorithm.
     pub fn verify<'k>(self, keys: impl IntoIterator<Item = &'k Key>) -> Result<Claims, Refusal> {
         let mut refusal = Refusal::Algorithm;
         for key in keys {
             match key.verify(self.algorithm, self.signed.as_bytes(), &self.signature) {
-                Ok(()) => return Ok(Claims(self.claims)),
+                Ok(()) => return Ok(Claims(Value::Object(self.claims))),
                 Err(Refusal::Algorithm) => {}
                 Err(other) => refusal = other,
             }
@@ -72,74 +75,93 @@ impl<'a> Token<'a> {
     }
 }
 
-fn decoded(part: &str) -> Option<Vec<u8>> {
-    BASE64_URL_SAFE_NO_PAD.decode(part).ok()
+fn json<T: for<'de> Deserialize<'de>>(part: &[u8], name: &'static str) -> Result<T, Refusal> {
+    let decoded = BASE64_URL_SAFE_NO_PAD.decode(part).ok();
+    decoded.and_then(|json| serde_json::from_slice(&json).ok()).ok_or(Refusal::Malformed(name))
 }
 
-fn json<T: for<'de> Deserialize<'de>>(part: &str, what: &'static str) -> Result<T, Refusal> {
-    decoded(part)
-        .and_then(|text| serde_json::from_slice(&text).ok())
-        .ok_or(Refusal::Malformed(what))
-}
-
-fn texts(value: &Value) -> Option<Vec<&str>> {
+fn strings(value: &Value) -> Option<Vec<&str>> {
     match value {
-        Value::String(text) => Some(vec![text]),
+        Value::String(one) => Some(vec![one]),
         Value::Array(items) => items.iter().map(Value::as_str).collect(),
         _ => None,
     }
 }
 
-/// The claims of a token whose signature was verified.
+/// The claims of a verified token: a JSON object.
 #[derive(Debug)]
-pub struct Claims(Map<String, Value>);
+pub struct Claims(Value);
 
 impl Claims {
-    /// Claims that were verified elsewhere.
+    /// Reads the claims of a token without checking its signature. The caller must have proof that
+    /// the token is genuine.
+    ///
+    /// # Errors
+    /// [`Refusal::Malformed`] if it is not a JWT.
+    pub fn verified_elsewhere(token: &[u8]) -> Result<Self, Refusal> {
+        let claims = token.split(|byte| *byte == b'.').nth(1).unwrap_or_default();
+        json(claims, "claims").map(|claims| Self(Value::Object(claims)))
+    }
+
     #[cfg(test)]
-    pub(super) fn trusted(claims: Map<String, Value>) -> Self {
+    pub(super) fn trusted(claims: Value) -> Self {
         Self(claims)
     }
 
-    /// A claim that is text.
+    /// A top-level claim that is a string.
     #[must_use]
-    pub fn text(&self, name: &str) -> Option<&str> {
+    pub fn string(&self, name: &str) -> Option<&str> {
         self.0.get(name)?.as_str()
     }
 
-    /// A claim that is text or a list of texts; `None` when it is missing or anything else.
+    /// A top-level claim that is a string or a list of strings.
     #[must_use]
-    pub fn texts(&self, name: &str) -> Option<Vec<&str>> {
-        texts(self.0.get(name)?)
+    pub fn strings(&self, name: &str) -> Option<Vec<&str>> {
+        strings(self.0.get(name)?)
     }
 
-    /// The texts of the claim of this name; or else of the one to which the parts of the name lead
-    /// that stand between dots, as `realm_access.roles`.
+    /// The non-null values at a path.
     #[must_use]
-    pub fn texts_at(&self, path: &str) -> Vec<&str> {
-        let within = || {
-            let mut parts = path.split('.');
-            let first = self.0.get(parts.next()?)?;
-            parts.try_fold(first, |value, part| value.as_object()?.get(part))
-        };
-        self.0.get(path).or_else(within).and_then(texts).unwrap_or_default()
+    pub fn select(&self, path: &ClaimPath) -> Vec<&Value> {
+        path.select(&self.0)
     }
 
-    /// What is said of the bearer and not of this very token: it stays the same in the next one.
+    /// All strings at a path; `None` if a value is neither a string nor a list of strings.
     #[must_use]
-    pub fn of_bearer(&self) -> Map<String, Value> {
-        let of_token = ["exp", "iat", "jti", "nbf"];
-        let rest = self.0.iter().filter(|(name, _)| !of_token.contains(&name.as_str()));
-        rest.map(|(name, value)| (name.clone(), value.clone())).collect()
+    pub fn strings_at(&self, path: &ClaimPath) -> Option<Vec<&str>> {
+        let lists: Option<Vec<_>> = self.select(path).into_iter().map(strings).collect();
+        lists.map(|lists| lists.concat())
     }
 
-    /// A point in time, in whole seconds since the Unix epoch; `Some(Err)` when it is no number.
+    /// The claims that describe the bearer rather than this token, and so survive a refresh.
     #[must_use]
-    pub fn time(&self, name: &str) -> Option<Result<i64, ()>> {
-        let value = self.0.get(name)?;
-        // A fraction of a second is cut off; the cast saturates.
+    pub fn stable(&self) -> Map<String, Value> {
+        let mut claims = self.0.as_object().cloned().unwrap_or_default();
+        claims.retain(|name, _| !["exp", "iat", "jti", "nbf"].contains(&name.as_str()));
+        claims
+    }
+
+    /// The expiry plus `skew`, if the token has one. `wall` is the wall-clock time.
+    ///
+    /// # Errors
+    /// [`Refusal::Expired`], or [`Refusal::Claims`] if `exp` is not a number.
+    pub fn expiry(&self, skew: Millis, wall: Millis) -> Result<Option<Millis>, Refusal> {
+        match self.time("exp", "exp is not a timestamp")?.map(|exp| exp + skew) {
+            Some(expires) if expires <= wall => Err(Refusal::Expired),
+            expires => Ok(expires),
+        }
+    }
+
+    /// A timestamp, truncated to whole seconds.
+    pub(super) fn time(
+        &self,
+        name: &str,
+        problem: &'static str,
+    ) -> Result<Option<Millis>, Refusal> {
+        let Some(value) = self.0.get(name) else { return Ok(None) };
         #[allow(clippy::cast_possible_truncation, reason = "saturates")]
-        let cut = |seconds: f64| seconds.floor() as i64;
-        Some(value.as_i64().or_else(|| value.as_f64().map(cut)).ok_or(()))
+        let truncate = |seconds: f64| seconds.floor() as i64;
+        let seconds = value.as_i64().or_else(|| value.as_f64().map(truncate));
+        Ok(Some(Millis(seconds.ok_or(Refusal::Claims(problem))?.saturating_mul(1000))))
     }
 }

@@ -1,10 +1,9 @@
-//! Which keys are known, and when the identity provider is asked for them.
+//! Caches the identity provider's keys and schedules their fetches.
 //!
-//! Keys are refreshed in the background and stay in use while the provider does not answer, for
-//! `OUTAGE` at most. A token with an unknown key id may mean that keys were rotated, so the
-//! provider is asked, but whatever tokens arrive, not more often than once per `cooldown`; after
-//! failures once per a pause that grows. Ids that the provider did not know are remembered and do not
-//! count as a reason to ask again for `ABSENCE`.
+//! Keys are refreshed in the background. They stay in use for up to `OUTAGE` while the provider is
+//! down. An unknown key id may mean that keys were rotated, so it triggers a fetch, but at most
+//! once per `cooldown`, and with exponential backoff after failures. An id that the provider did
+//! not have triggers no further fetch for `ABSENCE`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,52 +11,52 @@ use std::sync::Arc;
 use super::jwks::Key;
 use beegate_model::Millis;
 
-/// How long keys outlive the last answer of the provider; the JVM gateway keeps them as long
+/// How long keys stay valid after the provider's last response; the same as in the JVM gateway
 /// (gateway-behaviour §6).
 const OUTAGE: Millis = Millis(7 * 24 * 3600 * 1000);
-/// How long an id that the provider did not know is taken for unknown without asking.
+/// How long an id that the provider did not have is treated as unknown without a fetch.
 const ABSENCE: Millis = Millis(60_000);
-/// Most such ids.
+/// Maximum number of such ids.
 const ABSENT_MAX: usize = 256;
-/// Longest of them, in bytes.
+/// Maximum length of such an id, in bytes.
 const ABSENT_LENGTH_MAX: usize = 256;
-/// First and longest pause after failures, in milliseconds.
-const PAUSES: (i64, i64) = (1_000, 10_000);
+/// Initial and maximum backoff after failures, in milliseconds.
+const BACKOFF: (i64, i64) = (1_000, 10_000);
 
-/// What is known of a key.
+/// The result of a key lookup.
 #[derive(Debug)]
 pub enum Lookup {
-    /// It is one of these.
+    /// The candidate keys.
     Found(Vec<Arc<Key>>),
-    /// The caller has to have the keys fetched, and then to look again.
+    /// The caller must start a fetch and then repeat the lookup.
     Fetch,
-    /// Keys are being fetched; look again when they are there.
+    /// A fetch is in progress; repeat the lookup when it has finished.
     Wait,
     /// The provider has no such key.
     Unknown,
-    /// No keys are known at all.
+    /// No keys are cached.
     Unavailable,
 }
 
-/// The known keys.
+/// The cached keys.
 #[derive(Debug)]
 pub struct KeyCache {
     refresh: Millis,
     cooldown: Millis,
     keys: Vec<Arc<Key>>,
-    /// When the provider last named these keys.
+    /// When the last fetch succeeded.
     confirmed: Option<Millis>,
-    /// When it was last asked.
-    asked: Option<Millis>,
-    asking: bool,
-    /// Failures since the last answer.
+    /// When the last fetch started.
+    started: Option<Millis>,
+    fetching: bool,
+    /// Consecutive failed fetches.
     failures: u32,
-    /// Ids it did not know, and until when that is believed.
+    /// Ids that the provider did not have, each with the time when that result expires.
     absent: BTreeMap<String, Millis>,
 }
 
 impl KeyCache {
-    /// No keys yet; they are to be refreshed every `refresh`.
+    /// An empty cache whose keys are refreshed every `refresh`.
     #[must_use]
     pub fn new(refresh: Millis, cooldown: Millis) -> Self {
         Self {
@@ -65,29 +64,30 @@ impl KeyCache {
             cooldown,
             keys: Vec::new(),
             confirmed: None,
-            asked: None,
-            asking: false,
+            started: None,
+            fetching: false,
             failures: 0,
             absent: BTreeMap::new(),
         }
     }
 
-    /// The key of this id; for a token without one, all keys. `again` says that the caller has waited
-    /// for keys because of this id: if it is not among them, it is absent.
+    /// Looks up a key by id; a token without an id gets all keys. `again` means that the caller has
+    /// already waited for a fetch, so a missing id is recorded as absent.
     pub fn lookup(&mut self, id: Option<&str>, again: bool, now: Millis) -> Lookup {
         if self.confirmed.is_some_and(|at| now - at > OUTAGE) {
             self.keys.clear();
         }
-        let fits = |key: &&Arc<Key>| id.is_none_or(|id| key.id() == Some(id));
-        let found: Vec<_> = self.keys.iter().filter(fits).cloned().collect();
+        let matches = |key: &&Arc<Key>| id.is_none_or(|id| key.id() == Some(id));
+        let found: Vec<_> = self.keys.iter().filter(matches).cloned().collect();
         if !found.is_empty() {
             return Lookup::Found(found);
         }
         let known_absent = id.is_some_and(|id| self.absent.get(id).is_some_and(|at| *at > now));
-        if !known_absent && self.asking {
+        if !known_absent && self.fetching {
             return Lookup::Wait;
         }
-        // A token without an id names nothing that could appear: only an empty cache is a reason.
+        // Without an id there is no particular key to fetch, so only an empty cache justifies a
+        // fetch.
         let reason = if id.is_some() { !known_absent } else { self.keys.is_empty() };
         if reason && self.begin(now) {
             return Lookup::Fetch;
@@ -103,37 +103,37 @@ impl KeyCache {
         Lookup::Unknown
     }
 
-    /// When the background refresh is due; `None` while one is under way.
+    /// When the background refresh is due; `None` while a fetch is in progress.
     #[must_use]
     pub fn refresh_at(&self) -> Option<Millis> {
-        if self.asking {
+        if self.fetching {
             return None;
         }
-        Some(match (self.asked, self.confirmed) {
+        Some(match (self.started, self.confirmed) {
             (None, _) => Millis(0),
-            (Some(asked), Some(confirmed)) if self.failures == 0 => {
-                (confirmed + self.refresh).max(asked + self.cooldown)
+            (Some(started), Some(confirmed)) if self.failures == 0 => {
+                (confirmed + self.refresh).max(started + self.cooldown)
             }
-            (Some(asked), _) => asked + self.pause(),
+            (Some(started), _) => started + self.delay(),
         })
     }
 
-    /// Begins a fetch, unless one is under way or the last was too short a time ago. After `true`
-    /// comes exactly one [`KeyCache::fetched`].
+    /// Starts a fetch, unless one is in progress or the last one is too recent. `true` must be
+    /// followed by exactly one [`KeyCache::fetched`].
     pub fn begin(&mut self, now: Millis) -> bool {
-        let rested = self.asked.is_none_or(|asked| now - asked >= self.pause());
-        if self.asking || !rested {
+        let due = self.started.is_none_or(|started| now - started >= self.delay());
+        if self.fetching || !due {
             return false;
         }
-        self.asking = true;
-        self.asked = Some(now);
+        self.fetching = true;
+        self.started = Some(now);
         true
     }
 
-    /// A fetch ended, with keys or, with `None`, without. Says whether a key was withdrawn: then
-    /// what was verified with it must not count any more.
+    /// Finishes a fetch; `None` is a failure. Returns whether a key was withdrawn, in which case
+    /// tokens must be verified again.
     pub fn fetched(&mut self, keys: Option<Vec<Key>>, now: Millis) -> bool {
-        self.asking = false;
+        self.fetching = false;
         let Some(keys) = keys else {
             self.failures = self.failures.saturating_add(1);
             return false;
@@ -146,16 +146,16 @@ impl KeyCache {
         withdrawn
     }
 
-    fn pause(&self) -> Millis {
+    fn delay(&self) -> Millis {
         if self.failures == 0 {
             return self.cooldown;
         }
-        let (first, longest) = PAUSES;
+        let (first, max) = BACKOFF;
         let doubled = first.saturating_mul(1 << (self.failures - 1).min(10));
-        Millis(doubled.min(longest))
+        Millis(doubled.min(max))
     }
 
-    /// What does not fit is not remembered: the cooldown holds in any case.
+    /// Ids beyond the limits are not recorded; the cooldown still applies to them.
     fn remember_absent(&mut self, id: &str, now: Millis) {
         if self.failures > 0 || id.len() > ABSENT_LENGTH_MAX {
             return;

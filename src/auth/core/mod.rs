@@ -1,14 +1,16 @@
-//! Authentication without input and output: tokens, keys, claims, passwords and tenants as plain
-//! functions and state machines; time is passed in.
+//! Authentication without I/O: tokens, keys, claims, passwords and tenants as plain functions and
+//! state machines. Time is passed in.
 
 pub mod algorithm;
 pub mod credentials;
+pub mod current_user;
 pub mod fair_queue;
 pub mod generations;
 pub mod jwks;
 pub mod jwt;
 pub mod keys;
 pub mod mapping;
+pub mod principal;
 mod refusal;
 pub mod rules;
 pub mod tenants;

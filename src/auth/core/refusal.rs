@@ -1,52 +1,77 @@
-//! Why a call is refused, and the texts by which clients know it (gateway-behaviour §6, rest-v2 §4).
+//! Reasons for refusing a call, and the messages that clients receive (gateway-behaviour §6,
+//! rest-v2 §4).
 
-/// Why a call is refused. Carries nothing of the token.
+/// The reason for refusing a call. It contains no part of the credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The call carries no token.
     #[error("no token")]
     Missing,
-    /// It is no JSON Web Token that can be read.
-    #[error("not a readable token: {0}")]
+    /// The credentials cannot be parsed.
+    #[error("malformed credentials: {0}")]
     Malformed(&'static str),
-    /// It is signed by an algorithm that is not accepted, or not by this key's.
+    /// The signature algorithm is not accepted, or does not match the key.
     #[error("signed by an algorithm that is not accepted")]
     Algorithm,
-    /// The identity provider publishes no key of its id.
+    /// The identity provider publishes no key with the token's key id.
     #[error("the identity provider publishes no such key")]
     UnknownKey,
-    /// The identity provider's keys could not be fetched, and none are known from before.
-    #[error("the identity provider's keys are not known")]
+    /// The identity provider's keys could not be fetched, and none are cached.
+    #[error("the identity provider's keys are not available")]
     NoKeys,
-    /// The signature is not that of the key.
+    /// The signature does not match.
     #[error("wrong signature")]
     Signature,
-    /// Its time is over.
+    /// The token has expired.
     #[error("expired")]
     Expired,
-    /// A claim does not allow the call.
+    /// A claim is invalid.
     #[error("claim {0}")]
     Claims(&'static str),
-    /// The caller's tenants cannot be learned.
-    #[error("the caller's tenants are not known")]
+    /// Identity did not return the caller's tenants.
+    #[error("the caller's tenants are not available")]
     Tenants,
-    /// The call carries no name and password.
+    /// The call carries no user name and password.
     #[error("no user and password")]
     NoCredentials,
-    /// There is no such user, or the password is another.
+    /// The user does not exist, or the password is wrong.
     #[error("wrong user or password")]
     Password,
-    /// More passwords wait to be checked than may.
+    /// The queue of credential checks is full.
     #[error("too many passwords are being checked")]
     Busy,
-    /// The connection has no certificate of a client.
+    /// The connection has no client certificate.
     #[error("no client certificate")]
     NoCertificate,
+    /// The call carries neither a password nor a token for the cluster to verify.
+    #[error("no Basic or Bearer credentials")]
+    NoAuthorization,
+    /// The cluster rejected the credentials.
+    #[error("rejected by the cluster")]
+    Rejected,
+    /// The cluster accepted the token of a client whose id cannot be determined.
+    #[error("the token's client id cannot be determined")]
+    UnknownClient,
+    /// The caller's name, groups or tenants changed while the call was open.
+    #[error("the caller's groups or tenants have changed")]
+    Changed,
+    /// The cluster's REST API did not respond.
+    #[error("the cluster's REST API is unavailable")]
+    ClusterUnavailable,
+    /// The cluster's REST API has no `/v2/authentication/me`.
+    #[error("the cluster has no /v2/authentication/me")]
+    NoUserEndpoint,
+    /// The cluster's REST API accepts requests without credentials, so it proves nothing.
+    #[error("the cluster's REST API is unprotected")]
+    Unprotected,
+    /// The cluster is secured, but its REST API is not configured.
+    #[error("the cluster is secured and rest.reads_from is not set")]
+    Unverifiable,
 }
 
 impl Refusal {
-    /// All that [`Refusal::reason`] gives.
-    pub const REASONS: [&'static str; 11] = [
+    /// All values of [`Refusal::reason`].
+    pub const REASONS: [&'static str; 13] = [
         "missing",
         "malformed",
         "algorithm",
@@ -58,51 +83,64 @@ impl Refusal {
         "tenants",
         "password",
         "busy",
+        "rejected",
+        "unavailable",
     ];
 
-    /// The kind of refusal in a word, for metrics.
+    /// The label in metrics.
     #[must_use]
     pub fn reason(self) -> &'static str {
         match self {
-            Self::Missing | Self::NoCredentials | Self::NoCertificate => "missing",
+            Self::Missing | Self::NoCredentials | Self::NoCertificate | Self::NoAuthorization => {
+                "missing"
+            }
             Self::Malformed(_) => "malformed",
             Self::Algorithm => "algorithm",
             Self::UnknownKey => "unknown-key",
             Self::NoKeys => "no-keys",
             Self::Signature => "signature",
             Self::Expired => "expired",
-            Self::Claims(_) => "claims",
+            Self::Claims(_) | Self::UnknownClient => "claims",
             Self::Tenants => "tenants",
             Self::Password => "password",
             Self::Busy => "busy",
+            Self::Rejected | Self::Changed => "rejected",
+            Self::ClusterUnavailable
+            | Self::NoUserEndpoint
+            | Self::Unprotected
+            | Self::Unverifiable => "unavailable",
         }
     }
 
-    /// Whether the caller may be right, and should try again.
+    /// Whether the credentials could not be checked, as opposed to being invalid. The status is
+    /// then UNAVAILABLE or 503 instead of UNAUTHENTICATED or 401.
     #[must_use]
     pub fn is_overload(self) -> bool {
-        self == Self::Busy
+        matches!(self.reason(), "busy" | "unavailable")
     }
 
-    /// The message of the gRPC status, which is UNAUTHENTICATED or, for an overload, UNAVAILABLE.
+    /// The message of the gRPC status.
     #[must_use]
     pub fn grpc_message(self) -> &'static str {
         match self {
             Self::Missing => {
                 "Expected bearer token at header with key [authorization], but found nothing"
             }
-            Self::Tenants => TENANTS,
             Self::NoCredentials => {
                 "Expected user and password at header with key [authorization], but found nothing"
             }
-            Self::Password => PASSWORD,
-            Self::Busy => BUSY,
-            Self::NoCertificate => NO_CERTIFICATE,
-            _ => "Failed to parse bearer token, see cause for details",
+            Self::Malformed(_)
+            | Self::Algorithm
+            | Self::UnknownKey
+            | Self::NoKeys
+            | Self::Signature
+            | Self::Expired
+            | Self::Claims(_) => "Failed to parse bearer token, see cause for details",
+            _ => self.rest_detail(),
         }
     }
 
-    /// The detail of the problem with status 401 or, for an overload, 503.
+    /// The `detail` of the REST problem.
     #[must_use]
     pub fn rest_detail(self) -> &'static str {
         match self {
@@ -112,16 +150,38 @@ impl Refusal {
             Self::Algorithm | Self::Signature => "the token signature is invalid",
             Self::Expired => "the token has expired",
             Self::Claims(_) => "the provided claims are invalid",
-            Self::Tenants => TENANTS,
-            Self::Password => PASSWORD,
-            Self::Busy => BUSY,
-            Self::NoCertificate => NO_CERTIFICATE,
+            Self::Tenants => {
+                "Expected Identity to provide authorized tenants, see cause for details"
+            }
+            Self::Password => "Wrong user or password",
+            Self::Busy => "Too many passwords are being checked; try again later",
+            Self::NoCertificate => "Expected a client certificate, but the connection has none",
+            Self::NoAuthorization => {
+                "Expected Basic or Bearer credentials at header with key [authorization], but \
+                 found nothing"
+            }
+            Self::Rejected => "Invalid credentials",
+            Self::UnknownClient => {
+                "The token belongs to a client, but its id cannot be determined: set the gateway's \
+                 `authentication.client_id_claim` to the cluster's client-id-claim"
+            }
+            Self::Changed => "The caller's groups or tenants have changed; repeat the call",
+            Self::ClusterUnavailable => {
+                "Cannot verify credentials: the cluster's REST API is unavailable; try again later"
+            }
+            Self::NoUserEndpoint => {
+                "Cannot verify credentials: `rest.reads_from` has no /v2/authentication/me. For a \
+                 cluster without secondary storage or older than 8.8, choose another \
+                 `authentication.mode`"
+            }
+            Self::Unprotected => {
+                "Cannot verify credentials: the API at `rest.reads_from` accepts requests without \
+                 any. Protect it, or choose another `authentication.mode`"
+            }
+            Self::Unverifiable => {
+                "The cluster is secured, but the gateway cannot verify credentials: set \
+                 `rest.reads_from` to the cluster's REST API, or choose an `authentication.mode`"
+            }
         }
     }
 }
-
-const PASSWORD: &str = "Wrong user or password";
-const BUSY: &str = "Too many passwords are being checked; try again later";
-const NO_CERTIFICATE: &str = "Expected a client certificate, but the connection has none";
-
-const TENANTS: &str = "Expected Identity to provide authorized tenants, see cause for details";

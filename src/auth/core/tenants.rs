@@ -1,4 +1,4 @@
-//! The caller's tenants as Identity names them, and how long they may be used (gateway-behaviour §6).
+//! Caches a caller's tenants from Camunda Identity (gateway-behaviour §6).
 
 use std::sync::Arc;
 
@@ -6,50 +6,50 @@ use serde::Deserialize;
 
 use beegate_model::Millis;
 
-/// Most tenants one caller can have; more than any list of tenants a command could carry.
+/// Maximum number of tenants of one caller; more than a command could carry.
 const TENANTS_MAX: usize = 10_000;
 
-/// How long after a failure Identity is left alone, if the tenants are known from before.
+/// The delay before Identity is retried after a failure, if tenants are cached.
 const RETRY: Millis = Millis(5_000);
 
-/// What is known of the tenants of one token.
+/// The cached tenants of one token.
 #[derive(Clone, Debug, Default)]
 pub struct Tenants {
-    /// Their ids, and when Identity was asked for them.
+    /// The ids, and when they were requested.
     granted: Option<(Arc<[String]>, Millis)>,
-    /// When Identity failed to answer, since it last did.
+    /// The latest failure since Identity last responded.
     failed: Option<Millis>,
 }
 
-/// How long tenants may be used.
+/// How long cached tenants may be used.
 #[derive(Clone, Copy, Debug)]
 pub struct Freshness {
-    /// Without asking again; zero asks for each call.
+    /// Without fetching them again. Zero fetches them for each call.
     pub cached: Millis,
-    /// While Identity does not answer.
+    /// While Identity is unavailable.
     pub outage: Millis,
 }
 
 impl Tenants {
-    /// The tenants, if they may be used without asking. `asking` says that somebody asks already:
-    /// then those of a moment ago will do.
+    /// The tenants, if they can be used without a fetch. While another call is `fetching` them,
+    /// slightly stale ones are accepted.
     #[must_use]
-    pub fn usable(&self, rule: Freshness, asking: bool, now: Millis) -> Option<Arc<[String]>> {
+    pub fn usable(&self, rule: Freshness, fetching: bool, now: Millis) -> Option<Arc<[String]>> {
         let (tenants, at) = self.granted.as_ref()?;
         let age = now - *at;
         let fresh = age < rule.cached;
-        let recent = asking && age < rule.cached + rule.cached;
-        let failing = self.failed.is_some_and(|failed| asking || now - failed < RETRY);
+        let recent = fetching && age < rule.cached + rule.cached;
+        let failing = self.failed.is_some_and(|failed| fetching || now - failed < RETRY);
         (fresh || recent || (failing && age < rule.outage)).then(|| Arc::clone(tenants))
     }
 
-    /// Identity named them when asked at `at`.
-    pub fn named(&mut self, tenants: Arc<[String]>, at: Millis) {
+    /// Stores the response to a request sent at `at`.
+    pub fn store(&mut self, tenants: Arc<[String]>, at: Millis) {
         self.granted = Some((tenants, at));
         self.failed = None;
     }
 
-    /// Identity did not answer: those known from before, if they may bridge that.
+    /// Records an outage. Returns the cached tenants if they may still be used.
     pub fn failed(&mut self, rule: Freshness, now: Millis) -> Option<Arc<[String]>> {
         self.failed = Some(now);
         self.usable(rule, false, now)
@@ -61,7 +61,7 @@ impl Tenants {
         self.failed.is_some_and(|failed| failed >= time)
     }
 
-    /// Identity refused to name any.
+    /// Identity refused the token.
     pub fn refused(&mut self) {
         *self = Self::default();
     }
@@ -73,10 +73,10 @@ struct Tenant {
     id: String,
 }
 
-/// Reads Identity's answer: `[{"tenantId":…,"name":…}]`; `None` if it is something else.
+/// Parses Identity's response: `[{"tenantId":…,"name":…}]`.
 #[must_use]
-pub fn named(answer: &[u8]) -> Option<Arc<[String]>> {
-    let tenants: Vec<Tenant> = serde_json::from_slice(answer).ok()?;
+pub fn parse(body: &[u8]) -> Option<Arc<[String]>> {
+    let tenants: Vec<Tenant> = serde_json::from_slice(body).ok()?;
     (tenants.len() <= TENANTS_MAX).then(|| tenants.into_iter().map(|tenant| tenant.id).collect())
 }
 
@@ -85,25 +85,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tenants_are_read_and_nothing_else() {
-        let answer = br#"[{"tenantId":"t1","name":"One"},{"tenantId":"<default>"}]"#;
-        assert_eq!(named(answer).expect("tenants").as_ref(), ["t1", "<default>"]);
-        assert!(named(b"[]").expect("none").is_empty());
+    fn only_a_list_of_tenants_is_parsed() {
+        let body = br#"[{"tenantId":"t1","name":"One"},{"tenantId":"<default>"}]"#;
+        assert_eq!(parse(body).expect("tenants").as_ref(), ["t1", "<default>"]);
+        assert!(parse(b"[]").expect("none").is_empty());
         for other in [&b"{}"[..], b"", br#"["t1"]"#, br#"[{"name":"One"}]"#] {
-            assert_eq!(named(other), None);
+            assert_eq!(parse(other), None);
         }
     }
 
     const RULE: Freshness = Freshness { cached: Millis(30_000), outage: Millis(3_600_000) };
 
     #[test]
-    fn they_are_asked_for_again_when_old() {
+    fn stale_tenants_are_fetched_again() {
         let mut tenants = Tenants::default();
         assert!(tenants.usable(RULE, true, Millis(0)).is_none());
-        tenants.named([].into(), Millis(1_000));
+        tenants.store([].into(), Millis(1_000));
         assert!(tenants.usable(RULE, false, Millis(30_999)).is_some());
         assert!(tenants.usable(RULE, false, Millis(31_000)).is_none());
-        // While one asks, others need not wait.
+        // While one call fetches, the others need not wait.
         assert!(tenants.usable(RULE, true, Millis(60_999)).is_some());
         assert!(tenants.usable(RULE, true, Millis(61_000)).is_none());
         let never = Freshness { cached: Millis(0), outage: Millis(0) };
@@ -111,19 +111,19 @@ mod tests {
     }
 
     #[test]
-    fn they_bridge_an_outage_and_not_a_refusal() {
+    fn cached_tenants_outlast_an_outage_but_not_a_refusal() {
         let mut tenants = Tenants::default();
         assert!(tenants.failed(RULE, Millis(0)).is_none());
-        tenants.named([].into(), Millis(0));
+        tenants.store([].into(), Millis(0));
         let hour = 3_600_000;
         assert!(tenants.failed(RULE, Millis(40_000)).is_some());
-        assert!(tenants.usable(RULE, false, Millis(44_999)).is_some(), "left alone");
-        assert!(tenants.usable(RULE, false, Millis(45_000)).is_none(), "asked again");
+        assert!(tenants.usable(RULE, false, Millis(44_999)).is_some(), "no retry yet");
+        assert!(tenants.usable(RULE, false, Millis(45_000)).is_none(), "retried");
         assert!(tenants.usable(RULE, true, Millis(hour - 1)).is_some());
         assert!(tenants.usable(RULE, true, Millis(hour)).is_none());
         assert!(tenants.failed(RULE, Millis(hour)).is_none());
         assert!(tenants.failed_since(Millis(hour)) && !tenants.failed_since(Millis(hour + 1)));
-        tenants.named([].into(), Millis(hour));
+        tenants.store([].into(), Millis(hour));
         tenants.refused();
         assert!(tenants.usable(RULE, true, Millis(hour)).is_none());
     }

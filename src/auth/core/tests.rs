@@ -1,4 +1,4 @@
-//! What is accepted, what is refused, and what the provider is asked, in simulated time.
+//! Tests of token verification and of the key cache, in simulated time.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ fn verify(token: &str, key: &Key, rules: &Rules) -> Result<Verified, Refusal> {
     rules.check(&Token::parse(token)?.verify([key])?, NOW)
 }
 
-/// Checks claims that are properly signed, changed in one place.
+/// Checks claims that are properly signed, with one claim changed.
 fn with(name: &str, value: Value) -> Result<Verified, Refusal> {
     let mut claims = claims();
     match value {
@@ -90,7 +90,7 @@ fn unsigned_tokens_and_shared_secrets_are_refused() {
     let public = rsa().jwk()["n"].as_str().expect("a modulus").to_owned();
     for algorithm in ["none", "None", "", "HS256", "HS512", "PS256", "EdDSA", "RS1"] {
         let header = json!({"alg": algorithm, "kid": "k1"});
-        // The public key as the secret of a MAC: what alg confusion is about.
+        // Algorithm confusion: the public key used as the secret of a MAC.
         let mac = |signed: &[u8]| {
             let secret = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, public.as_bytes());
             ring::hmac::sign(&secret, signed).as_ref().to_vec()
@@ -99,7 +99,7 @@ fn unsigned_tokens_and_shared_secrets_are_refused() {
             assert_eq!(verify(&token, &key, &rules()), Err(Refusal::Algorithm), "{algorithm}");
         }
     }
-    // The header's own key is not looked at.
+    // A key embedded in the header is ignored.
     let other = Signer::rsa("k1", RSA_2, "RS256");
     let header = json!({"alg": "RS256", "kid": "k1", "jwk": other.jwk(), "jku": "http://evil"});
     let token = token(&header, &claims(), |signed| other.sign(signed));
@@ -107,7 +107,7 @@ fn unsigned_tokens_and_shared_secrets_are_refused() {
 }
 
 #[test]
-fn what_was_changed_after_signing_is_refused() {
+fn a_token_changed_after_signing_is_refused() {
     let good = rsa().token(&claims());
     let key = key(&rsa());
     assert!(verify(&good, &key, &rules()).is_ok());
@@ -121,7 +121,7 @@ fn what_was_changed_after_signing_is_refused() {
 }
 
 #[test]
-fn what_is_no_token_is_malformed() {
+fn malformed_tokens_are_refused() {
     let part = encoded("{}");
     let text = encoded("\"text\"");
     let long = "a".repeat(20_000);
@@ -146,7 +146,7 @@ fn what_is_no_token_is_malformed() {
 
 proptest! {
     #[test]
-    fn no_token_makes_it_panic(text in ".{0,200}", header in ".{0,60}", claims in ".{0,60}") {
+    fn parsing_never_panics(text in ".{0,200}", header in ".{0,60}", claims in ".{0,60}") {
         drop(Token::parse(&text));
         let token = format!("{}.{}.{}", encoded(&header), encoded(&claims), encoded(&text));
         drop(Token::parse(&token));
@@ -155,7 +155,7 @@ proptest! {
 }
 
 #[test]
-fn claims_decide() {
+fn audience_issuer_and_times_are_checked() {
     let now = NOW.0 / 1000;
     assert!(with("aud", json!("zeebe-api")).is_ok());
     for audience in [json!("zeebe-ap"), json!([]), json!(["a"]), json!(1), Value::Null] {
@@ -165,7 +165,7 @@ fn claims_decide() {
     assert_eq!(with("exp", json!(-1)), Err(Refusal::Expired));
     assert!(with("exp", json!(now as f64 + 1.5)).is_ok());
     assert_eq!(with("exp", Value::Null), Err(Refusal::Claims("exp is missing")));
-    assert_eq!(with("exp", json!("soon")), Err(Refusal::Claims("exp is no time")));
+    assert_eq!(with("exp", json!("soon")), Err(Refusal::Claims("exp is not a timestamp")));
     assert!(with("exp", json!(i64::MAX)).is_ok());
     assert!(with("nbf", json!(now)).is_ok());
     assert_eq!(with("nbf", json!(now + 1)), Err(Refusal::Claims("nbf is in the future")));
@@ -180,14 +180,14 @@ fn claims_decide() {
 
     let strict = Rules { issuer: Some("https://idp".to_owned()), ..rules() };
     assert!(verify(&rsa().token(&claims()), &key(&rsa()), &strict).is_ok());
-    let stranger = Rules { issuer: Some("https://idp/".to_owned()), ..rules() };
-    let refused = verify(&rsa().token(&claims()), &key(&rsa()), &stranger);
+    let other_issuer = Rules { issuer: Some("https://idp/".to_owned()), ..rules() };
+    let refused = verify(&rsa().token(&claims()), &key(&rsa()), &other_issuer);
     assert_eq!(refused, Err(Refusal::Claims("iss names another issuer")));
 }
 
 #[test]
 fn tenants_come_from_the_claim() {
-    let rules = Rules { tenants_claim: Some("tenants".to_owned()), ..rules() };
+    let rules = Rules { tenants_claim: Some("tenants".parse().expect("a path")), ..rules() };
     let tenants = |value: Value| {
         let mut claims = claims();
         claims["tenants"] = value;
@@ -201,7 +201,7 @@ fn tenants_come_from_the_claim() {
 }
 
 #[test]
-fn useless_keys_are_left_out() {
+fn unsupported_keys_are_skipped() {
     let good = rsa().jwk();
     let changed = |name: &str, value: Value| {
         let mut key = good.clone();
@@ -225,7 +225,7 @@ fn useless_keys_are_left_out() {
     }
     let mut all = useless.to_vec();
     all.push(good);
-    let keys = jwks::keys(json!({"keys": all}).to_string().as_bytes()).expect("one is good");
+    let keys = jwks::keys(json!({"keys": all}).to_string().as_bytes()).expect("one is valid");
     assert_eq!(keys.len(), 1);
     for other in ["", "[]", "{}", r#"{"keys":{}}"#, "<html>"] {
         assert_eq!(jwks::keys(other.as_bytes()), Err(JwksError::Unreadable), "{other}");
@@ -236,7 +236,7 @@ fn cache() -> KeyCache {
     KeyCache::new(Millis(600 * SECOND), Millis(10 * SECOND))
 }
 
-/// What is found, as a word.
+/// The name of the lookup's result.
 fn found(cache: &mut KeyCache, id: &str, now: i64) -> &'static str {
     match cache.lookup(Some(id), false, Millis(now)) {
         Lookup::Found(_) => "found",
@@ -248,7 +248,7 @@ fn found(cache: &mut KeyCache, id: &str, now: i64) -> &'static str {
 }
 
 #[test]
-fn the_first_token_has_the_keys_fetched_and_others_wait() {
+fn the_first_token_triggers_a_fetch_and_others_wait() {
     let mut cache = cache();
     assert_eq!(cache.refresh_at(), Some(Millis(0)), "due at once");
     assert_eq!(found(&mut cache, "k1", 5), "fetch");
@@ -293,7 +293,7 @@ fn a_flood_of_unknown_keys_costs_one_fetch_per_cooldown() {
 }
 
 #[test]
-fn one_unknown_key_again_and_again_is_asked_for_once_a_minute() {
+fn a_repeated_unknown_key_costs_one_fetch_a_minute() {
     let mut cache = cache();
     assert!(cache.begin(Millis(0)));
     cache.fetched(Some(vec![key(&rsa())]), Millis(0));
@@ -315,8 +315,8 @@ fn a_rotated_key_is_found_at_once_and_a_withdrawn_one_is_noticed() {
     assert!(cache.begin(Millis(0)));
     assert!(!cache.fetched(Some(vec![old.clone()]), Millis(0)));
     assert_eq!(found(&mut cache, "k2", 5 * SECOND), "unknown", "within the cooldown");
-    assert_eq!(found(&mut cache, "k2", 10 * SECOND), "fetch", "which is not held against it");
-    assert!(!cache.fetched(Some(vec![old, new.clone()]), Millis(10 * SECOND)), "both are good");
+    assert_eq!(found(&mut cache, "k2", 10 * SECOND), "fetch", "it was not recorded as absent");
+    assert!(!cache.fetched(Some(vec![old, new.clone()]), Millis(10 * SECOND)), "both are valid");
     assert_eq!(found(&mut cache, "k1", 11 * SECOND), "found");
     assert_eq!(found(&mut cache, "k2", 11 * SECOND), "found");
     assert_eq!(cache.refresh_at(), Some(Millis(610 * SECOND)));
@@ -342,18 +342,18 @@ fn an_outage_of_an_hour_is_not_noticed_by_valid_tokens() {
         }
     }
     assert!((360..450).contains(&attempts), "{attempts} attempts");
-    // Then it is back.
+    // The provider recovers.
     now += 10 * SECOND;
     assert!(cache.begin(Millis(now)));
     cache.fetched(Some(vec![key(&rsa())]), Millis(now));
     assert_eq!(cache.refresh_at(), Some(Millis(now + 600 * SECOND)));
-    // After a week nobody can say any more whether a key is good.
+    // After a week without confirmation, keys expire.
     assert_eq!(found(&mut cache, "k1", now + 7 * 24 * HOUR), "found");
     assert_eq!(found(&mut cache, "k1", now + 7 * 24 * HOUR + 1), "fetch");
 }
 
 #[test]
-fn without_keys_from_the_start_tokens_are_refused_and_the_provider_is_asked_again() {
+fn without_keys_tokens_are_refused_and_the_fetch_is_retried() {
     let mut cache = cache();
     assert_eq!(found(&mut cache, "k1", 0), "fetch");
     cache.fetched(None, Millis(5));
@@ -361,7 +361,7 @@ fn without_keys_from_the_start_tokens_are_refused_and_the_provider_is_asked_agai
     assert_eq!(found(&mut cache, "k1", 1_000), "fetch");
     cache.fetched(None, Millis(1_001));
     assert_eq!(found(&mut cache, "k1", 2_999), "unavailable");
-    assert_eq!(cache.refresh_at(), Some(Millis(3_000)), "the pause has doubled");
+    assert_eq!(cache.refresh_at(), Some(Millis(3_000)), "the backoff has doubled");
     assert_eq!(found(&mut cache, "k1", 3_000), "fetch");
     cache.fetched(Some(vec![key(&rsa())]), Millis(3_001));
     assert_eq!(found(&mut cache, "k1", 3_002), "found");

@@ -1,8 +1,8 @@
-//! Passwords that were checked a while ago, so that they need not be checked again.
+//! Caches the results of password checks.
 //!
-//! Only digests are kept, made with a key that nobody knows. What passed stays for as long as it is
-//! used: users change by a reload, and then all is forgotten. What was wrong stays for a moment, so
-//! that a client that tries again and again costs little.
+//! Only digests are stored, keyed with a random secret. A correct password stays cached while it is
+//! in use, because users change only by a reload, which clears the cache. A wrong one is cached
+//! briefly, so that a client that retries in a loop costs little.
 
 use super::generations::Generations;
 use beegate_model::Millis;
@@ -10,45 +10,49 @@ use beegate_model::Millis;
 /// A keyed digest of a user and password.
 pub type Digest = [u8; 32];
 
-/// How long a wrong password is known to be one.
-const WRONG_FOR: Millis = Millis(10_000);
-/// Wrong passwords that are remembered.
+/// How long a wrong password is cached.
+const WRONG_TTL: Millis = Millis(10_000);
+/// Maximum number of cached wrong passwords.
 const WRONG_MAX: usize = 1024;
 
-/// What is remembered; `U` is who passed.
+/// The cache. `U` is an authenticated user.
 #[derive(Debug)]
 pub struct Verdicts<U> {
     passed: Generations<Digest, (U, Millis)>,
     wrong: Generations<Digest, Millis>,
-    kept: Millis,
+    idle_timeout: Millis,
 }
 
 impl<U: Clone> Verdicts<U> {
-    /// Nothing yet; what passes is forgotten when it was not used for `kept`, or when more than
-    /// `capacity` passed.
+    /// An empty cache. Entries are evicted after being idle for `idle_timeout`, or when there are
+    /// more than `capacity`.
     #[must_use]
-    pub fn new(capacity: usize, kept: Millis) -> Self {
-        Self { passed: Generations::new(capacity), wrong: Generations::new(WRONG_MAX), kept }
+    pub fn new(capacity: usize, idle_timeout: Millis) -> Self {
+        Self {
+            passed: Generations::new(capacity),
+            wrong: Generations::new(WRONG_MAX),
+            idle_timeout,
+        }
     }
 
-    /// Who it is, or that it is nobody (`Some(None)`), if that is known.
+    /// The cached result, if any. `Some(None)` is a wrong password.
     pub fn lookup(&mut self, digest: &Digest, now: Millis) -> Option<Option<U>> {
         if let Some((user, used)) = self.passed.get(digest) {
-            if now - used < self.kept {
+            if now - used < self.idle_timeout {
                 self.passed.insert(*digest, (user.clone(), now));
                 return Some(Some(user));
             }
             self.passed.remove(digest);
         }
         let at = self.wrong.get(digest)?;
-        if now - at < WRONG_FOR {
+        if now - at < WRONG_TTL {
             return Some(None);
         }
         self.wrong.remove(digest);
         None
     }
 
-    /// It was checked: who it is, or nobody.
+    /// Stores the result of a check.
     pub fn checked(&mut self, digest: Digest, user: Option<U>, now: Millis) {
         match user {
             Some(user) => self.passed.insert(digest, (user, now)),
@@ -56,8 +60,8 @@ impl<U: Clone> Verdicts<U> {
         }
     }
 
-    /// Users have changed.
-    pub fn forget(&mut self) {
+    /// Removes all entries.
+    pub fn clear(&mut self) {
         self.passed.clear();
         self.wrong.clear();
     }
@@ -67,7 +71,7 @@ impl<U: Clone> Verdicts<U> {
 mod tests {
     use super::*;
 
-    const KEPT: Millis = Millis(60_000);
+    const IDLE_TIMEOUT: Millis = Millis(60_000);
 
     fn digest(of: u32) -> Digest {
         let mut digest = [0; 32];
@@ -76,8 +80,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_used_stays_and_what_is_not_is_checked_again() {
-        let mut verdicts = Verdicts::new(16, KEPT);
+    fn only_idle_entries_expire() {
+        let mut verdicts = Verdicts::new(16, IDLE_TIMEOUT);
         assert_eq!(verdicts.lookup(&digest(1), Millis(0)), None);
         verdicts.checked(digest(1), Some("demo"), Millis(0));
         for now in (0..600_000).step_by(59_999) {
@@ -85,13 +89,13 @@ mod tests {
         }
         assert_eq!(verdicts.lookup(&digest(1), Millis(599_990 + 60_000)), None);
         verdicts.checked(digest(1), Some("demo"), Millis(700_000));
-        verdicts.forget();
+        verdicts.clear();
         assert_eq!(verdicts.lookup(&digest(1), Millis(700_001)), None);
     }
 
     #[test]
-    fn a_wrong_password_is_known_for_a_moment_and_a_flood_is_bounded() {
-        let mut verdicts = Verdicts::<&str>::new(16, KEPT);
+    fn wrong_passwords_are_cached_briefly_and_within_a_limit() {
+        let mut verdicts = Verdicts::<&str>::new(16, IDLE_TIMEOUT);
         verdicts.checked(digest(1), Some("demo"), Millis(0));
         for wrong in 2..50_000 {
             verdicts.checked(digest(wrong), None, Millis(1));
@@ -103,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn none_are_kept_where_none_shall_be() {
+    fn a_timeout_of_zero_disables_the_cache() {
         let mut verdicts = Verdicts::new(16, Millis(0));
         verdicts.checked(digest(1), Some("demo"), Millis(5));
         assert_eq!(verdicts.lookup(&digest(1), Millis(5)), None);

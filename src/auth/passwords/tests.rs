@@ -1,4 +1,4 @@
-//! What is let in, what is refused, and what a flood costs.
+//! Tests of password checks and their queue.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -24,17 +24,17 @@ fn passwords(users: Vec<Configured>) -> Passwords {
     Passwords::start(&settings(users)).expect("starts")
 }
 
-fn shown(user: &str, password: &str) -> Vec<u8> {
+fn header(user: &str, password: &str) -> Vec<u8> {
     format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}"))).into_bytes()
 }
 
-async fn name(of: &Passwords, user: &str, password: &str) -> Result<String, Refusal> {
-    let value = shown(user, password);
-    of.identify(Some(&value), None).await.map(|user| user.name.to_string())
+async fn name(passwords: &Passwords, user: &str, password: &str) -> Result<String, Refusal> {
+    let value = header(user, password);
+    passwords.identify(Some(&value), None).await.map(|user| user.name.to_string())
 }
 
 #[tokio::test]
-async fn who_knows_the_password_is_let_in() {
+async fn only_the_correct_password_is_accepted() {
     let passwords = passwords(vec![user("demo", "s3cret"), user("other", "")]);
     assert_eq!(name(&passwords, "demo", "s3cret").await.as_deref(), Ok("demo"));
     assert_eq!(name(&passwords, "other", "").await.as_deref(), Ok("other"));
@@ -49,7 +49,7 @@ async fn who_knows_the_password_is_let_in() {
 }
 
 #[tokio::test]
-async fn other_users_count_from_the_next_call_on() {
+async fn changed_users_apply_from_the_next_call() {
     let passwords = passwords(vec![user("demo", "old"), user("gone", "x")]);
     for (user, password) in [("demo", "old"), ("gone", "x")] {
         assert!(name(&passwords, user, password).await.is_ok());
@@ -63,52 +63,54 @@ async fn other_users_count_from_the_next_call_on() {
 }
 
 #[tokio::test]
-async fn calls_that_show_the_same_wait_for_one_check() {
-    // Far more calls at once than checks may wait.
+async fn calls_with_the_same_credentials_share_one_check() {
+    // Far more concurrent calls than the queue holds.
     let passwords = passwords(vec![user("demo", "s3cret")]);
     let calls = (0..WAITING_MAX * 4).map(|_| name(&passwords, "demo", "s3cret"));
-    for answer in futures::future::join_all(calls).await {
-        assert_eq!(answer.as_deref(), Ok("demo"));
+    for result in futures::future::join_all(calls).await {
+        assert_eq!(result.as_deref(), Ok("demo"));
     }
-    assert!(passwords.shared.memory().running.is_empty());
+    assert!(passwords.shared.cache().running.is_empty());
 }
 
 #[tokio::test]
-async fn a_flood_is_told_to_come_back_and_does_not_hurt_others() {
-    let passwords = Passwords::new(&settings(vec![user("demo", "s3cret")])).expect("made");
+async fn a_flood_is_refused_without_delaying_others() {
+    let passwords = Passwords::new(&settings(vec![user("demo", "s3cret")])).expect("starts");
     let (flood, other) = (Some(IpAddr::from([10, 0, 0, 1])), Some(IpAddr::from([10, 0, 0, 2])));
     let attempt = |from, user: &str, number: usize| {
         let (user, password) = (user.to_owned(), number.to_be_bytes().to_vec());
-        let Begun::Waits(told) = passwords.begin(Credentials { user, password }, from) else {
-            panic!("is not known yet");
+        let Lookup::Pending(receiver) = passwords.begin(Credentials { user, password }, from)
+        else {
+            panic!("must not be cached");
         };
-        told
+        receiver
     };
-    let turned_away = |told: &watch::Receiver<Option<Verdict>>| told.has_changed().is_err();
+    let evicted = |receiver: &watch::Receiver<Option<Verdict>>| receiver.has_changed().is_err();
     let waiting: Vec<_> = (0..1_000).map(|number| attempt(flood, "x", number)).collect();
-    assert_eq!(waiting.iter().filter(|told| !turned_away(told)).count(), WAITING_MAX);
-    // Somebody else, and another name from there, have their turn after one of the flood each.
+    assert_eq!(waiting.iter().filter(|receiver| !evicted(receiver)).count(), WAITING_MAX);
+    // Another address, and another name from the same address, each wait for one check of the
+    // flood.
     let right = [(other, "demo"), (flood, "demo2")].map(|(from, name)| attempt(from, name, 7));
     for _ in 0..4 {
         passwords.shared.check(passwords.shared.next().expect("a check"));
     }
-    for told in &right {
-        assert!(told.borrow().is_some(), "was checked");
+    for receiver in &right {
+        assert!(receiver.borrow().is_some(), "was checked");
     }
-    // Nobody waits for the others any more: they are passed over, and nothing is known of them.
+    // No call waits for the remaining checks any more, so they are skipped.
     drop(waiting);
     let left = || passwords.shared.waiting().jobs.pop();
     while let Some(job) = left() {
         passwords.shared.check(job);
     }
-    assert!(passwords.shared.memory().running.is_empty());
+    assert!(passwords.shared.cache().running.is_empty());
 }
 
 #[test]
-fn a_new_hash_has_a_salt_of_its_own_and_is_its_passwords() {
+fn a_new_hash_has_a_fresh_salt_and_matches_its_password() {
     let hash = |password: &[u8]| hashed(password, FEW).expect("random numbers");
     let (one, other) = (hash(b"s3cret"), hash(b"s3cret"));
     assert_ne!(one.to_string(), other.to_string());
     assert_eq!(PasswordHash::try_from(one.to_string()), Ok(one.clone()));
-    assert!(is_of(&one, b"s3cret") && !is_of(&one, b"s3cres"));
+    assert!(matches(&one, b"s3cret") && !matches(&one, b"s3cres"));
 }

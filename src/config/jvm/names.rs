@@ -83,6 +83,10 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
     ("zeebegatewaysecurityauthenticationidentitybaseurl", "authentication.identity_base_url"),
     ("camundasecurityauthenticationoidcusernameclaim", "authentication.username_claim"),
     ("camundasecurityauthenticationoidcclientidclaim", "authentication.client_id_claim"),
+    (
+        "camundasecurityauthenticationoidcpreferusernameclaim",
+        "authentication.prefer_username_claim",
+    ),
     ("camundasecurityauthenticationoidcgroupsclaim", "authentication.groups_claim"),
     ("serveraddress", "rest.host"),
     ("serverport", "rest.port"),

@@ -9,6 +9,7 @@ use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use serde::{Deserialize, Serialize};
 
+use crate::claim_path::ClaimPath;
 use crate::value;
 
 /// `[authentication]`.
@@ -17,16 +18,22 @@ use crate::value;
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Authentication {
     pub mode: AuthenticationMode,
+    /// The JVM setting that shows that the cluster is secured, if no mode was chosen.
+    #[serde(skip)]
+    pub secured_by: Option<String>,
+    #[serde(with = "value::duration")]
+    pub cluster_cache: Duration,
     pub provider: IdentityProvider,
     pub issuer: String,
     pub issuer_backend_url: String,
     pub jwks_url: String,
     pub audience: Vec<String>,
     pub identity_base_url: String,
-    pub tenants_claim: String,
-    pub username_claim: String,
-    pub client_id_claim: String,
-    pub groups_claim: String,
+    pub tenants_claim: ClaimPath,
+    pub username_claim: ClaimPath,
+    pub client_id_claim: ClaimPath,
+    pub prefer_username_claim: bool,
+    pub groups_claim: ClaimPath,
     #[serde(with = "value::duration")]
     pub tenants_cache: Duration,
     #[serde(with = "value::duration")]
@@ -49,14 +56,20 @@ pub struct Authentication {
     pub end_streams_at_expiry: bool,
 }
 
-/// Whether and how callers prove who they are.
+/// How callers are authenticated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AuthenticationMode {
+    /// No mode was chosen: `Cluster` if the cluster is known to be secured, otherwise `None`.
+    #[serde(alias = "AUTO")]
+    Auto,
+    /// By the cluster's REST API.
+    #[serde(alias = "CLUSTER")]
+    Cluster,
     /// Not at all.
     #[serde(alias = "", alias = "NONE")]
     None,
-    /// As a JVM gateway with Camunda Identity: the issuer is not checked.
+    /// Like a JVM gateway with Camunda Identity: the issuer is not checked.
     #[serde(alias = "IDENTITY")]
     Identity,
     /// By OpenID Connect: the issuer is checked.
@@ -65,12 +78,20 @@ pub enum AuthenticationMode {
     /// By name and password of `authentication.users`.
     #[serde(alias = "BASIC")]
     Basic,
-    /// By a certificate on connecting, and by nothing else.
+    /// By client certificate only.
     #[serde(alias = "CERTIFICATE")]
     Certificate,
 }
 
-/// Kinds of identity providers: how their keys are found (config §3).
+impl AuthenticationMode {
+    /// Whether calls always need credentials.
+    #[must_use]
+    pub fn is_enforced(self) -> bool {
+        !matches!(self, Self::Auto | Self::None)
+    }
+}
+
+/// The type of identity provider, which determines where its keys are (config §3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "they are names of products")]
@@ -85,9 +106,9 @@ pub enum IdentityProvider {
     Generic,
 }
 
-/// Fewest and most rounds of a hash: fewer protect nobody, more would keep a thread for seconds.
+/// Permitted iterations of a hash. Fewer are too weak; more would block a thread for seconds.
 const ROUNDS: std::ops::RangeInclusive<u32> = 10_000..=10_000_000;
-/// Bytes of salt and digest: what the usual tools make.
+/// Permitted lengths of salt and digest, in bytes: what common tools produce.
 const SALT: std::ops::RangeInclusive<usize> = 8..=64;
 const DIGEST: std::ops::RangeInclusive<usize> = 20..=64;
 
@@ -98,16 +119,16 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
         .with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// A password's hash: PBKDF2 with HMAC-SHA-256, as text `$pbkdf2-sha256$i=<rounds>$<salt>$<digest>`.
-/// What passlib writes (`$<rounds>$`, and `.` for `+`) is read, too.
+/// A password hash: PBKDF2 with HMAC-SHA-256, written `$pbkdf2-sha256$i=<rounds>$<salt>$<digest>`.
+/// passlib's variant (`$<rounds>$`, and `.` for `+`) is accepted, too.
 #[derive(Clone, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct PasswordHash {
-    /// Rounds.
+    /// The number of iterations.
     pub rounds: NonZeroU32,
-    /// Salt.
+    /// The salt.
     pub salt: Vec<u8>,
-    /// What came out.
+    /// The derived key.
     pub digest: Vec<u8>,
 }
 
@@ -135,8 +156,7 @@ impl TryFrom<String> for PasswordHash {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        const FORM: &str =
-            "is no `$pbkdf2-sha256$i=<rounds>$<salt>$<digest>`; beegate hash-password makes one";
+        const FORM: &str = "is not of the form `$pbkdf2-sha256$i=<rounds>$<salt>$<digest>`; beegate hash-password makes one";
         let mut parts = text.trim().split('$');
         if (parts.next(), parts.next()) != (Some(""), Some("pbkdf2-sha256")) {
             return Err(FORM.to_owned());
@@ -146,7 +166,7 @@ impl TryFrom<String> for PasswordHash {
         else {
             return Err(FORM.to_owned());
         };
-        // Other parameters, of which only the length is defined, follow after a comma.
+        // Further parameters follow a comma. Only the length is defined, and it is implied.
         let rounds = rounds.split(',').next().unwrap_or_default();
         let rounds = rounds.strip_prefix("i=").unwrap_or(rounds).parse().map_err(|_| FORM)?;
         let rounds = NonZeroU32::new(rounds).filter(|rounds| ROUNDS.contains(&rounds.get()));
@@ -166,39 +186,39 @@ impl TryFrom<String> for PasswordHash {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct User {
-    /// Its name; it holds no colon.
+    /// The name, without a colon.
     pub name: String,
-    /// Its password's hash.
+    /// The hash of the password.
     pub password_hash: PasswordHash,
     /// The tenants it may use.
     #[serde(default)]
     pub tenants: Vec<String>,
 }
 
-/// `[[authentication.tenant_mapping]]`: whoever is meant may use these tenants. One of `claim`, `user`
-/// and `certificate` is set.
+/// `[[authentication.tenant_mapping]]`: grants tenants to the matching callers. Exactly one of
+/// `claim`, `user` and `certificate` is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TenantRule {
-    /// A claim of a token, and the text that it must hold.
-    pub claim: String,
-    /// The text.
+    /// A claim of a token.
+    pub claim: ClaimPath,
+    /// The value that the claim must be or contain.
     pub value: String,
-    /// A user who shows a password.
+    /// A user authenticated by password.
     pub user: String,
     /// A name in a client's certificate.
     pub certificate: String,
-    /// Where it stands there, for names that are no URI.
+    /// The certificate field with that name, if it is not a URI.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate_source: Option<CertificateSource>,
     /// The tenants.
     pub tenants: Vec<String>,
 }
 
-/// Where in a certificate a name stands; as the access log shows it.
+/// The certificate field that a name comes from, as in the access log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[allow(missing_docs, reason = "they are what they are called")]
+#[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum CertificateSource {
     Uri,
     Dns,
@@ -207,17 +227,17 @@ pub enum CertificateSource {
 }
 
 impl TenantRule {
-    /// The place of the certificate's name: a name with `://` is a URI if nothing else is said.
+    /// The certificate field of the name. A name with `://` is a URI by default.
     #[must_use]
     pub fn source(&self) -> Option<CertificateSource> {
         let uri = self.certificate.contains("://").then_some(CertificateSource::Uri);
         self.certificate_source.or(uri)
     }
 
-    /// What is wrong with it.
-    pub(crate) fn fault(&self) -> Option<&'static str> {
-        let whom = [&self.claim, &self.user, &self.certificate];
-        if whom.iter().filter(|name| !name.is_empty()).count() != 1 {
+    /// Describes the rule's defect, if it has one.
+    pub(crate) fn defect(&self) -> Option<&'static str> {
+        let unset = [self.claim.is_empty(), self.user.is_empty(), self.certificate.is_empty()];
+        if unset.iter().filter(|unset| !**unset).count() != 1 {
             return Some("needs one of `claim`, `user` and `certificate`");
         }
         if self.claim.is_empty() != self.value.is_empty() {
@@ -248,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_is_read_and_written_and_not_shown() {
+    fn a_hash_round_trips_and_is_hidden_from_debug() {
         let read = hash(HASH).expect("a hash");
         assert_eq!((read.rounds.get(), read.salt.as_slice()), (10_000, &b"saltsaltsaltsalt"[..]));
         assert_eq!(read.to_string(), HASH);

@@ -6,7 +6,6 @@ use super::merge::{Merge, slot};
 use crate::config::Config;
 use crate::error::{ConfigError, Source, did_you_mean};
 use crate::jvm::names::{self, JvmName};
-use crate::jvm::spelling::canonical;
 use crate::jvm::spring::{self, Setting};
 use crate::sections::authentication::AuthenticationMode;
 
@@ -18,38 +17,14 @@ impl Merge {
         for Setting { at, name, text } in spring::settings(environment)? {
             self.jvm(at, &name, &text)?;
         }
-        self.unprotected_is_open()?;
+        self.apply_unprotected_api()?;
         self.certificates_enable_tls()
-    }
-
-    /// To 8.8 and later a method of authentication means nothing where the API is unprotected.
-    fn unprotected_is_open(&mut self) -> Result<(), ConfigError> {
-        const MODE: &str = "authentication.mode";
-        match self.unprotected.take() {
-            Some(at) if !matches!(self.sources.get(MODE), Some(Source::File { .. })) => {
-                self.text(MODE, "none", at)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Refuses to open what was closed: a gateway of 8.8 or later asks for a password unless it is told
-    /// otherwise, one of beegate does not.
-    pub(crate) fn guard_is_decided(&self, config: &Config) -> Result<(), ConfigError> {
-        let Some((at, name)) = &self.guarded else { return Ok(()) };
-        let decided = self.sources.contains_key("authentication.mode");
-        if decided || config.authentication.mode != AuthenticationMode::None {
-            return Ok(());
-        }
-        let cause = "is of a gateway that lets in nobody without a password or token; say whom this \
-                     one lets in with `authentication.mode` (`none`: everybody)";
-        Err(ConfigError::BadValue { at: at.clone(), key: name.clone(), cause: cause.to_owned() })
     }
 
     /// Applies one of the JVM gateway's options.
     pub(crate) fn jvm(&mut self, at: Source, name: &str, text: &str) -> Result<(), ConfigError> {
-        if is_of_guarded_gateway(name) && names::jvm(name).is_some() {
-            self.guarded.get_or_insert_with(|| (at.clone(), name.to_owned()));
+        if names::jvm(name).is_some() {
+            self.security.observe(&at, name, text);
         }
         match names::jvm(name) {
             None if names::looks_like_ours(name, text) => {
@@ -57,7 +32,7 @@ impl Merge {
                 let near = did_you_mean(&near);
                 self.warnings.push(format!("{name} is no option of the gateway; ignored{near}"));
             }
-            None => {}
+            None | Some(JvmName::Unprotected) => {}
             // Spring names files so, too.
             Some(JvmName::Key(key)) if key.ends_with("_file") => {
                 let text = text.trim();
@@ -76,11 +51,6 @@ impl Merge {
             }
             // An empty variable does not take back what a file asks for.
             Some(JvmName::Profiles) if text.trim().is_empty() => {}
-            Some(JvmName::Unprotected) => {
-                let open =
-                    matches!(text.trim().to_ascii_lowercase().as_str(), "true" | "on" | "yes");
-                self.unprotected = open.then_some(at);
-            }
             Some(JvmName::Profiles) => {
                 self.profiles = Some((at, name.to_owned(), text.to_owned()));
             }
@@ -132,8 +102,10 @@ impl Merge {
         let Some((at, name, text)) = &self.profiles else { return Ok(()) };
         let has = |profile| text.split(',').any(|one| one.trim() == profile);
         let mode = config.authentication.mode;
-        let open = mode == AuthenticationMode::None;
-        let cause = if has("auth-basic") && mode != AuthenticationMode::Basic {
+        let open = !mode.is_enforced();
+        let cause = if has("auth-basic")
+            && !matches!(mode, AuthenticationMode::Basic | AuthenticationMode::Cluster)
+        {
             "asks for HTTP basic authentication, but `authentication.mode` is not basic; the users \
              of the JVM gateway are in its database, those of beegate in `authentication.users`"
         } else if has("identity-auth") && open {
@@ -154,13 +126,6 @@ impl Merge {
         items.push(Value::String(text.trim().to_owned()));
         self.set(path, Value::Array(items), at)
     }
-}
-
-/// Whether the name configures a gateway of 8.8 or later. Those let nobody in who shows no password
-/// or token, unless they are told to.
-fn is_of_guarded_gateway(name: &str) -> bool {
-    let name = canonical(name);
-    ["camundaapi", "camundacluster"].iter().any(|start| name.starts_with(start))
 }
 
 #[cfg(test)]
@@ -210,23 +175,8 @@ mod tests {
         assert_eq!(authentication.mode, AuthenticationMode::Oidc);
         assert_eq!(authentication.issuer, "https://idp");
         assert_eq!(authentication.audience, ["orchestration", "console"]);
-        assert_eq!(authentication.client_id_claim, "azp");
+        assert_eq!(String::from(authentication.client_id_claim.clone()), "azp");
         assert_eq!(config.validate(), Ok(()));
-    }
-
-    #[test]
-    fn a_gateway_that_was_guarded_is_not_opened_in_silence() {
-        let points = ("CAMUNDA_CLUSTER_INITIALCONTACTPOINTS", "a:26502");
-        let mode = |pairs: &[(&str, &str)]| load(pairs).map(|it| it.config.authentication.mode);
-        let error = mode(&[points]).expect_err("nobody said whom to let in").to_string();
-        assert!(error.contains("authentication.mode"), "{error}");
-        let open = Ok(AuthenticationMode::None);
-        assert_eq!(mode(&[points, ("BEEGATE_AUTHENTICATION_MODE", "none")]), open);
-        let unprotected = ("CAMUNDA_SECURITY_AUTHENTICATION_UNPROTECTEDAPI", "true");
-        let basic = ("CAMUNDA_SECURITY_AUTHENTICATION_METHOD", "basic");
-        assert_eq!(mode(&[points, unprotected]), open);
-        assert_eq!(mode(&[points, basic, unprotected]), open);
-        assert_eq!(mode(&[points, basic]), Ok(AuthenticationMode::Basic));
     }
 
     #[test]

@@ -62,9 +62,9 @@ impl Layers {
             merge.text(key, text, Source::CommandLine)?;
         }
         merge.move_ports()?;
-        let config = merge.config().expect("every override was checked when it was applied");
+        let mut config = merge.config().expect("every override was checked when it was applied");
+        merge.resolve_authentication(&mut config)?;
         merge.profiles_are_honoured(&config)?;
-        merge.guard_is_decided(&config)?;
         merge.extensions_are_given_up(&config)?;
         merge.warnings.extend(config.cautions());
         Ok(Loaded { config, sources: merge.sources, warnings: merge.warnings })

@@ -8,6 +8,7 @@ use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
 
 use super::non_empty;
+use super::security::SecuritySettings;
 use crate::config::{Config, DEFAULTS};
 use crate::error::{ConfigError, Source};
 use crate::jvm::names;
@@ -23,10 +24,7 @@ pub(crate) struct Merge {
     pub(super) profiles: Option<(Source, String, String)>,
     /// The first Java extension: its source, its name, and why it cannot run.
     pub(super) extension: Option<(Source, String, &'static str)>,
-    /// What says that everybody may call.
-    pub(super) unprotected: Option<Source>,
-    /// The first setting of a gateway that is guarded unless it says otherwise: its source and name.
-    pub(super) guarded: Option<(Source, String)>,
+    pub(super) security: SecuritySettings,
 }
 
 impl Merge {
@@ -42,8 +40,7 @@ impl Merge {
             warnings: Vec::new(),
             profiles: None,
             extension: None,
-            unprotected: None,
-            guarded: None,
+            security: SecuritySettings::default(),
         }
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod merge;
 pub(crate) mod non_empty;
 mod otel;
 pub(crate) mod ports;
+mod security;
 
 #[cfg(test)]
 mod jvm_tests;

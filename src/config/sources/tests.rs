@@ -136,7 +136,9 @@ fn what_asks_for_nothing_special_is_accepted() {
         ("BEEGATE_NO_SUCH_KEY", "1"),
     ]);
     let loaded = layers.load().expect("valid");
-    assert_eq!(loaded.config, Config::defaults());
+    let mut expected = Config::defaults();
+    expected.authentication.mode = AuthenticationMode::None;
+    assert_eq!(loaded.config, expected);
     assert_eq!(loaded.warnings.len(), 3);
 }
 

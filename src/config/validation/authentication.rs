@@ -1,107 +1,183 @@
 //! Validation of `[authentication]`.
 
+use std::time::Duration;
+
 use crate::config::Config;
 use crate::sections::authentication::AuthenticationMode;
 use crate::sections::tls::{ClientCertificates, ServerTls};
 
+/// The longest time for which credentials that the cluster has revoked may still be accepted.
+const CLUSTER_CACHE_MAX: Duration = Duration::from_secs(3600);
+
 impl Config {
-    pub(super) fn validate_authentication(&self, wrong: &mut Vec<String>) {
-        self.validate_callers(wrong);
-        match self.authentication.mode {
-            AuthenticationMode::None => {}
-            AuthenticationMode::Identity | AuthenticationMode::Oidc => {
-                self.validate_tokens(wrong);
-                self.validate_common(wrong);
+    pub(super) fn validate_authentication(&self, errors: &mut Vec<String>) {
+        self.validate_callers(errors);
+        self.validate_certificates(errors);
+        let settings = &self.authentication;
+        match settings.mode {
+            AuthenticationMode::None => return,
+            AuthenticationMode::Auto if self.rest.reads_from.is_empty() => return,
+            AuthenticationMode::Auto | AuthenticationMode::Cluster => {
+                self.validate_mode_cluster(errors);
             }
-            AuthenticationMode::Basic | AuthenticationMode::Certificate => {
-                self.validate_common(wrong);
+            AuthenticationMode::Identity | AuthenticationMode::Oidc => self.validate_tokens(errors),
+            AuthenticationMode::Basic | AuthenticationMode::Certificate => {}
+        }
+        if let Some(sources) = self.missing_tenant_sources() {
+            errors.push(format!(
+                "`multi_tenancy.enabled` is true, so callers need tenants: set \
+                 {sources}`authentication.tenant_mapping`"
+            ));
+        }
+        for (key, zero) in [
+            ("keys_refresh", settings.keys_refresh.is_zero()),
+            ("keys_cooldown", settings.keys_cooldown.is_zero()),
+            ("timeout", settings.timeout.is_zero()),
+            ("token_cache", settings.token_cache == 0),
+        ] {
+            if zero {
+                errors.push(format!("`authentication.{key}` must be greater than 0"));
             }
         }
     }
 
-    /// Users and rules that contradict themselves or each other.
-    fn validate_callers(&self, wrong: &mut Vec<String>) {
+    /// Describes the consequence of not choosing a mode in front of a cluster.
+    #[must_use]
+    pub fn authentication_warning(&self) -> Option<String> {
+        let settings = &self.authentication;
+        if settings.mode != AuthenticationMode::Auto {
+            return None;
+        }
+        let has_api = !self.rest.reads_from.is_empty() && !self.rest.reads_embedded;
+        let warning = match &settings.secured_by {
+            Some(setting) => {
+                return Some(format!(
+                    "{setting} says that the cluster is secured, but beegate cannot verify \
+                     credentials, so every call is refused. Set rest.reads_from to the cluster's \
+                     REST API, or choose an authentication.mode."
+                ));
+            }
+            None if has_api => {
+                "No authentication.mode is set. beegate demands credentials once the API at \
+                 rest.reads_from does. If that is down at startup or unprotected, every caller has \
+                 all permissions. Set authentication.mode to cluster or none."
+            }
+            None if self.embedded_broker() => return None,
+            None => {
+                "No authentication.mode is set, and without rest.reads_from beegate cannot tell \
+                 whether the cluster is secured. Calls bypass the cluster's authorizations: every \
+                 caller has all permissions. Set authentication.mode to cluster (with \
+                 rest.reads_from) or none."
+            }
+        };
+        Some(warning.to_owned())
+    }
+
+    /// Whether mode `basic` or `oidc` has the settings that it needs without the cluster's help.
+    pub(crate) fn can_authenticate_locally(&self) -> bool {
+        let settings = &self.authentication;
+        let configured = match settings.mode {
+            AuthenticationMode::Basic => !settings.users.is_empty(),
+            _ => !settings.issuer.is_empty(),
+        };
+        configured && self.missing_tenant_sources().is_none()
+    }
+
+    fn validate_mode_cluster(&self, errors: &mut Vec<String>) {
+        if self.rest.reads_from.is_empty() {
+            errors.push(
+                "`authentication.mode` is cluster, so `rest.reads_from` must name the cluster's \
+                 REST API"
+                    .to_owned(),
+            );
+        }
+        if self.authentication.cluster_cache > CLUSTER_CACHE_MAX {
+            errors.push("`authentication.cluster_cache` must be at most 1h".to_owned());
+        }
+    }
+
+    /// Checks users and mapping rules.
+    fn validate_callers(&self, errors: &mut Vec<String>) {
         let settings = &self.authentication;
         for (index, user) in settings.users.iter().enumerate() {
             let name = &user.name;
             if name.is_empty() || name.contains(':') || name.chars().any(char::is_control) {
-                wrong.push(format!(
-                    "`authentication.users`: `{name}` is no name for a user: it must not be \
-                     empty and hold no colon"
+                errors.push(format!(
+                    "`authentication.users`: `{name}` is not a valid name: it must not be empty or \
+                     contain a colon"
                 ));
             }
             if settings.users.iter().take(index).any(|other| other.name == *name) {
-                wrong.push(format!("`authentication.users` has two users `{name}`"));
+                errors.push(format!("`authentication.users` has two users `{name}`"));
             }
         }
         for (index, rule) in settings.tenant_mapping.iter().enumerate() {
-            if let Some(fault) = rule.fault() {
+            if let Some(defect) = rule.defect() {
                 let number = index + 1;
-                wrong.push(format!("`authentication.tenant_mapping`: rule {number} {fault}"));
+                errors.push(format!("`authentication.tenant_mapping`: rule {number} {defect}"));
             }
         }
         if settings.mode == AuthenticationMode::Basic && settings.users.is_empty() {
-            wrong.push(
-                "`authentication.mode` is basic, but `authentication.users` names nobody who may \
-                 call"
+            errors.push(
+                "`authentication.mode` is basic, but `authentication.users` is empty; for the \
+                 users of a cluster, choose mode cluster"
                     .to_owned(),
             );
         }
-        self.validate_certificates(wrong);
     }
 
-    fn validate_certificates(&self, wrong: &mut Vec<String>) {
+    fn validate_certificates(&self, errors: &mut Vec<String>) {
         let only = self.authentication.mode == AuthenticationMode::Certificate;
-        let asks =
+        let requests =
             |tls: &ServerTls| tls.enabled && tls.client_certificates != ClientCertificates::None;
-        let (grpc, rest) = (asks(&self.grpc.tls), asks(&self.rest.tls));
+        let (grpc, rest) = (requests(&self.grpc.tls), requests(&self.rest.tls));
         if only && !(grpc && (rest || !self.rest.enabled)) {
-            wrong.push(
-                "`authentication.mode` is certificate, so `grpc.tls` and `rest.tls` must ask for \
+            errors.push(
+                "`authentication.mode` is certificate, so `grpc.tls` and `rest.tls` must request \
                  certificates: `client_certificates` is none, or TLS is off (or set `rest.enabled` \
                  to false)"
                     .to_owned(),
             );
         }
         if self.authentication.accept_certificates && !only && !grpc && !rest {
-            wrong.push(
+            errors.push(
                 "`authentication.accept_certificates` is true, but neither `grpc.tls` nor \
-                 `rest.tls` asks for certificates"
+                 `rest.tls` requests certificates"
                     .to_owned(),
             );
         }
     }
 
-    /// Addresses themselves are checked where they are used.
-    fn validate_tokens(&self, wrong: &mut Vec<String>) {
+    /// URLs are parsed where they are used.
+    fn validate_tokens(&self, errors: &mut Vec<String>) {
         let settings = &self.authentication;
         let oidc = settings.mode == AuthenticationMode::Oidc;
-        let keys_nowhere = settings.jwks_url.is_empty() && settings.issuer_backend_url.is_empty();
+        let no_keys = settings.jwks_url.is_empty() && settings.issuer_backend_url.is_empty();
         if settings.audience.is_empty() {
-            wrong.push("`authentication.audience` must not be empty".to_owned());
+            errors.push("`authentication.audience` must not be empty".to_owned());
         }
         if oidc && settings.issuer.is_empty() {
-            let why = "`authentication.mode` is oidc, which checks the issuer, but \
-                       `authentication.issuer` is empty";
-            wrong.push(why.to_owned());
+            let error = "`authentication.mode` is oidc, which checks the issuer, but \
+                         `authentication.issuer` is empty";
+            errors.push(error.to_owned());
         }
-        if !oidc && keys_nowhere {
-            let why = "`authentication.mode` is identity, but neither \
-                       `authentication.issuer_backend_url` nor `authentication.jwks_url` says \
-                       where the keys are";
-            wrong.push(why.to_owned());
+        if !oidc && no_keys {
+            let error = "`authentication.mode` is identity, but neither \
+                         `authentication.issuer_backend_url` nor `authentication.jwks_url` says \
+                         where the keys are";
+            errors.push(error.to_owned());
         }
         if !oidc && !settings.tenants_claim.is_empty() {
-            let why = "`authentication.tenants_claim` is for `authentication.mode` oidc; in mode \
-                       identity the tenants come from Identity or `authentication.tenant_mapping`";
-            wrong.push(why.to_owned());
+            let error = "`authentication.tenants_claim` is for `authentication.mode` oidc; in mode \
+                         identity the tenants come from Identity or `authentication.tenant_mapping`";
+            errors.push(error.to_owned());
         }
     }
 
-    /// What all modes have in common.
-    fn validate_common(&self, wrong: &mut Vec<String>) {
+    /// If callers need tenants and nothing provides any: the mode's own keys that could.
+    fn missing_tenant_sources(&self) -> Option<&'static str> {
         let settings = &self.authentication;
-        let (somewhere, places) = match settings.mode {
+        let (has_source, keys) = match settings.mode {
             AuthenticationMode::Oidc => (
                 !settings.identity_base_url.is_empty() || !settings.tenants_claim.is_empty(),
                 "`authentication.identity_base_url`, `authentication.tenants_claim` or ",
@@ -113,24 +189,13 @@ impl Config {
                 settings.users.iter().any(|user| !user.tenants.is_empty()),
                 "`tenants` of `authentication.users` or ",
             ),
-            AuthenticationMode::Certificate | AuthenticationMode::None => (false, ""),
-        };
-        if self.multi_tenancy.enabled && !somewhere && settings.tenant_mapping.is_empty() {
-            wrong.push(format!(
-                "`multi_tenancy.enabled` is true, so callers need tenants: set \
-                 {places}`authentication.tenant_mapping`"
-            ));
-        }
-        for (key, zero) in [
-            ("keys_refresh", settings.keys_refresh.is_zero()),
-            ("keys_cooldown", settings.keys_cooldown.is_zero()),
-            ("timeout", settings.timeout.is_zero()),
-            ("token_cache", settings.token_cache == 0),
-        ] {
-            if zero {
-                wrong.push(format!("`authentication.{key}` must be greater than 0"));
+            AuthenticationMode::Certificate => (false, ""),
+            AuthenticationMode::Auto | AuthenticationMode::Cluster | AuthenticationMode::None => {
+                return None;
             }
-        }
+        };
+        let missing = self.multi_tenancy.enabled && !has_source;
+        (missing && settings.tenant_mapping.is_empty()).then_some(keys)
     }
 }
 
@@ -145,11 +210,11 @@ mod tests {
     fn loaded(text: &str) -> Result<Config, String> {
         let file = Some(("gate.toml".to_owned(), text.to_owned()));
         let loaded = Layers { file, ..Layers::default() }.load().map_err(|e| e.to_string())?;
-        loaded.config.validate().map_err(|wrong| wrong.join("\n"))?;
+        loaded.config.validate().map_err(|error| error.join("\n"))?;
         Ok(loaded.config)
     }
 
-    fn wrong(text: &str) -> String {
+    fn error(text: &str) -> String {
         loaded(text).expect_err("refused")
     }
 
@@ -170,19 +235,19 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_told_with_its_place() {
+    fn errors_name_their_location() {
         let user = |name: &str, hash: &str| {
             format!("[[authentication.users]]\nname = \"{name}\"\npassword_hash = \"{hash}\"\n")
         };
-        let told = wrong(&user("demo", "secret"));
-        assert!(told.starts_with("gate.toml:1: `authentication.users`"), "{told}");
+        let message = error(&user("demo", "secret"));
+        assert!(message.starts_with("gate.toml:1: `authentication.users`"), "{message}");
         let twice = user("demo", HASH) + &user("demo", HASH);
-        assert_eq!(wrong(&twice), "`authentication.users` has two users `demo`");
-        assert!(wrong(&user("a:b", HASH)).contains("`a:b` is no name"));
-        let nobody = "[authentication]\nmode = \"basic\"\n";
-        assert!(wrong(nobody).contains("names nobody who may call"));
-        let rule = |keys: &str| wrong(&format!("[[authentication.tenant_mapping]]\n{keys}\n"));
-        for (keys, fault) in [
+        assert_eq!(error(&twice), "`authentication.users` has two users `demo`");
+        assert!(error(&user("a:b", HASH)).contains("`a:b` is not a valid name"));
+        let no_users = "[authentication]\nmode = \"basic\"\n";
+        assert!(error(no_users).contains("`authentication.users` is empty"));
+        let rule = |keys: &str| error(&format!("[[authentication.tenant_mapping]]\n{keys}\n"));
+        for (keys, defect) in [
             ("tenants = [\"t\"]", "rule 1 needs one of `claim`, `user` and `certificate`"),
             ("user = \"a\"\nclaim = \"b\"\nvalue = \"c\"\ntenants = [\"t\"]", "needs one of"),
             ("claim = \"b\"\ntenants = [\"t\"]", "needs `value`"),
@@ -191,21 +256,32 @@ mod tests {
             ("user = \"b\"", "names no `tenants`"),
             ("usr = \"b\"", "unknown field"),
         ] {
-            let told = rule(keys);
-            assert!(told.contains(fault), "{keys}: {told}");
+            let message = rule(keys);
+            assert!(message.contains(defect), "{keys}: {message}");
         }
     }
 
     #[test]
-    fn certificates_count_only_where_they_are_asked_for() {
-        let told = wrong("[authentication]\nmode = \"certificate\"\n");
-        assert!(told.contains("`grpc.tls` and `rest.tls` must ask"), "{told}");
+    fn mode_cluster_needs_the_rest_api_but_no_source_of_tenants() {
+        let cluster = "[multi_tenancy]\nenabled = true\n[authentication]\nmode = \"cluster\"\n";
+        let api = "[rest]\nreads_from = [\"http://a:8080\"]\n";
+        assert!(error(cluster).contains("`rest.reads_from` must name"));
+        loaded(&format!("{api}{cluster}")).expect("valid");
+        assert!(error(&format!("{api}{cluster}cluster_cache = \"2h\"")).contains("at most 1h"));
+        let path = error("[authentication]\ngroups_claim = \"$[\"");
+        assert!(path.starts_with("gate.toml:2:") && path.contains("JSONPath"), "{path}");
+    }
+
+    #[test]
+    fn certificates_must_be_requested_to_count() {
+        let message = error("[authentication]\nmode = \"certificate\"\n");
+        assert!(message.contains("`grpc.tls` and `rest.tls` must request"), "{message}");
         let tls = "[grpc.tls]\nenabled = true\ncertificate_chain_file = \"a\"\n\
                    private_key_file = \"b\"\nclient_ca_file = \"c\"\n\
                    client_certificates = \"optional\"\n";
         let only = "[rest]\nenabled = false\n[authentication]\nmode = \"certificate\"\n";
         loaded(&format!("{only}{tls}")).expect("valid");
-        let told = wrong(&format!("[authentication]\nmode = \"certificate\"\n{tls}"));
-        assert!(told.contains("`rest.tls`"), "{told}");
+        let message = error(&format!("[authentication]\nmode = \"certificate\"\n{tls}"));
+        assert!(message.contains("`rest.tls`"), "{message}");
     }
 }

@@ -10,6 +10,7 @@ impl Config {
     #[must_use]
     pub(crate) fn cautions(&self) -> Vec<String> {
         let mut cautions = self.idle_credentials();
+        cautions.extend(self.authentication_warning());
         let open =
             !is_loopback(&self.grpc.host) || (self.rest.enabled && !is_loopback(&self.rest.host));
         let fleet = &self.fleet;
@@ -44,7 +45,7 @@ impl Config {
     /// What is to be said of a broker for development that everybody in the network can use.
     #[must_use]
     pub fn open_to_the_network(&self) -> Option<String> {
-        let asks = self.authentication.mode != AuthenticationMode::None;
+        let asks = self.authentication.mode.is_enforced();
         if asks || !self.embedded_broker() {
             return None;
         }
@@ -73,13 +74,13 @@ impl Config {
             ("tenant_mapping", !settings.tenant_mapping.is_empty()),
         ];
         let set = callers.iter().filter(|(_, set)| *set).map(|(name, _)| *name);
-        if settings.mode == AuthenticationMode::None {
-            idle.extend(told(
-                "authentication",
-                set,
-                "authentication.mode is none: everybody may call",
-            ));
-        }
+        let mode = match settings.mode {
+            AuthenticationMode::None => Some("authentication.mode is none: everybody may call"),
+            AuthenticationMode::Auto => Some("authentication.mode is not set"),
+            AuthenticationMode::Cluster => Some("authentication.mode is cluster"),
+            _ => None,
+        };
+        idle.extend(mode.and_then(|mode| told("authentication", set, mode)));
         for (table, tls) in self.server_tls() {
             let asks = tls.client_certificates != ClientCertificates::None;
             let files = [
@@ -148,7 +149,7 @@ mod tests {
                 "[authentication]\nissuer = \"https://idp.example\"\naccept_certificates = true\n"
             ),
             "authentication.issuer, authentication.accept_certificates have no effect, for \
-             authentication.mode is none: everybody may call"
+             authentication.mode is not set"
         );
         assert_eq!(
             told(

@@ -1,18 +1,18 @@
-//! Tokens that must open neither door.
+//! Tokens that both frontends must refuse.
 
 use super::*;
 
-/// Tokens with one thing wrong each, and what REST says of it.
+/// Tokens with one defect each, and the `detail` of the REST problem.
 fn forged(provider: &Provider) -> Vec<(&'static str, String, &'static str)> {
-    let mut good = claims("good");
-    good["iss"] = json!(format!("{}/realm", provider.url));
+    let mut valid = claims("good");
+    valid["iss"] = json!(format!("{}/realm", provider.url));
     let with = |name: &str, value: Value| {
-        let mut claims = good.clone();
+        let mut claims = valid.clone();
         claims[name] = value;
         signer().token(&claims)
     };
     let header = |algorithm: &str| json!({"alg": algorithm, "typ": "JWT", "kid": "k1"});
-    // The published key, in each form in which it might be taken for a shared secret.
+    // The published key, in each form in which it could be misused as a shared secret.
     let jwk = signer().jwk();
     let modulus = jwk["n"].as_str().expect("a modulus").to_owned();
     let mac = |secret: &[u8], signed: &[u8]| {
@@ -20,47 +20,47 @@ fn forged(provider: &Provider) -> Vec<(&'static str, String, &'static str)> {
         ring::hmac::sign(&key, signed).as_ref().to_vec()
     };
     let hs256 =
-        |secret: &[u8]| tokens::token(&header("HS256"), &good, |signed| mac(secret, signed));
+        |secret: &[u8]| tokens::token(&header("HS256"), &valid, |signed| mac(secret, signed));
     let (signature, claim) = ("the token signature is invalid", "the provided claims are invalid");
     let other = Signer::rsa("k1", RSA_2, "RS256");
-    let mut carried = header("RS256");
-    carried["jwk"] = other.jwk();
+    let mut with_key = header("RS256");
+    with_key["jwk"] = other.jwk();
     vec![
         ("HS256 with the modulus", hs256(modulus.as_bytes()), signature),
         ("HS256 with the published key", hs256(jwk.to_string().as_bytes()), signature),
-        ("none", tokens::token(&header("none"), &good, |_| Vec::new()), signature),
-        ("nOnE", tokens::token(&header("nOnE"), &good, |_| Vec::new()), signature),
+        ("none", tokens::token(&header("none"), &valid, |_| Vec::new()), signature),
+        ("nOnE", tokens::token(&header("nOnE"), &valid, |_| Vec::new()), signature),
         (
             "RS256 without signature",
-            tokens::token(&header("RS256"), &good, |_| Vec::new()),
+            tokens::token(&header("RS256"), &valid, |_| Vec::new()),
             signature,
         ),
         (
-            "a key of its own",
-            tokens::token(&carried, &good, |signed| other.sign(signed)),
+            "an embedded key",
+            tokens::token(&with_key, &valid, |signed| other.sign(signed)),
             signature,
         ),
-        ("another key's", other.token(&good), signature),
+        ("signed with another key", other.token(&valid), signature),
         ("another audience", with("aud", json!("another")), claim),
         ("no audience", with("aud", Value::Null), claim),
         ("another issuer", with("iss", json!("https://elsewhere")), claim),
         ("expired", with("exp", json!(now() - 1)), "the token has expired"),
         ("not yet valid", with("nbf", json!(now() + 600)), claim),
-        ("without an end", with("exp", Value::Null), claim),
-        ("an unknown key", Signer::rsa("k9", RSA_2, "RS256").token(&good), "JWKS error"),
-        ("no token", "nonsense".to_owned(), "error decoding jwt"),
+        ("no expiry", with("exp", Value::Null), claim),
+        ("an unknown key", Signer::rsa("k9", RSA_2, "RS256").token(&valid), "JWKS error"),
+        ("not a token", "nonsense".to_owned(), "error decoding jwt"),
     ]
 }
 
 #[test]
-fn forged_tokens_open_neither_door() {
+fn forged_tokens_are_refused_on_both_frontends() {
     whole(
         false,
         |config, provider| provider.oidc(config),
         |whole, provider| async move {
-            let mut good = claims("good");
-            good["iss"] = json!(format!("{}/realm", provider.url));
-            let good = signer().token(&good);
+            let mut valid = claims("good");
+            valid["iss"] = json!(format!("{}/realm", provider.url));
+            let valid = signer().token(&valid);
             for (what, token, detail) in forged(&provider) {
                 let refused = whole.topology(&token).await.expect_err(what);
                 assert_eq!(refused.code(), Code::Unauthenticated, "{what}: {refused}");
@@ -72,11 +72,11 @@ fn forged_tokens_open_neither_door() {
                     "{what}"
                 );
             }
-            whole.topology(&good).await.expect("passes");
-            assert_eq!(whole.get("/v2/topology", &good).await.status, 200);
+            whole.topology(&valid).await.expect("passes");
+            assert_eq!(whole.get("/v2/topology", &valid).await.status, 200);
 
-            // One unknown key again and again, and many, cost the provider next to nothing.
-            let (before, began) = (provider.asked("/keys"), Instant::now());
+            // Unknown keys, repeated or all different, cause almost no requests to the provider.
+            let (before, started) = (provider.requests("/keys"), Instant::now());
             let same = Signer::rsa("y", RSA_2, "RS256").token(&claims("good"));
             for i in 0..60 {
                 let other = Signer::rsa(&format!("y{i}"), RSA_2, "RS256").token(&claims("good"));
@@ -84,8 +84,8 @@ fn forged_tokens_open_neither_door() {
                     assert_eq!(whole.get("/v2/topology", token).await.status, 401);
                 }
             }
-            let fetches = provider.asked("/keys") - before;
-            let allowed = began.elapsed().as_secs() / 10 + 1;
+            let fetches = provider.requests("/keys") - before;
+            let allowed = started.elapsed().as_secs() / 10 + 1;
             assert!(fetches as u64 <= allowed, "{fetches} fetches, {allowed} allowed");
         },
     );

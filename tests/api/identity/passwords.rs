@@ -1,4 +1,4 @@
-//! Callers with user and password, and tenants that the operator configured.
+//! Mode `basic`, and configured tenant mappings.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -8,7 +8,7 @@ use harness::PATIENCE;
 
 use super::*;
 
-/// Of `s3cret` and of `other`, with few rounds.
+/// Hashes of `s3cret` and `other`, with few iterations.
 const S3CRET: &str =
     "$pbkdf2-sha256$i=10000$c2FsdCBvZiBhIHRlc3QhIQ$Bd9zTFsV5i1NGllii26TVQwoU6pzeYdlYDwzL0+5IVY";
 const OTHER: &str =
@@ -23,7 +23,7 @@ fn user(name: &str, password: &str, tenants: &[&str]) -> User {
     User { name: name.to_owned(), password_hash: hash(password), tenants }
 }
 
-fn shown(user: &str, password: &str) -> String {
+pub fn basic_header(user: &str, password: &str) -> String {
     format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")))
 }
 
@@ -35,7 +35,7 @@ fn rule(tenants: &[&str]) -> TenantRule {
 fn basic(config: &mut Config, _: &Provider) {
     config.multi_tenancy.enabled = true;
     config.authentication.mode = AuthenticationMode::Basic;
-    // Slow machines, not slow passwords.
+    // Generous, for busy machines.
     config.authentication.timeout = PATIENCE;
     config.authentication.users = vec![user("demo", S3CRET, &["t1"])];
     config.authentication.tenant_mapping =
@@ -43,8 +43,8 @@ fn basic(config: &mut Config, _: &Provider) {
 }
 
 impl Whole {
-    /// Whether both frontends let this caller in, or both refuse it.
-    async fn lets_in(&self, value: &str) -> bool {
+    /// Whether both frontends accept this header. They must agree.
+    async fn accepts(&self, value: &str) -> bool {
         let grpc = self.topology_as(value).await;
         let rest = self.get_as("/v2/topology", value).await;
         match &grpc {
@@ -58,45 +58,45 @@ impl Whole {
     }
 
     async fn tenants_of(&self, value: &str) -> Vec<String> {
-        let myself = self.get_as("/v2/authentication/me", value).await.json();
-        let tenants = myself["tenants"].as_array().cloned().unwrap_or_default();
+        let me = self.get_as("/v2/authentication/me", value).await.json();
+        let tenants = me["tenants"].as_array().cloned().unwrap_or_default();
         tenants.iter().map(|it| it["tenantId"].as_str().unwrap_or_default().to_owned()).collect()
     }
 }
 
 #[test]
-fn user_and_password_open_both_doors() {
+fn a_password_authenticates_on_both_frontends() {
     whole(false, basic, |whole, _| async move {
-        let demo = shown("demo", "s3cret");
-        assert!(whole.lets_in(&demo).await);
+        let demo = basic_header("demo", "s3cret");
+        assert!(whole.accepts(&demo).await);
         for wrong in [
-            &shown("demo", "other"),
-            &shown("nobody", "s3cret"),
+            &basic_header("demo", "other"),
+            &basic_header("nobody", "s3cret"),
             "Basic !",
             "Bearer abc",
             &signer().token(&claims("demo")),
         ] {
-            assert!(!whole.lets_in(wrong).await, "{wrong}");
+            assert!(!whole.accepts(wrong).await, "{wrong}");
         }
-        let refused = whole.get_as("/v2/nope", &shown("demo", "x")).await;
+        let refused = whole.get_as("/v2/nope", &basic_header("demo", "x")).await;
         let challenge = refused.header("www-authenticate").expect("a challenge");
         assert!(challenge.starts_with("Basic realm="), "{challenge}");
         assert_eq!(refused.json()["detail"], "Wrong user or password");
-        let nobody = Request::new("GET", "/v2/topology").send(whole.rest).await;
-        assert_eq!((nobody.status, &nobody.json()["detail"]), (401, &json!("Access Denied")));
+        let anonymous = Request::new("GET", "/v2/topology").send(whole.rest).await;
+        assert_eq!((anonymous.status, &anonymous.json()["detail"]), (401, &json!("Access Denied")));
         let me = whole.get_as("/v2/authentication/me", &demo).await.json();
         assert_eq!(me["username"], "demo");
 
-        // Users and mapping are exchanged while it runs.
+        // Users and mappings are replaced at run time.
         assert_eq!(whole.tenants_of(&demo).await, ["t1", "t2"]);
         let mut config = whole.config.clone();
         config.authentication.users =
             vec![user("demo", OTHER, &["t3"]), user("new", S3CRET, &["t4"])];
         config.authentication.tenant_mapping.clear();
         whole.authenticator.reconfigure(&config);
-        assert!(!whole.lets_in(&demo).await);
-        assert_eq!(whole.tenants_of(&shown("demo", "other")).await, ["t3"]);
-        assert!(whole.lets_in(&shown("new", "s3cret")).await);
+        assert!(!whole.accepts(&demo).await);
+        assert_eq!(whole.tenants_of(&basic_header("demo", "other")).await, ["t3"]);
+        assert!(whole.accepts(&basic_header("new", "s3cret")).await);
     });
 }
 
@@ -107,7 +107,7 @@ fn tenants_of_users_are_checked_as_those_of_tokens() {
             let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
                 "requestTimeout": -1, "tenantIds": tenants});
             let request = Request::new("POST", "/v2/jobs/activation").json(&body.to_string());
-            let request = request.header("Authorization", &shown("demo", "s3cret"));
+            let request = request.header("Authorization", &basic_header("demo", "s3cret"));
             request.send(whole.rest).await.status
         };
         assert_eq!(poll(json!(["t1", "t2"])).await, 200);
@@ -118,7 +118,7 @@ fn tenants_of_users_are_checked_as_those_of_tokens() {
                 tenant_id: tenant.to_owned(),
                 ..pb::PublishMessageRequest::default()
             });
-            let value = shown("demo", "s3cret").parse().expect("a header");
+            let value = basic_header("demo", "s3cret").parse().expect("a header");
             call.metadata_mut().insert("authorization", value);
             let mut client = GatewayClient::new(whole.channel.clone());
             client.publish_message(call).await.map(|_| ()).map_err(|status| status.code())
@@ -133,9 +133,9 @@ fn tenants_of_users_are_checked_as_those_of_tokens() {
 fn tenants_of_tokens_are_mapped_from_their_claims() {
     let mapped = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
-        config.authentication.tenants_claim.clear();
+        config.authentication.tenants_claim = Default::default();
         let rule = |claim: &str, value: &str, tenants: &[&str]| TenantRule {
-            claim: claim.to_owned(),
+            claim: claim.parse().expect("a path"),
             value: value.to_owned(),
             ..rule(tenants)
         };
@@ -152,13 +152,13 @@ fn tenants_of_tokens_are_mapped_from_their_claims() {
         claims["azp"] = json!("worker");
         let both = signer().token(&claims);
         assert_eq!(whole.activation(&both, &json!(["t1", "t2"])).await.status, 200);
-        // The claims of a token that is known are looked at again.
+        // A cached token is mapped again.
         let mut config = whole.config.clone();
         config.authentication.tenant_mapping[0].tenants = vec!["t9".to_owned()];
         whole.authenticator.reconfigure(&config);
         assert_eq!(whole.activation(&billing, &json!(["t1"])).await.status, 401);
         assert_eq!(whole.activation(&billing, &json!(["t9"])).await.status, 200);
-        assert_eq!(provider.asked(FOR_TOKEN), 0);
+        assert_eq!(provider.requests(FOR_TOKEN), 0);
     });
 }
 
@@ -166,7 +166,7 @@ fn tenants_of_tokens_are_mapped_from_their_claims() {
 fn configured_tenants_are_added_to_those_of_identity() {
     let mapped = |config: &mut Config, provider: &Provider| {
         provider.identity(config);
-        let (claim, value) = ("sub".to_owned(), "good".to_owned());
+        let (claim, value) = ("sub".parse().expect("a path"), "good".to_owned());
         config.authentication.tenant_mapping = vec![TenantRule { claim, value, ..rule(&["t2"]) }];
     };
     whole(false, mapped, |whole, provider| async move {

@@ -1,4 +1,5 @@
-//! A fake identity provider: keys, discovery, and Camunda Identity's tenants.
+//! A mock identity provider: keys, discovery and Camunda Identity's tenants. The same server plays
+//! the cluster's REST API.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -16,21 +17,23 @@ use serde_json::json;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
+use super::cluster_api::ClusterApi;
 use super::tokens::{Signer, jwks};
 
-/// What it knows and saw.
+/// Its configuration, and the requests it received.
 #[derive(Default)]
 pub struct State {
     /// The key set it publishes.
     pub keys: String,
     /// Tenants by the value of the caller's `authorization` header; all others are refused with 500.
     pub tenants: BTreeMap<String, Vec<&'static str>>,
-    /// Answers nothing any more.
+    /// Responds to everything with 503.
     pub down: bool,
-    /// Lets new connections wait.
+    /// Stalls new connections.
     pub slow: bool,
     /// Requests, by path.
-    pub asked: BTreeMap<String, usize>,
+    pub requests: BTreeMap<String, usize>,
+    pub cluster: ClusterApi,
 }
 
 #[derive(Clone)]
@@ -54,7 +57,7 @@ impl Provider {
                 let (stream, _) = listener.accept().await.expect("accepts");
                 let (serving, tls) = (serving.clone(), tls.clone());
                 tokio::spawn(async move {
-                    harness::eventually("it may answer", || !serving.state.lock().unwrap().slow)
+                    harness::eventually("it may respond", || !serving.state.lock().unwrap().slow)
                         .await;
                     match tls {
                         None => serving.serve(stream).await,
@@ -75,17 +78,17 @@ impl Provider {
     where
         S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin,
     {
-        let answer =
-            service_fn(|request| async move { Ok::<_, Infallible>(self.answer(&request)) });
+        let respond =
+            service_fn(|request| async move { Ok::<_, Infallible>(self.respond(&request)) });
         let http = hyper::server::conn::http1::Builder::new();
-        // Clients leave when they like.
-        drop(http.serve_connection(TokioIo::new(stream), answer).await);
+        // Clients may disconnect at any time.
+        drop(http.serve_connection(TokioIo::new(stream), respond).await);
     }
 
-    fn answer(&self, request: &hyper::Request<Incoming>) -> hyper::Response<Full<Bytes>> {
+    fn respond(&self, request: &hyper::Request<Incoming>) -> hyper::Response<Full<Bytes>> {
         let mut state = self.state.lock().unwrap();
         let path = request.uri().path().to_owned();
-        *state.asked.entry(path.clone()).or_default() += 1;
+        *state.requests.entry(path.clone()).or_default() += 1;
         let (status, body) = match path.as_str() {
             _ if state.down => (503, String::new()),
             "/realm/protocol/openid-connect/certs" | "/keys" => (200, state.keys.clone()),
@@ -106,6 +109,7 @@ impl Provider {
                     }
                 }
             }
+            path if path.contains("/v2/") => state.cluster.respond(request),
             _ => (404, String::new()),
         };
         let response = hyper::Response::builder().status(status);
@@ -121,9 +125,9 @@ impl Provider {
         self.state.lock().unwrap().down = down;
     }
 
-    /// How often a path was asked for.
-    pub fn asked(&self, path: &str) -> usize {
-        self.state.lock().unwrap().asked.get(path).copied().unwrap_or_default()
+    /// The number of requests for a path.
+    pub fn requests(&self, path: &str) -> usize {
+        self.state.lock().unwrap().requests.get(path).copied().unwrap_or_default()
     }
 
     /// Makes a gateway trust this provider, as the JVM gateway's settings would.
@@ -134,11 +138,11 @@ impl Provider {
         config.multi_tenancy.enabled = true;
     }
 
-    /// The same by OpenID Connect, with tenants in a claim.
+    /// Makes a gateway trust this provider by OpenID Connect, with tenants in a claim.
     pub fn oidc(&self, config: &mut Config) {
         config.authentication.mode = beegate::config::AuthenticationMode::Oidc;
         config.authentication.issuer = format!("{}/realm", self.url);
-        config.authentication.tenants_claim = "tenants".to_owned();
+        config.authentication.tenants_claim = "tenants".parse().expect("a path");
         config.multi_tenancy.enabled = true;
     }
 }

@@ -1,4 +1,4 @@
-//! What a caller or a tenant may use, over both frontends.
+//! Quotas of callers and tenants, over both frontends.
 
 use beegate::metrics::Exposition;
 use prost::Message as _;
@@ -9,10 +9,10 @@ use harness::eventually;
 use super::*;
 use crate::rest::without_brokers;
 
-/// Calls after which a quota of a few must have been reached.
+/// Enough calls to exceed a small quota.
 const MANY: usize = 200;
 
-/// A gateway with tokens and tenants, of which `alice` and `bob` have two each.
+/// A gateway with tokens and multi-tenancy. `alice` and `bob` have two tenants each.
 fn with_callers<F: Future<Output = ()>>(
     configure: impl FnOnce(&mut Config),
     test: impl FnOnce(Whole, [String; 2]) -> F,
@@ -40,7 +40,7 @@ impl Whole {
         GatewayClient::new(self.channel.clone())
     }
 
-    /// Publishes a message; what the broker makes of it does not matter here.
+    /// Publishes a message. The broker's result is irrelevant here.
     async fn publish(&self, token: &str, tenant: &str) -> Result<(), Status> {
         let message = pb::PublishMessageRequest {
             name: "m".to_owned(),
@@ -72,7 +72,7 @@ impl Whole {
         }
     }
 
-    /// Puts other quotas in force.
+    /// Applies changed quotas.
     fn change(&self, config: &mut Config, quotas: impl FnOnce(&mut beegate::config::Quotas)) {
         quotas(&mut config.quotas);
         self.gateway.reconfigure(config.clone());
@@ -88,7 +88,7 @@ impl Whole {
     }
 }
 
-/// The quota that a refusal names; nothing for what was let in.
+/// The quota that a refusal names; `None` if the call was admitted.
 fn quota_of(result: &Result<(), Status>) -> Option<String> {
     let refusal = result.as_ref().err().filter(|refusal| is_quota(refusal))?;
     let details = tonic_types::Status::decode(refusal.details()).expect("details").details;
@@ -104,7 +104,7 @@ fn is_quota(refusal: &Status) -> bool {
 }
 
 #[test]
-fn who_calls_too_often_is_refused_and_others_are_not() {
+fn a_rate_limit_affects_only_its_caller() {
     let quotas = |config: &mut Config| {
         (config.quotas.client.rate, config.quotas.client.burst) = (1, 2);
     };
@@ -128,9 +128,9 @@ fn who_calls_too_often_is_refused_and_others_are_not() {
         assert_eq!(response.header("retry-after"), Some("1"));
         assert_eq!(response.json()["title"], "RESOURCE_EXHAUSTED");
         let detail = response.json()["detail"].as_str().expect("text").to_owned();
-        let whose =
+        let expected =
             "quota `quotas.client.rate` reached: client 'alice' may have 1 calls per second";
-        assert_eq!(detail, whose);
+        assert_eq!(detail, expected);
 
         for _ in 0..10 {
             assert_eq!(whole.complete(&alice).await.code(), Code::NotFound, "never refused");
@@ -139,17 +139,17 @@ fn who_calls_too_often_is_refused_and_others_are_not() {
         assert_ne!(whole.publish_over_rest(&bob).await.status, 429);
         assert!(whole.exceeded(r#"of="client",quota="rate",result="refused""#) >= 2);
 
-        let shown = whole.gateway.quotas();
-        let first = &shown["clients"]["busiest"][0];
+        let snapshot = whole.gateway.quotas();
+        let first = &snapshot["clients"]["busiest"][0];
         assert_eq!((&first["name"], &first["source"]), (&json!("alice"), &json!("token")));
-        assert!(first["over"]["rate"].as_u64() >= Some(2), "{shown}");
-        assert!(first["exempt"].as_u64() >= Some(10), "{shown}");
-        assert_eq!(shown["tenants"]["on"], false);
+        assert!(first["over"]["rate"].as_u64() >= Some(2), "{snapshot}");
+        assert!(first["exempt"].as_u64() >= Some(10), "{snapshot}");
+        assert_eq!(snapshot["tenants"]["on"], false);
     });
 }
 
 #[test]
-fn quotas_change_while_the_gateway_runs_and_can_be_tried_out() {
+fn quotas_are_reloaded_and_have_a_dry_run() {
     let mut config = Config::defaults();
     config.quotas.client.rate = 1;
     let before = config.quotas.clone();
@@ -177,7 +177,7 @@ fn quotas_change_while_the_gateway_runs_and_can_be_tried_out() {
             for _ in 0..20 {
                 assert_eq!(quota_of(&whole.publish(&alice, "t1").await), None);
             }
-            assert!(is_refused(&bob).await, "who is not named has what all have");
+            assert!(is_refused(&bob).await, "the default quota applies to other clients");
             whole.change(&mut config, |quotas| quotas.client.rate = 0);
             assert_eq!(quota_of(&whole.publish(&bob, "t1").await), None);
         },
@@ -192,8 +192,8 @@ fn open_polls_and_streams_count_for_their_tenants_until_they_end() {
     };
     with_callers(quotas, |whole, [alice, bob]| async move {
         let open = |tenant: &'static str, what: &'static str| {
-            let shown = whole.gateway.quotas();
-            let all = shown["tenants"]["busiest"].as_array().expect("a list").clone();
+            let snapshot = whole.gateway.quotas();
+            let all = snapshot["tenants"]["busiest"].as_array().expect("a list").clone();
             all.iter().any(|one| one["name"] == tenant && one[what] == 1)
         };
         let (mut client, request) = (whole.client(), with(&alice, whole.poll("t1")));
@@ -234,7 +234,7 @@ fn open_polls_and_streams_count_for_their_tenants_until_they_end() {
 }
 
 #[test]
-fn who_names_nobody_is_known_by_the_address() {
+fn anonymous_callers_are_identified_by_address() {
     let mut config = config();
     config.quotas.client.rate = 1;
     let changed = config.clone();
@@ -250,7 +250,7 @@ fn who_names_nobody_is_known_by_the_address() {
                 break;
             }
         }
-        assert_eq!(status, 429, "each over a connection of its own");
+        assert_eq!(status, 429, "each request had its own connection");
         let first = gateway.quotas()["clients"]["busiest"][0].clone();
         assert_eq!((&first["name"], &first["source"]), (&json!("127.0.0.1"), &json!("address")));
         assert_eq!(Request::new("GET", "/v2/topology").send(to).await.status, 200);

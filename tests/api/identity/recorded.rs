@@ -1,4 +1,4 @@
-//! The recordings with authentication and multi-tenancy on, step by step.
+//! Replays the recordings with authentication and multi-tenancy.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,10 +15,10 @@ use super::*;
 
 const FILE: &str = "21-identity-multitenancy.json";
 
-/// What stands for names in double braces.
+/// The values of the placeholders in double braces.
 type Names = BTreeMap<String, String>;
 
-/// The tokens of the recordings; the provider is told of the tenants.
+/// Creates the tokens of the recordings and registers their tenants at the provider.
 fn tokens(provider: &Provider) -> Names {
     let other = |kid: &str| Signer::rsa(kid, RSA_2, "RS256");
     let changed = |name: &str, value: Value| {
@@ -43,7 +43,7 @@ fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/vectors")
 }
 
-/// A part of a step with all known names filled in.
+/// Replaces the known placeholders in a step.
 fn filled(step: &Value, names: &Names) -> Value {
     let mut text = step.to_string();
     for (name, value) in names {
@@ -52,18 +52,18 @@ fn filled(step: &Value, names: &Names) -> Value {
     serde_json::from_str(&text).expect("JSON")
 }
 
-/// A key stands as a number over REST and as text over gRPC.
-fn shown(value: &Value) -> String {
+/// A key is a number over REST and a string over gRPC.
+fn as_string(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// Members that were not recorded.
+/// Which fields are tolerated although they were not recorded.
 #[derive(Clone, Copy)]
 enum Newer {
     None,
-    /// Fields that 8.6 does not know, with their defaults; enumerations show their first value.
+    /// Fields that 8.6 lacks, with default values. An enum's default is its first value.
     Empty,
-    /// What clients of later versions look for.
+    /// Any field, for clients of later versions.
     Any,
 }
 
@@ -74,35 +74,40 @@ fn is_empty(value: &Value) -> bool {
         Value::Number(number) => number.as_f64() == Some(0.0),
         Value::String(text) => matches!(text.as_str(), "" | "0" | "BPMN_ELEMENT" | "ASSIGNING"),
         Value::Array(items) => items.is_empty(),
-        Value::Object(members) => members.values().all(is_empty),
+        Value::Object(fields) => fields.values().all(is_empty),
     }
 }
 
-/// Compares, and captures what has a name.
-fn matches(expected: &Value, given: &Value, newer: Newer, names: &mut Names) -> Result<(), String> {
-    let wrong = || Err(format!("expected {expected}, not {given}"));
-    match (expected, given) {
+/// Compares two values, and captures the placeholders.
+fn matches(
+    expected: &Value,
+    actual: &Value,
+    newer: Newer,
+    names: &mut Names,
+) -> Result<(), String> {
+    let mismatch = || Err(format!("expected {expected}, not {actual}"));
+    match (expected, actual) {
         (Value::String(text), _) if text.starts_with("{{any:") => {
-            if given.is_null() {
-                wrong()
+            if actual.is_null() {
+                mismatch()
             } else {
                 Ok(())
             }
         }
         (Value::String(text), _) if text.starts_with("{{") && text.ends_with("}}") => {
             let name = text.trim_matches(['{', '}']).to_owned();
-            let known = names.entry(name).or_insert_with(|| shown(given));
-            if *known == shown(given) { Ok(()) } else { wrong() }
+            let known = names.entry(name).or_insert_with(|| as_string(actual));
+            if *known == as_string(actual) { Ok(()) } else { mismatch() }
         }
-        (Value::Array(expected), Value::Array(given)) if expected.len() == given.len() => {
-            expected.iter().zip(given).try_for_each(|(e, g)| matches(e, g, newer, names))
+        (Value::Array(expected), Value::Array(actual)) if expected.len() == actual.len() => {
+            expected.iter().zip(actual).try_for_each(|(e, g)| matches(e, g, newer, names))
         }
-        (Value::Object(expected), Value::Object(given)) => {
+        (Value::Object(expected), Value::Object(actual)) => {
             for (name, value) in expected {
-                let given = given.get(name).unwrap_or(&Value::Null);
-                matches(value, given, newer, names).map_err(|e| format!("{name}: {e}"))?;
+                let actual = actual.get(name).unwrap_or(&Value::Null);
+                matches(value, actual, newer, names).map_err(|e| format!("{name}: {e}"))?;
             }
-            for (name, value) in given {
+            for (name, value) in actual {
                 let allowed = match newer {
                     Newer::None => false,
                     Newer::Empty => is_empty(value),
@@ -114,19 +119,20 @@ fn matches(expected: &Value, given: &Value, newer: Newer, names: &mut Names) -> 
             }
             Ok(())
         }
-        _ if shown(expected) == shown(given) => Ok(()),
-        _ => wrong(),
+        _ if as_string(expected) == as_string(actual) => Ok(()),
+        _ => mismatch(),
     }
 }
 
-/// Exactly as 8.6, which asks for the tenants of each call.
+/// Behaves like 8.6, which fetches the tenants for each call.
 fn as_recorded(config: &mut Config, provider: &Provider) {
     provider.identity(config);
     config.compatibility.exact = true;
     config.authentication.tenants_cache = Duration::ZERO;
 }
 
-/// Deployments reach the other partitions a moment after their answer; the recording waited.
+/// A deployment reaches the other partitions shortly after its response; the recording waited for
+/// that.
 fn early(name: &str, begin: Instant) -> bool {
     name == "create t1" && begin.elapsed() < PATIENCE
 }
@@ -157,7 +163,7 @@ fn replay_rest(exact: bool) {
             match expected.get("body_json") {
                 Some(body) => {
                     let outcome = matches(body, &response.json(), newer, &mut names);
-                    outcome.unwrap_or_else(|wrong| panic!("{name}: {wrong}"));
+                    outcome.unwrap_or_else(|mismatch| panic!("{name}: {mismatch}"));
                 }
                 None => assert_eq!(expected["body_text"], response.body.as_str(), "{name}"),
             }
@@ -168,16 +174,16 @@ fn replay_rest(exact: bool) {
 }
 
 #[test]
-fn rest_answers_as_recorded() {
+fn rest_responds_as_recorded() {
     replay_rest(false);
 }
 
 #[test]
-fn rest_answers_exactly_as_recorded() {
+fn rest_responds_exactly_as_recorded() {
     replay_rest(true);
 }
 
-/// The messages of a call, and how it ended.
+/// The messages of a call, and its final status.
 async fn call(whole: &Whole, step: &Value) -> (Vec<Value>, Status) {
     let pool = DescriptorPool::decode(pb::FILE_DESCRIPTOR_SET).expect("descriptors");
     let service = pool.get_service_by_name("gateway_protocol.Gateway").expect("the service");
@@ -224,13 +230,13 @@ fn inline_files(value: &mut Value) {
     }
     match value {
         Value::Array(items) => items.iter_mut().for_each(inline_files),
-        Value::Object(members) => members.values_mut().for_each(inline_files),
+        Value::Object(fields) => fields.values_mut().for_each(inline_files),
         _ => {}
     }
 }
 
 #[test]
-fn grpc_answers_as_recorded() {
+fn grpc_responds_as_recorded() {
     whole(false, as_recorded, |whole, provider| async move {
         let mut names = tokens(&provider);
         let text = fs::read_to_string(folder().join("grpc").join(FILE)).expect("a recording");
@@ -260,9 +266,10 @@ fn grpc_answers_as_recorded() {
                 );
             }
             if let Some(response) = expected.get("response") {
-                let given = if response.is_array() { json!(messages) } else { messages[0].clone() };
-                let outcome = matches(response, &given, Newer::Empty, &mut names);
-                outcome.unwrap_or_else(|wrong| panic!("{name}: {wrong}"));
+                let actual =
+                    if response.is_array() { json!(messages) } else { messages[0].clone() };
+                let outcome = matches(response, &actual, Newer::Empty, &mut names);
+                outcome.unwrap_or_else(|mismatch| panic!("{name}: {mismatch}"));
             }
             checked += 1;
         }

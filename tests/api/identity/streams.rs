@@ -5,8 +5,8 @@ use harness::PATIENCE;
 use super::*;
 
 impl Whole {
-    /// Opens a job stream; how it ends, or nothing if it is still open after `patience`.
-    async fn stream(&self, token: &str, patience: Duration) -> Option<Result<(), Status>> {
+    /// Opens a job stream; returns how it ends, or `None` if it is still open after `timeout`.
+    async fn stream(&self, token: &str, timeout: Duration) -> Option<Result<(), Status>> {
         let mut call = Call::new(pb::StreamActivatedJobsRequest {
             r#type: "t".to_owned(),
             worker: "w".to_owned(),
@@ -22,11 +22,11 @@ impl Whole {
             while jobs.message().await?.is_some() {}
             Ok(())
         };
-        tokio::time::timeout(patience, end).await.ok()
+        tokio::time::timeout(timeout, end).await.ok()
     }
 }
 
-/// A token that ends in some seconds.
+/// A token that expires after `seconds`.
 fn short(provider: &Provider, seconds: u64) -> String {
     let mut claims = claims("worker");
     claims["iss"] = json!(format!("{}/realm", provider.url));
@@ -35,8 +35,8 @@ fn short(provider: &Provider, seconds: u64) -> String {
     signer().token(&claims)
 }
 
-/// How a stream ended, or that it did not until this long after its token had ended. Tokens that end
-/// before a slow machine has opened the stream are followed by longer ones.
+/// How a stream ended; `None` if it was still open `watched` after its token expired. If a token
+/// expires before a slow machine has opened the stream, a longer-lived one is tried.
 async fn outlived(
     whole: &Whole,
     provider: &Provider,
@@ -70,7 +70,7 @@ fn a_stream_ends_with_its_token_and_is_opened_again_with_the_next() {
         |config, provider| provider.oidc(config),
         |whole, provider| async move {
             let end = outlived(&whole, &provider, PATIENCE).await.expect("an end");
-            let refused = end.expect_err("not a good one");
+            let refused = end.expect_err("an error");
             assert_eq!(refused.code(), Code::Unauthenticated, "{refused}");
             assert_eq!(refused.message(), "The token of this stream has expired");
             let next = whole.stream(&short(&provider, 3600), Duration::from_millis(300)).await;
@@ -80,7 +80,7 @@ fn a_stream_ends_with_its_token_and_is_opened_again_with_the_next() {
 }
 
 #[test]
-fn a_stream_goes_on_where_all_shall_be_as_in_8_6() {
+fn with_exact_compatibility_a_stream_outlives_its_token() {
     let exact = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
         config.compatibility.exact = true;

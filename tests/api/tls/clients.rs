@@ -1,4 +1,4 @@
-//! Clients whose certificate says who they are, and those that do not get that far.
+//! Authentication by client certificate, and failed handshakes.
 
 use beegate::config::{AuthenticationMode, TenantRule};
 use beegate::metrics::Exposition;
@@ -8,7 +8,7 @@ use harness::eventually;
 use super::*;
 
 #[test]
-fn a_certificate_opens_both_doors_and_brings_tenants() {
+fn a_certificate_authenticates_on_both_frontends_and_maps_to_tenants() {
     let clients = Authority::new("clients");
     let certificate = clients.certificate.clone();
     let configure = move |config: &mut Config| {
@@ -27,9 +27,10 @@ fn a_certificate_opens_both_doors_and_brings_tenants() {
         let spiffe = rcgen::SanType::URI("spiffe://prod/worker".try_into().expect("ASCII"));
         let worker = clients.issue_with("x", |params| params.subject_alt_names = vec![spiffe]);
         let other = clients.issue_with("other", |_| {});
-        let as_client = |shows: Option<&Issued>| Client::new(&stage.authority, shows, &[b"h2"]);
-        let publish = async |shows: Option<&Issued>| {
-            let mut client = as_client(shows).grpc(stage.grpc).await.expect("connects");
+        let as_client =
+            |identity: Option<&Issued>| Client::new(&stage.authority, identity, &[b"h2"]);
+        let publish = async |identity: Option<&Issued>| {
+            let mut client = as_client(identity).grpc(stage.grpc).await.expect("connects");
             let message = pb::PublishMessageRequest {
                 name: "m".to_owned(),
                 tenant_id: "t1".to_owned(),
@@ -40,11 +41,11 @@ fn a_certificate_opens_both_doors_and_brings_tenants() {
         assert_eq!(publish(Some(&worker)).await, Ok(()));
         assert_eq!(publish(Some(&other)).await, Err(tonic::Code::PermissionDenied));
         assert_eq!(publish(None).await, Err(tonic::Code::Unauthenticated));
-        let me = async |shows: Option<&Issued>| {
+        let me = async |identity: Option<&Issued>| {
             let path = "/v2/authentication/me";
-            let answer = as_client(shows).get(stage.rest, path).await.expect("an answer");
-            let body: serde_json::Value = serde_json::from_slice(&answer.body).expect("JSON");
-            (answer.status, body["username"].clone(), body["tenants"].clone())
+            let response = as_client(identity).get(stage.rest, path).await.expect("a response");
+            let body: serde_json::Value = serde_json::from_slice(&response.body).expect("JSON");
+            (response.status, body["username"].clone(), body["tenants"].clone())
         };
         let tenants = serde_json::json!([{"tenantId": "t1", "name": "t1", "description": null}]);
         assert_eq!(me(Some(&worker)).await, (200, "spiffe://prod/worker".into(), tenants));
@@ -74,29 +75,29 @@ fn handshakes_that_fail_are_counted_on_every_port() {
             let labels = format!("{{surface=\"{surface}\",reason=\"{reason}\"}}");
             exported(&stage, &format!("beegate_tls_handshakes_refused_total{labels}"))
         };
-        let stranger = Client::new(&Authority::new("other"), None, &[]);
+        let distrustful = Client::new(&Authority::new("other"), None, &[]);
         for (surface, at) in [
             ("grpc", stage.grpc),
             ("rest", stage.rest),
             ("admin", stage.admin),
             ("monitoring", stage.monitoring),
         ] {
-            let ends = format!(
+            let series = format!(
                 "beegate_tls_certificate_expiry_timestamp_seconds{{surface=\"{surface}\"}}"
             );
-            let end: i64 = exported(&stage, &ends).expect("a time").parse().expect("a number");
-            assert!(end > 1_700_000_000, "{surface} {end}");
+            let expiry: i64 = exported(&stage, &series).expect("a time").parse().expect("a number");
+            assert!(expiry > 1_700_000_000, "{surface} {expiry}");
             assert_eq!(refused(surface, "protocol").as_deref(), Some("0"), "{surface}");
-            spoken_plainly(at, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
+            send_plaintext(at, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
             let counted = || refused(surface, "protocol").as_deref() == Some("1");
             eventually(surface, counted).await;
-            assert!(stranger.connect(at).await.is_err());
+            assert!(distrustful.connect(at).await.is_err());
             eventually(surface, || refused(surface, "alert").as_deref() == Some("1")).await;
         }
-        // Whoever only looks whether somebody listens is no failure.
+        // A connection that closes without sending anything is not a failed handshake.
         drop(TcpStream::connect(stage.rest).await.expect("connects"));
-        let nobody = Client::new(&stage.authority, None, &[b"h2"]);
-        assert!(nobody.get(stage.rest, "/v2/topology").await.is_err());
+        let anonymous = Client::new(&stage.authority, None, &[b"h2"]);
+        assert!(anonymous.get(stage.rest, "/v2/topology").await.is_err());
         let counted = || refused("rest", "client-certificate").as_deref() == Some("1");
         eventually("a client without certificate", counted).await;
         assert_eq!(refused("rest", "connection").as_deref(), Some("0"));

@@ -1,4 +1,4 @@
-//! The link between gateway and broker.
+//! TLS between gateway and broker.
 
 use beegate::net::{DialError, EndpointOptions};
 use beegate::tls::ClusterTls;
@@ -6,14 +6,14 @@ use beegate::wire::Address;
 
 use super::*;
 
-/// A member that opens a connection to `address`, with TLS by these files or without.
+/// Connects to `address` as a member, with TLS from these files or without TLS.
 async fn dial(address: &Address, secured_by: Option<&tempfile::TempDir>) -> Result<(), DialError> {
     let tls = secured_by.map(|files| {
         let mut tls = config().cluster.tls;
         tls.enabled = true;
         tls.certificate_chain_file = files.path().join("chain.pem").display().to_string();
         tls.private_key_file = files.path().join("key.pem").display().to_string();
-        ClusterTls::load(&tls).expect("fits").expect("enabled")
+        ClusterTls::load(&tls).expect("loads").expect("enabled")
     });
     let options =
         EndpointOptions { connect_timeout: Duration::from_secs(10), frame_bytes_max: 1 << 20 };
@@ -23,7 +23,7 @@ async fn dial(address: &Address, secured_by: Option<&tempfile::TempDir>) -> Resu
 }
 
 #[test]
-fn gateway_and_broker_speak_tls_and_nothing_else() {
+fn gateway_and_broker_require_tls() {
     let secure = |config: &mut Config| config.cluster.tls.enabled = true;
     with_stage(secure, |stage| async move {
         let client = Client::new(&stage.authority, None, &[b"h2"]);
@@ -33,7 +33,7 @@ fn gateway_and_broker_speak_tls_and_nothing_else() {
             correlation_key: "k".to_owned(),
             ..Default::default()
         };
-        client.publish_message(message).await.expect("an answer of the broker");
+        client.publish_message(message).await.expect("the broker's response");
         let foreign = tempfile::tempdir().expect("a folder");
         put(&foreign, &Authority::new("foreign").issue("gateway"));
         let view = stage.gateway.view();

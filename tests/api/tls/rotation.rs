@@ -1,4 +1,4 @@
-//! Certificates that are replaced while clients call.
+//! Certificate rotation while clients are calling.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
@@ -8,7 +8,7 @@ use harness::{Retry, eventually};
 /// How often the files are replaced.
 const ROTATIONS: usize = 5;
 
-/// Calls until told to stop, over one connection that is never opened again.
+/// Calls over a single connection until `stop` is set.
 async fn keep_calling(mut client: GatewayClient<Channel>, stop: Arc<AtomicBool>) -> u64 {
     let mut calls = 0;
     while !stop.load(Relaxed) {
@@ -23,16 +23,16 @@ async fn keep_connecting(stage: Arc<Stage>, stop: Arc<AtomicBool>, calls: Arc<At
     while !stop.load(Relaxed) {
         let grpc = Client::new(&stage.authority, None, &[b"h2"]);
         let mut client = grpc.grpc(stage.grpc).await.expect("connects while files change");
-        topology(&mut client).await.expect("an answer");
+        topology(&mut client).await.expect("a response");
         let http = Client::new(&stage.authority, None, &[]);
-        let answer = http.get(stage.rest, "/v2/topology").await.expect("an answer");
-        assert_eq!(answer.status, 200);
+        let response = http.get(stage.rest, "/v2/topology").await.expect("a response");
+        assert_eq!(response.status, 200);
         calls.fetch_add(1, Relaxed);
     }
 }
 
 #[test]
-fn nobody_notices_that_certificates_change() {
+fn rotation_disturbs_no_call() {
     with_stage(
         |_| {},
         |stage| async move {
@@ -54,12 +54,12 @@ fn nobody_notices_that_certificates_change() {
                 put(&stage.files, &next);
                 for at in [stage.grpc, stage.rest, stage.admin, stage.monitoring] {
                     let mut retry = Retry::default();
-                    while shown(&stage, at).await != der(&next.chain) {
-                        retry.pause(&format!("{at} shows an old certificate")).await;
+                    while presented(&stage, at).await != der(&next.chain) {
+                        retry.pause(&format!("{at} presents an old certificate")).await;
                     }
                 }
                 let before = calls.load(Relaxed);
-                eventually("calls go on", || calls.load(Relaxed) > before).await;
+                eventually("calls continue", || calls.load(Relaxed) > before).await;
                 let pair = stage.authority.issue("half of a pair");
                 fs::write(stage.files.path().join("key.pem"), pair.key).expect("written");
             }
@@ -72,8 +72,8 @@ fn nobody_notices_that_certificates_change() {
     );
 }
 
-/// The certificate that a new connection is shown.
-async fn shown(stage: &Stage, at: SocketAddr) -> CertificateDer<'static> {
+/// The certificate presented to a new connection.
+async fn presented(stage: &Stage, at: SocketAddr) -> CertificateDer<'static> {
     let client = Client::new(&stage.authority, None, &[]);
     let stream = client.connect(at).await.expect("a handshake");
     stream.get_ref().1.peer_certificates().expect("a certificate")[0].clone()

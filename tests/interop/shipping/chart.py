@@ -32,7 +32,8 @@ def compare(chart: list[dict], ours: list[dict]) -> None:
         for found in of(chart, "StatefulSet")
         if "zeebe" in found["metadata"]["name"]
     ]
-    config = tomllib.loads(of(ours, "ConfigMap")[-1]["data"]["config.toml"])
+    # The first one is that of beegate.yaml, which the others replace.
+    configs = [tomllib.loads(found["data"]["config.toml"]) for found in of(ours, "ConfigMap")[1:]]
     services = {found["metadata"]["name"]: found["spec"] for found in of(chart, "Service")}
 
     def leads(host: str, port: int) -> bool:
@@ -40,16 +41,17 @@ def compare(chart: list[dict], ours: list[dict]) -> None:
         ports = [own["port"] for own in service["ports"]]
         return port in ports and selected(service["selector"], brokers)
 
-    name = config["cluster"]["name"]
     files = [text for found in of(chart, "ConfigMap") for text in found.get("data", {}).values()]
     named = {match for text in files for match in re.findall(r"clusterName: *\"?([\w-]+)", text)}
-    shipping.report(named == {name}, f"the cluster's name is {name}", f"the chart has {named}")
-    for contact in config["cluster"]["initial_contact_points"]:
-        host, port = contact.rsplit(":", 1)
-        shipping.report(leads(host, int(port)), f"{contact} leads to the brokers")
-    for address in config["rest"]["reads_from"]:
-        url = urlsplit(address)
-        shipping.report(leads(url.hostname, url.port), f"{address} leads to the brokers' pods")
+    for config in configs:
+        name = config["cluster"]["name"]
+        shipping.report(named == {name}, f"the cluster's name is {name}", f"the chart has {named}")
+        for contact in config["cluster"]["initial_contact_points"]:
+            host, port = contact.rsplit(":", 1)
+            shipping.report(leads(host, int(port)), f"{contact} leads to the brokers")
+        for address in config["rest"]["reads_from"]:
+            url = urlsplit(address)
+            shipping.report(leads(url.hostname, url.port), f"{address} leads to the brokers' pods")
     allowed = [
         peer["podSelector"]["matchLabels"]
         for policy in of(ours, "NetworkPolicy")

@@ -120,7 +120,7 @@ def decoded(manifest):
 
 def beside():
     """The manifests for a place beside the official chart's pods: the second adds to the first."""
-    files = ("beegate.yaml", "orchestration.yaml")
+    files = ("beegate.yaml", "orchestration.yaml", "orchestration-oidc.yaml")
     return "---\n".join((ROOT / "deploy/kubernetes" / file).read_text() for file in files)
 
 
@@ -130,9 +130,10 @@ def orchestration(binary, folder):
     if objects:
         configs = [found for found in objects if found["kind"] == "ConfigMap"]
         config = folder / "orchestration.toml"
-        config.write_text(configs[-1]["data"]["config.toml"])
-        code, out, error = run([binary, "--config", config, "check", "--strict"], env={})
-        report(code == 0, "the configuration beside the official chart is valid", out + error)
+        for number, found in enumerate(configs, 1):
+            config.write_text(found["data"]["config.toml"])
+            code, out, error = run([binary, "--config", config, "check", "--strict"], env={})
+            report(code == 0, f"configuration {number} of the manifests is valid", out + error)
 
 
 def pod(objects, ours, binary, folder):

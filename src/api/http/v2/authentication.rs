@@ -1,22 +1,22 @@
-//! `/v2/authentication`, as 8.8 has it.
+//! `/v2/authentication`, in the format of 8.8.
 
 use super::super::json::Object;
 use crate::call::Caller;
 use beegate_model::DEFAULT_TENANT;
 use beegate_wire::DecodeError;
 
-/// Who the caller is, as far as the token says: groups and roles are unknown here. Where nobody is
-/// asked who they are, everybody is the same (rest-v2 §4).
+/// Describes the caller from its credentials alone, so without groups and roles. Without
+/// authentication every caller is the same anonymous user (rest-v2 §4).
 pub(in crate::http) fn current_user(
-    answer: &mut Object<'_>,
+    out: &mut Object<'_>,
     caller: &Caller,
 ) -> Result<(), DecodeError> {
     let name = caller.name().map(|name| &**name);
-    answer.string("username", name.unwrap_or("anonymous"));
-    answer.string("displayName", name.unwrap_or("Anonymous"));
-    answer.raw("email", "null");
-    answer.array("authorizedComponents", |_| Ok(()))?;
-    answer.array("tenants", |tenants| {
+    out.string("username", name.unwrap_or("anonymous"));
+    out.string("displayName", name.unwrap_or("Anonymous"));
+    out.raw("email", "null");
+    out.array("authorizedComponents", |_| Ok(()))?;
+    out.array("tenants", |tenants| {
         caller.tenants().try_for_each(|id| {
             tenants.object(|tenant| {
                 tenant.string("tenantId", id);
@@ -26,10 +26,10 @@ pub(in crate::http) fn current_user(
             })
         })
     })?;
-    answer.array("groups", |_| Ok(()))?;
-    answer.array("roles", |_| Ok(()))?;
-    answer.raw("salesPlanType", "null");
-    answer.object("c8Links", |_| Ok(()))?;
-    answer.bool("canLogout", false);
+    out.array("groups", |_| Ok(()))?;
+    out.array("roles", |_| Ok(()))?;
+    out.raw("salesPlanType", "null");
+    out.object("c8Links", |_| Ok(()))?;
+    out.bool("canLogout", false);
     Ok(())
 }

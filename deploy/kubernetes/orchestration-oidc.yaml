@@ -1,0 +1,32 @@
+# An alternative configuration for orchestration.yaml if the chart uses OIDC: beegate verifies tokens
+# itself, so commands do not depend on the cluster's REST API. With multi-tenancy, keep mode
+# "cluster" instead, which leaves tenants to the brokers.
+#
+#   kubectl apply -f deploy/kubernetes/orchestration-oidc.yaml   # after the other two files
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: beegate
+  labels: {app.kubernetes.io/name: beegate}
+data:
+  config.toml: |
+    [cluster]
+    name = "camunda-zeebe"
+    initial_contact_points = ["camunda-zeebe:26502"]
+
+    [rest]
+    reads_from = ["http://camunda-zeebe-gateway:8080"]
+    max_body_size = "10MB"
+
+    [authentication]
+    # These must match the chart's orchestration.security.authentication.oidc.
+    mode = "oidc"
+    issuer = "https://idp.example/realms/camunda-platform"
+    audience = ["orchestration", "orchestration-api", "web-modeler-api"]
+    username_claim = "preferred_username"
+    client_id_claim = "client_id"
+    prefer_username_claim = false
+
+    [drain]
+    delay = "5s"

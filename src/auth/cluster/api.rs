@@ -1,0 +1,132 @@
+//! Requests to the cluster's REST API, with failover between the addresses of `rest.reads_from`.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use http::{Method, StatusCode};
+
+use crate::client::{Client, FetchError};
+use crate::core::Refusal;
+use crate::core::current_user::CurrentUser;
+use beegate_config::Config;
+use beegate_tls::TlsError;
+
+/// A permission on the cluster's resource type `DOCUMENT`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DocumentPermission {
+    /// Upload documents and create links.
+    Create,
+    /// Download documents.
+    Read,
+    /// Delete documents.
+    Delete,
+}
+
+/// The REST API.
+pub(super) struct Api {
+    pub(super) client: Client,
+    /// Base URLs without a trailing slash.
+    pub(super) addresses: Vec<String>,
+    /// Index of the address that responded last. It is tried first.
+    preferred: AtomicUsize,
+}
+
+impl Api {
+    pub(super) fn new(config: &Config) -> Result<Self, TlsError> {
+        let rest = &config.rest;
+        let timeout = config.authentication.timeout;
+        let base = |address: &String| address.trim_end_matches('/').to_owned();
+        Ok(Self {
+            client: Client::new("rest.reads_ca_file", &rest.reads_ca_file, timeout)?,
+            addresses: rest.reads_from.iter().map(base).collect(),
+            preferred: AtomicUsize::new(0),
+        })
+    }
+
+    /// Has the cluster verify an `authorization` header. Each physical tenant has its own users and
+    /// identity providers.
+    pub(super) async fn current_user(
+        &self,
+        authorization: &[u8],
+        physical_tenant: Option<&str>,
+    ) -> Result<CurrentUser, Refusal> {
+        let prefix =
+            physical_tenant.map(|id| format!("/physical-tenants/{id}")).unwrap_or_default();
+        let path = format!("{prefix}/v2/authentication/me");
+        self.with_failover(&path, |url| self.verify(url, authorization)).await
+    }
+
+    async fn verify(
+        &self,
+        url: String,
+        authorization: &[u8],
+    ) -> Result<Result<CurrentUser, Refusal>, FetchError> {
+        let (status, body) = self.client.send(Method::GET, &url, Some(authorization)).await?;
+        match status.as_u16() {
+            200 => {}
+            400 | 401 | 403 | 431 => return Ok(Err(Refusal::Rejected)),
+            // Clusters without secondary storage do not have the endpoint.
+            404 => return Ok(Err(Refusal::NoUserEndpoint)),
+            other => return Err(FetchError::Status(other)),
+        }
+        // A 200 proves nothing if the server also returns it without credentials.
+        match self.client.send(Method::GET, &url, None).await?.0.as_u16() {
+            401 | 403 => {}
+            200..300 => return Ok(Err(Refusal::Unprotected)),
+            other => return Err(FetchError::Status(other)),
+        }
+        let user = serde_json::from_slice(&body);
+        user.map(Ok).map_err(|error| FetchError::Unusable(error.to_string()))
+    }
+
+    /// Whether the caller has a permission on documents.
+    ///
+    /// The API has no such query. But it checks the permission before it looks a document up, so a
+    /// request for a document that does not exist gets 403 without the permission and 404 with it.
+    pub(super) async fn permits(
+        &self,
+        authorization: &[u8],
+        permission: DocumentPermission,
+    ) -> Result<bool, Refusal> {
+        let (method, suffix) = match permission {
+            DocumentPermission::Create => (Method::POST, "/links?contentHash=0"),
+            DocumentPermission::Read => (Method::GET, "?contentHash=0"),
+            DocumentPermission::Delete => (Method::DELETE, ""),
+        };
+        let (method, path) = (&method, format!("/v2/documents/beegate-permission-check{suffix}"));
+        let request = |url: String| async move {
+            match self.client.send(method.clone(), &url, Some(authorization)).await?.0 {
+                // Some stores report the deletion of a missing document as a success.
+                StatusCode::NOT_FOUND | StatusCode::NO_CONTENT => Ok(Ok(true)),
+                StatusCode::FORBIDDEN => Ok(Ok(false)),
+                StatusCode::UNAUTHORIZED => Ok(Err(Refusal::Rejected)),
+                other => Err(FetchError::Status(other.as_u16())),
+            }
+        };
+        self.with_failover(&path, request).await
+    }
+
+    /// Tries each address in turn until one of them makes a decision.
+    async fn with_failover<T, F>(
+        &self,
+        path: &str,
+        request: impl Fn(String) -> F,
+    ) -> Result<T, Refusal>
+    where
+        F: Future<Output = Result<Result<T, Refusal>, FetchError>>,
+    {
+        let (first, count) = (self.preferred.load(Relaxed), self.addresses.len());
+        for index in (first..count).chain(0..first) {
+            let address = &self.addresses[index];
+            match request(format!("{address}{path}")).await {
+                Ok(decision) => {
+                    self.preferred.store(index, Relaxed);
+                    return decision;
+                }
+                Err(error) => {
+                    log::warn!("event=credential_check_failed address={address} cause=\"{error}\"");
+                }
+            }
+        }
+        Err(Refusal::ClusterUnavailable)
+    }
+}

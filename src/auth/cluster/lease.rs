@@ -1,0 +1,94 @@
+//! Access that the cluster can withdraw while a call is still open.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::api::DocumentPermission;
+use super::probe::Protection;
+use super::verifier::{Cluster, Request};
+use crate::core::Refusal;
+use crate::core::credentials::{Credentials, bearer_token};
+use crate::identity::Identity;
+use beegate_model::Millis;
+
+/// Minimum time between two checks for one open call, however short the cache time is.
+const RECHECK_MIN: Duration = Duration::from_secs(1);
+
+/// The access of one call. It holds the credentials, so that they can be checked again.
+#[derive(Clone)]
+pub struct Lease {
+    cluster: Arc<Cluster>,
+    /// `None` for an anonymous caller.
+    verified: Option<Verified>,
+}
+
+#[derive(Clone)]
+struct Verified {
+    request: Arc<Request>,
+    identity: Identity,
+    stale_at: Millis,
+}
+
+impl fmt::Debug for Lease {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Lease").finish_non_exhaustive()
+    }
+}
+
+impl Lease {
+    /// Access without credentials, until the cluster turns out to be secured.
+    pub(crate) fn anonymous(cluster: &Arc<Cluster>) -> Self {
+        Self { cluster: Arc::clone(cluster), verified: None }
+    }
+
+    /// Has the cluster verify an `authorization` header.
+    pub(crate) async fn acquire(
+        cluster: &Arc<Cluster>,
+        authorization: Option<&[u8]>,
+        peer: Option<IpAddr>,
+        physical_tenant: Option<&Arc<str>>,
+    ) -> Result<(Identity, Self), Refusal> {
+        let usable = |value: &&[u8]| bearer_token(value).is_some() || Credentials::is_basic(value);
+        let authorization = authorization.filter(usable).ok_or(Refusal::NoAuthorization)?.into();
+        let physical_tenant = physical_tenant.cloned();
+        let request = Arc::new(Request { authorization, peer, physical_tenant });
+        let decision = cluster.decide(&request).await;
+        let identity = decision.result?;
+        let verified =
+            Verified { request, identity: identity.clone(), stale_at: decision.stale_at };
+        Ok((identity, Self { cluster: Arc::clone(cluster), verified: Some(verified) }))
+    }
+
+    /// Resolves when the access ends: the cluster rejects the credentials, cannot confirm them, or
+    /// resolves them differently. In the last case brokers would still apply the old groups.
+    pub async fn revoked(self) -> Refusal {
+        let Self { cluster, verified } = self;
+        let Some(Verified { request, identity, mut stale_at }) = verified else {
+            let mut protection = cluster.protection.clone();
+            let secured = protection.wait_for(|found| *found == Some(Protection::Secured)).await;
+            return secured.map_or(Refusal::ClusterUnavailable, |_| Refusal::NoAuthorization);
+        };
+        loop {
+            tokio::time::sleep(cluster.clock.until(stale_at).max(RECHECK_MIN)).await;
+            let decision = cluster.decide(&request).await;
+            match decision.result {
+                Ok(current) if current == identity => stale_at = decision.stale_at,
+                Ok(_) => return Refusal::Changed,
+                Err(refusal) => return refusal,
+            }
+        }
+    }
+
+    /// Whether the cluster grants the caller a permission on documents.
+    ///
+    /// # Errors
+    /// The cluster rejects the credentials or cannot be reached.
+    pub async fn permits(&self, permission: DocumentPermission) -> Result<bool, Refusal> {
+        match &self.verified {
+            Some(verified) => self.cluster.permits(&verified.request, permission).await,
+            None => Ok(true),
+        }
+    }
+}

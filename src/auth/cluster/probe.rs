@@ -1,0 +1,113 @@
+//! Finds out whether the cluster's REST API demands credentials.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Method;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use super::api::Api;
+use beegate_config::AuthenticationMode;
+
+/// Not `/v2/authentication/me`: an unprotected cluster has no current user and responds with 401
+/// there, too.
+const PATH: &str = "/v2/topology";
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// How the cluster's REST API treats a request without credentials.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Protection {
+    /// No address gave a conclusive response.
+    Unknown,
+    /// It serves the request.
+    Open,
+    /// It refuses the request.
+    Secured,
+}
+
+impl Protection {
+    /// What the operator must know about this state in a mode that defers to the cluster.
+    #[must_use]
+    pub fn warning(self, mode: AuthenticationMode) -> Option<&'static str> {
+        match (mode == AuthenticationMode::Auto, self) {
+            (_, Self::Secured) => None,
+            (true, Self::Unknown) => Some(
+                "No authentication.mode is set and the cluster's REST API cannot be reached, so \
+                 beegate cannot tell whether the cluster is secured. Until it can, every caller \
+                 has all permissions. Set authentication.mode to cluster or none.",
+            ),
+            (true, Self::Open) => Some(
+                "No authentication.mode is set and the cluster's REST API is unprotected, so every \
+                 caller has all permissions. If that is intended, set authentication.mode to none.",
+            ),
+            (false, Self::Unknown) => Some(
+                "The cluster's REST API cannot be reached, so credentials cannot be verified. \
+                 Check rest.reads_from.",
+            ),
+            (false, Self::Open) => Some(
+                "The cluster's REST API is unprotected and verifies no credentials, so every call \
+                 is refused. Protect the API or change authentication.mode.",
+            ),
+        }
+    }
+}
+
+impl fmt::Display for Protection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Unknown => "unknown",
+            Self::Open => "open",
+            Self::Secured => "secured",
+        })
+    }
+}
+
+/// Publishes the protection until it is [`Protection::Secured`]. That state is final, so that an
+/// outage or a misconfigured node cannot reopen the gateway.
+pub(super) async fn run(
+    api: Arc<Api>,
+    state: watch::Sender<Option<Protection>>,
+    mode: AuthenticationMode,
+) {
+    loop {
+        let found = probe(&api).await;
+        if state.send_if_modified(|state| state.replace(found) != Some(found)) {
+            match found.warning(mode) {
+                Some(hint) => log::warn!("event=cluster_security state={found} hint=\"{hint}\""),
+                None => log::info!("event=cluster_security state={found}"),
+            }
+        }
+        if found == Protection::Secured {
+            return;
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// Probes all addresses concurrently. One that demands credentials is enough.
+async fn probe(api: &Api) -> Protection {
+    let mut probes = JoinSet::new();
+    for address in &api.addresses {
+        let (client, url) = (api.client.clone(), format!("{address}{PATH}"));
+        probes.spawn(async move {
+            let status = client.send(Method::GET, &url, None).await.map(|(code, _)| code.as_u16());
+            match status {
+                Ok(401 | 403) => Protection::Secured,
+                Ok(200) => Protection::Open,
+                other => {
+                    log::debug!("event=security_probe_inconclusive url={url} result=\"{other:?}\"");
+                    Protection::Unknown
+                }
+            }
+        });
+    }
+    let mut found = Protection::Unknown;
+    while found != Protection::Secured
+        && let Some(result) = probes.join_next().await
+    {
+        found = found.max(result.unwrap_or(Protection::Unknown));
+    }
+    found
+}

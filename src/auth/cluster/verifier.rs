@@ -1,0 +1,264 @@
+//! Caches the cluster's decisions and limits the requests for them.
+//!
+//! Results are cached under a keyed digest of the credentials. Concurrent calls with the same
+//! credentials share one check. Checks queue fairly by address, so a client that tries many
+//! passwords delays only itself. An expired result is never used, not even during an outage.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use ring::hmac;
+use ring::rand::SystemRandom;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, oneshot, watch};
+
+use super::api::{Api, DocumentPermission};
+use super::probe::{self, Protection};
+use crate::core::Refusal;
+use crate::core::credentials::{Credentials, bearer_token};
+use crate::core::fair_queue::FairQueue;
+use crate::core::generations::Generations;
+use crate::core::jwt::Claims;
+use crate::core::principal::PrincipalClaims;
+use crate::identity::{Identity, StartError};
+use beegate_config::Config;
+use beegate_model::{DEFAULT_TENANT, Millis};
+use beegate_runtime::clock::{self, Clock, whole_millis};
+
+/// Concurrent checks. Each password costs the cluster a bcrypt hash.
+const RUNNING_MAX: usize = 16;
+/// Checks that wait for one of those slots.
+const QUEUED_MAX: usize = 1024;
+/// How long a refusal is cached. Short, because a new user reaches the cluster's secondary storage
+/// only after a delay.
+const REFUSAL_TTL: Millis = Millis(1_000);
+
+type Digest = [u8; 32];
+
+/// Credentials to verify. It has no `Debug`, so that they cannot be logged by accident.
+pub(super) struct Request {
+    pub(super) authorization: Box<[u8]>,
+    pub(super) peer: Option<IpAddr>,
+    pub(super) physical_tenant: Option<Arc<str>>,
+}
+
+/// The outcome of a check.
+#[derive(Clone)]
+pub(super) struct Decision {
+    pub(super) result: Result<Identity, Refusal>,
+    /// When it must be checked again, in monotonic time.
+    pub(super) stale_at: Millis,
+}
+
+/// Verifies credentials at the cluster. Its thread exits when this is dropped.
+pub(crate) struct Cluster {
+    api: Arc<Api>,
+    runtime: Handle,
+    state: Mutex<State>,
+    permission_checks: Semaphore,
+    pub(super) protection: watch::Receiver<Option<Protection>>,
+    key: hmac::Key,
+    principal: PrincipalClaims,
+    multi_tenancy: bool,
+    ttl: Millis,
+    skew: Millis,
+    /// How long a call waits for a decision, including the time in the queue.
+    timeout: Duration,
+    pub(super) clock: Clock,
+    _stop: oneshot::Sender<()>,
+}
+
+struct State {
+    accepted: Generations<Digest, Decision>,
+    /// Separate, so that a flood of wrong credentials evicts no valid ones.
+    refused: Generations<Digest, Decision>,
+    /// Checks that are queued or running.
+    pending: HashMap<Digest, watch::Sender<Option<Decision>>>,
+    queue: FairQueue<(Digest, Arc<Request>)>,
+    workers: usize,
+}
+
+impl Cluster {
+    /// Starts the thread that talks to the cluster, and the probe on it.
+    pub(crate) fn start(config: &Config) -> Result<Arc<Self>, StartError> {
+        let settings = &config.authentication;
+        let api = Arc::new(Api::new(config)?);
+        let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new())
+            .map_err(|_| StartError::Random)?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (publisher, protection) = watch::channel(None);
+        runtime.spawn(probe::run(Arc::clone(&api), publisher, settings.mode));
+        let (stop, stopped) = oneshot::channel();
+        // One timeout for each address, and one for the queue.
+        let attempts = u32::try_from(api.addresses.len() + 1).unwrap_or(u32::MAX);
+        let cluster = Arc::new(Self {
+            api,
+            runtime: runtime.handle().clone(),
+            state: Mutex::new(State {
+                accepted: Generations::new(settings.token_cache),
+                refused: Generations::new(QUEUED_MAX),
+                pending: HashMap::new(),
+                queue: FairQueue::new(QUEUED_MAX),
+                workers: 0,
+            }),
+            permission_checks: Semaphore::new(RUNNING_MAX),
+            protection,
+            key,
+            principal: PrincipalClaims::new(settings),
+            multi_tenancy: config.multi_tenancy.enabled,
+            ttl: Millis(whole_millis(settings.cluster_cache)),
+            skew: Millis(whole_millis(settings.clock_skew)),
+            timeout: settings.timeout.saturating_mul(attempts),
+            clock: Clock::system(),
+            _stop: stop,
+        });
+        let thread = std::thread::Builder::new().name("authentication".to_owned());
+        thread.spawn(move || runtime.block_on(stopped))?;
+        Ok(cluster)
+    }
+
+    /// The result of the latest probe; `None` until the first one has finished.
+    pub(crate) fn protection(&self) -> Option<Protection> {
+        *self.protection.borrow()
+    }
+
+    /// Whether the cluster is known to be secured. Waits for the first probe, so that a secured
+    /// cluster is not open while beegate starts.
+    pub(crate) async fn is_secured(&self) -> bool {
+        if let Some(protection) = self.protection() {
+            return protection == Protection::Secured;
+        }
+        let mut protection = self.protection.clone();
+        let probed = protection.wait_for(Option::is_some).await;
+        probed.map_or(true, |found| *found == Some(Protection::Secured))
+    }
+
+    /// Returns the cached decision, or waits for a check.
+    pub(super) async fn decide(self: &Arc<Self>, request: &Arc<Request>) -> Decision {
+        let (digest, now) = (self.digest(request), self.clock.now());
+        let refused = |refusal| Decision { result: Err(refusal), stale_at: now };
+        let mut pending = {
+            let mut state = self.state();
+            let cached = state.accepted.get(&digest).or_else(|| state.refused.get(&digest));
+            if let Some(decision) = cached.filter(|decision| now < decision.stale_at) {
+                return decision;
+            }
+            match state.pending.get(&digest) {
+                Some(pending) => pending.subscribe(),
+                None => self.enqueue(&mut state, digest, request),
+            }
+        };
+        match tokio::time::timeout(self.timeout, pending.wait_for(Option::is_some)).await {
+            Ok(Ok(decision)) => decision.clone().unwrap_or_else(|| refused(Refusal::Busy)),
+            // It was evicted from the queue.
+            Ok(Err(_)) => refused(Refusal::Busy),
+            Err(_) => refused(Refusal::ClusterUnavailable),
+        }
+    }
+
+    /// Whether the caller has a permission on documents. The result is not cached.
+    pub(super) async fn permits(
+        &self,
+        request: &Request,
+        permission: DocumentPermission,
+    ) -> Result<bool, Refusal> {
+        let check = async {
+            let _permit = self.permission_checks.acquire().await.map_err(|_| Refusal::Busy)?;
+            let (api, header) = (Arc::clone(&self.api), request.authorization.clone());
+            let task = self.runtime.spawn(async move { api.permits(&header, permission).await });
+            task.await.unwrap_or(Err(Refusal::ClusterUnavailable))
+        };
+        tokio::time::timeout(self.timeout, check).await.unwrap_or(Err(Refusal::ClusterUnavailable))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn digest(&self, request: &Request) -> Digest {
+        let mut context = hmac::Context::with_key(&self.key);
+        context.update(&request.authorization);
+        // A header value contains no line break, so the input is unambiguous.
+        context.update(b"\n");
+        context.update(request.physical_tenant.as_deref().unwrap_or_default().as_bytes());
+        let mut digest = Digest::default();
+        digest.copy_from_slice(context.sign().as_ref());
+        digest
+    }
+
+    fn enqueue(
+        self: &Arc<Self>,
+        state: &mut State,
+        digest: Digest,
+        request: &Arc<Request>,
+    ) -> watch::Receiver<Option<Decision>> {
+        let (sender, receiver) = watch::channel(None);
+        state.pending.insert(digest, sender);
+        let user = Credentials::parse(&request.authorization).map(|basic| basic.user);
+        let job = (digest, Arc::clone(request));
+        if let Some((evicted, _)) = state.queue.push(request.peer, &user.unwrap_or_default(), job) {
+            state.pending.remove(&evicted);
+        }
+        if state.workers < RUNNING_MAX {
+            state.workers += 1;
+            self.runtime.spawn(Arc::clone(self).work());
+        }
+        receiver
+    }
+
+    /// Runs checks until the queue is empty.
+    async fn work(self: Arc<Self>) {
+        while let Some((digest, request)) = self.next_check() {
+            let started = self.clock.now();
+            let result = self.check(&request).await;
+            let ttl = match &result {
+                Ok(Identity { expires: Some(at), .. }) => self.ttl.min(*at - clock::wall()),
+                Ok(_) => self.ttl,
+                Err(_) => self.ttl.min(REFUSAL_TTL),
+            };
+            let decision = Decision { result, stale_at: started + ttl };
+            let mut state = self.state();
+            state.accepted.remove(&digest);
+            match decision.result {
+                Ok(_) => state.accepted.insert(digest, decision.clone()),
+                Err(_) => state.refused.insert(digest, decision.clone()),
+            }
+            if let Some(pending) = state.pending.remove(&digest) {
+                pending.send_replace(Some(decision));
+            }
+        }
+    }
+
+    /// Skips checks that no call waits for any more. `None` retires the worker.
+    fn next_check(&self) -> Option<(Digest, Arc<Request>)> {
+        let mut state = self.state();
+        while let Some((digest, request)) = state.queue.pop() {
+            if state.pending.get(&digest).is_some_and(|pending| !pending.is_closed()) {
+                return Some((digest, request));
+            }
+            state.pending.remove(&digest);
+        }
+        state.workers -= 1;
+        None
+    }
+
+    async fn check(&self, request: &Request) -> Result<Identity, Refusal> {
+        let physical_tenant = request.physical_tenant.as_deref();
+        let user = self.api.current_user(&request.authorization, physical_tenant).await?;
+        // The cluster has just verified this token, so its claims can be trusted.
+        let claims = bearer_token(&request.authorization).map(Claims::verified_elsewhere);
+        let claims = claims.transpose()?;
+        let expires = claims.as_ref().map(|claims| claims.expiry(self.skew, clock::wall()));
+        let expires = expires.transpose()?.flatten();
+        let subject = user.subject(claims.as_ref(), &self.principal)?;
+        let mut tenants = user.tenants();
+        // Without multi-tenancy, the cluster need not assign the default tenant to anyone.
+        if tenants.is_empty() && !self.multi_tenancy {
+            tenants.push(DEFAULT_TENANT.to_owned());
+        }
+        let name = subject.username.as_deref().or(subject.client_id.as_deref()).map(Arc::from);
+        Ok(Identity { name, subject: subject.into(), tenants: Some(tenants.into()), expires })
+    }
+}

@@ -1,0 +1,397 @@
+//! Modes `cluster` and `auto`, in which the cluster's REST API verifies credentials.
+
+use std::sync::Arc;
+
+use beegate::auth::{Access, Protection, Refusal};
+use beegate::config::{AuthenticationMode, DocumentStore};
+use harness::{eventually, soon};
+use tonic::Streaming;
+
+use super::cluster_api::{ClusterApi, ME, Security, current_user};
+use super::passwords::basic_header;
+use super::*;
+
+fn demo() -> String {
+    basic_header("demo", "demo")
+}
+
+impl Provider {
+    fn cluster<T>(&self, access: impl FnOnce(&mut ClusterApi) -> T) -> T {
+        access(&mut self.state.lock().unwrap().cluster)
+    }
+}
+
+/// No mode is chosen. The cluster has the user `demo`.
+fn auto(config: &mut Config, api: &Provider) {
+    config.rest.reads_from = vec![api.url.clone()];
+    api.cluster(|cluster| cluster.add(&demo(), current_user(Some("demo"), &["<default>", "t1"])));
+}
+
+fn cluster(config: &mut Config, api: &Provider) {
+    auto(config, api);
+    config.authentication.mode = AuthenticationMode::Cluster;
+    config.authentication.cluster_cache = Duration::from_secs(3600);
+}
+
+fn short_cache(config: &mut Config, api: &Provider) {
+    cluster(config, api);
+    config.authentication.cluster_cache = Duration::from_millis(50);
+}
+
+impl Whole {
+    /// The gRPC code and the HTTP status of a topology request with this `authorization` header.
+    async fn outcome(&self, header: Option<&str>) -> (Code, u16) {
+        let (grpc, rest) = match header {
+            Some(header) => {
+                (self.topology_as(header).await, self.get_as("/v2/topology", header).await)
+            }
+            None => {
+                let mut client = GatewayClient::new(self.channel.clone());
+                let grpc = client.topology(pb::TopologyRequest {}).await;
+                let rest = Request::new("GET", "/v2/topology").send(self.rest).await;
+                (grpc.map(tonic::Response::into_inner), rest)
+            }
+        };
+        (grpc.map_or_else(|status| status.code(), |_| Code::Ok), rest.status)
+    }
+
+    async fn await_outcome(&self, header: Option<&str>, expected: (Code, u16)) {
+        soon(async {
+            while self.outcome(header).await != expected {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        })
+        .await;
+    }
+
+    async fn open_stream(&self, header: Option<&str>) -> Streaming<pb::ActivatedJob> {
+        let mut call = Call::new(pb::StreamActivatedJobsRequest {
+            r#type: "t".to_owned(),
+            worker: "w".to_owned(),
+            timeout: 1_000,
+            ..pb::StreamActivatedJobsRequest::default()
+        });
+        if let Some(header) = header {
+            call.metadata_mut().insert("authorization", header.parse().expect("a header"));
+        }
+        let mut client = GatewayClient::new(self.channel.clone());
+        client.stream_activated_jobs(call).await.expect("opens").into_inner()
+    }
+
+    async fn post_as_demo(&self, path: &str, body: &Value) -> Response {
+        let request = Request::new("POST", path).json(&body.to_string());
+        request.header("Authorization", &demo()).send(self.rest).await
+    }
+}
+
+async fn end_of(mut stream: Streaming<pb::ActivatedJob>) -> Status {
+    soon(stream.message()).await.expect_err("the stream fails")
+}
+
+const ACCEPTED: (Code, u16) = (Code::Ok, 200);
+const REFUSED: (Code, u16) = (Code::Unauthenticated, 401);
+const UNAVAILABLE: (Code, u16) = (Code::Unavailable, 503);
+
+#[test]
+fn the_cluster_decides_who_may_call() {
+    whole(false, cluster, |whole, api| async move {
+        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+        let forged = format!("Bearer {}", signer().token(&claims("demo")));
+        for wrong in [&basic_header("demo", "wrong"), &forged, "Digest x"] {
+            assert_eq!(whole.outcome(Some(wrong)).await, REFUSED, "{wrong}");
+        }
+        let checks = api.cluster(|cluster| cluster.checks);
+        assert_eq!(whole.outcome(None).await, REFUSED);
+        assert_eq!(api.cluster(|cluster| cluster.checks), checks, "nothing to check");
+        assert_eq!(whole.get_as(ME, &demo()).await.json()["displayName"], "From the cluster");
+    });
+}
+
+#[test]
+fn concurrent_first_calls_share_one_check_whose_result_is_cached() {
+    let stalled = |config: &mut Config, api: &Provider| {
+        cluster(config, api);
+        api.state.lock().unwrap().slow = true;
+    };
+    whole(false, stalled, |whole, api| async move {
+        let header = demo();
+        let calls = futures::future::join_all((0..50).map(|_| whole.topology_as(&header)));
+        let release = async {
+            // It follows the others on their connection, so they are all waiting by now.
+            whole.topology_as("Digest x").await.expect_err("refused without a check");
+            api.state.lock().unwrap().slow = false;
+        };
+        for response in futures::join!(calls, release).0 {
+            response.expect("accepted");
+        }
+        assert_eq!(whole.outcome(Some(&header)).await, ACCEPTED);
+        assert_eq!(api.cluster(|cluster| cluster.checks), 1);
+    });
+}
+
+#[test]
+fn a_changed_password_applies_when_the_cache_expires_and_ends_job_streams() {
+    whole(false, short_cache, |whole, api| async move {
+        let (old, new) = (demo(), basic_header("demo", "new"));
+        let mut stream = whole.open_stream(Some(&old)).await;
+        let checks = api.cluster(|cluster| cluster.checks);
+        tokio::select! {
+            end = stream.message() => panic!("ended with valid credentials: {end:?}"),
+            () = eventually("two more checks", || api.cluster(|c| c.checks) >= checks + 2) => {}
+        }
+        api.cluster(|cluster| {
+            cluster.users.clear();
+            cluster.add(&new, current_user(Some("demo"), &["<default>"]));
+        });
+        let end = end_of(stream).await;
+        assert_eq!((end.code(), end.message()), (Code::Unauthenticated, "Invalid credentials"));
+        assert_eq!(whole.outcome(Some(&old)).await, REFUSED);
+        assert_eq!(whole.outcome(Some(&new)).await, ACCEPTED);
+    });
+}
+
+#[test]
+fn long_polls_end_when_the_user_is_deleted() {
+    whole(false, short_cache, |whole, api| async move {
+        let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
+            "requestTimeout": 3_000_000});
+        let rest = whole.post_as_demo("/v2/jobs/activation", &body);
+        let mut call = Call::new(pb::ActivateJobsRequest {
+            r#type: "t".to_owned(),
+            timeout: 1_000,
+            max_jobs_to_activate: 1,
+            request_timeout: 3_000_000,
+            ..pb::ActivateJobsRequest::default()
+        });
+        call.metadata_mut().insert("authorization", demo().parse().expect("a header"));
+        let mut client = GatewayClient::new(whole.channel.clone());
+        let grpc = async { client.activate_jobs(call).await?.into_inner().message().await };
+        let delete = async {
+            // Each poll causes at most one check when it starts, so the third one is a recheck.
+            eventually("a recheck", || api.cluster(|cluster| cluster.checks) >= 3).await;
+            api.cluster(|cluster| cluster.users.clear());
+        };
+        let (rest, grpc, ()) = soon(async { futures::join!(rest, grpc, delete) }).await;
+        assert_eq!(rest.status, 401, "{rest:?}");
+        assert_eq!(grpc.expect_err("refused").code(), Code::Unauthenticated);
+    });
+}
+
+#[test]
+fn a_job_stream_ends_when_its_caller_loses_a_tenant() {
+    whole(false, short_cache, |whole, api| async move {
+        let stream = whole.open_stream(Some(&demo())).await;
+        api.cluster(|cluster| cluster.add(&demo(), current_user(Some("demo"), &["t1"])));
+        assert_eq!(end_of(stream).await.message(), Refusal::Changed.grpc_message());
+    });
+}
+
+#[test]
+fn an_outage_never_grants_access() {
+    whole(false, short_cache, |whole, api| async move {
+        let stream = whole.open_stream(Some(&demo())).await;
+        api.down(true);
+        assert_eq!(end_of(stream).await.code(), Code::Unavailable);
+        assert_eq!(whole.outcome(Some(&demo())).await, UNAVAILABLE);
+        api.down(false);
+        whole.await_outcome(Some(&demo()), ACCEPTED).await;
+    });
+}
+
+#[test]
+fn an_api_that_hangs_is_an_outage() {
+    let hanging = |config: &mut Config, api: &Provider| {
+        cluster(config, api);
+        config.authentication.timeout = Duration::from_millis(100);
+        api.state.lock().unwrap().slow = true;
+    };
+    whole(false, hanging, |whole, _| async move {
+        assert_eq!(whole.outcome(Some(&demo())).await, UNAVAILABLE);
+    });
+}
+
+#[test]
+fn the_next_address_is_tried_when_one_fails() {
+    let two = |config: &mut Config, api: &Provider| {
+        cluster(config, api);
+        let port = harness::ports::free(1).expect("a port")[0];
+        config.rest.reads_from.insert(0, format!("http://127.0.0.1:{port}"));
+    };
+    whole(false, two, |whole, _| async move {
+        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+    });
+}
+
+#[test]
+fn an_api_that_cannot_verify_credentials_lets_nobody_in() {
+    let uncached = |config: &mut Config, api: &Provider| {
+        cluster(config, api);
+        config.authentication.cluster_cache = Duration::ZERO;
+    };
+    whole(false, uncached, |whole, api| async move {
+        for (security, refusal) in [
+            (Security::Careless, Refusal::Unprotected),
+            (Security::NoSecondaryStorage, Refusal::NoUserEndpoint),
+            (Security::Unprotected, Refusal::Rejected),
+        ] {
+            api.cluster(|cluster| cluster.security = security);
+            let status = whole.topology_as(&demo()).await.expect_err("refused");
+            assert_eq!(status.message(), refusal.grpc_message(), "{security:?}");
+        }
+    });
+}
+
+#[test]
+fn a_token_keeps_its_claims_and_counts_for_one_physical_tenant() {
+    whole(false, cluster, |whole, api| async move {
+        let expiry = now() + 3600;
+        let claims = json!({"client_id": "worker", "org": {"roles": ["billing"]}, "exp": expiry});
+        let header = format!("Bearer {}", signer().token(&claims));
+        api.cluster(|cluster| cluster.add(&header, current_user(None, &["t1"])));
+        let authenticate = async |tenant: Option<&Arc<str>>| {
+            whole.authenticator.authenticate(Some(header.as_bytes()), None, None, tenant).await
+        };
+        let Ok(Access::Cluster(identity, _)) = authenticate(None).await else { panic!("refused") };
+        assert_eq!(identity.subject.client_id.as_deref(), Some("worker"));
+        assert_eq!(identity.subject.username, None);
+        assert_eq!(identity.subject.token["org"], claims["org"]);
+        assert_eq!(identity.expires.map(|at| at.0 / 1000), i64::try_from(expiry).ok());
+
+        assert_eq!(authenticate(Some(&"sales".into())).await.err(), Some(Refusal::Rejected));
+        let key = (format!("/physical-tenants/billing{ME}"), header.clone());
+        api.cluster(|cluster| cluster.users.insert(key, current_user(None, &[])));
+        authenticate(Some(&"billing".into())).await.expect("accepted there");
+    });
+}
+
+#[test]
+fn brokers_decide_about_tenants() {
+    whole(false, cluster, |whole, _| async move {
+        let publish = async |tenant: Value| {
+            let body = json!({"name": "m", "correlationKey": "k", "tenantId": tenant});
+            whole.post_as_demo("/v2/messages/publication", &body).await
+        };
+        assert_eq!(publish(json!("t1")).await.json()["tenantId"], "t1");
+        assert_eq!(publish(Value::Null).await.json()["tenantId"], "<default>");
+        let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
+            "requestTimeout": -1, "tenantIds": ["t2"]});
+        let foreign = whole.post_as_demo("/v2/jobs/activation", &body).await;
+        let detail = foreign.json()["detail"].to_string();
+        assert!(detail.contains("rejected with code"), "the broker's rejection: {foreign:?}");
+    });
+}
+
+#[test]
+fn documents_in_the_gateways_own_store_need_the_clusters_permission() {
+    let own_store = |config: &mut Config, api: &Provider| {
+        cluster(config, api);
+        config.documents.store = DocumentStore::InMemory;
+    };
+    whole(false, own_store, |whole, api| async move {
+        let status = async |method: &str, path: &str| {
+            let request = Request::new(method, path).header("Authorization", &demo());
+            let request = if method == "POST" { request.json("{}") } else { request };
+            request.send(whole.rest).await.status
+        };
+        let requests = [
+            ("GET", "/v2/documents/d"),
+            ("DELETE", "/v2/documents/d"),
+            ("POST", "/v2/documents/d/links"),
+        ];
+        for (permitted, _) in requests {
+            api.cluster(|cluster| cluster.document_methods = vec![permitted]);
+            for (method, path) in requests {
+                let status = status(method, path).await;
+                assert_eq!(
+                    status == 403,
+                    method != permitted,
+                    "{method} with {permitted}: {status}"
+                );
+            }
+        }
+        api.down(true);
+        assert_eq!(status("GET", "/v2/documents/d").await, 503);
+    });
+}
+
+#[test]
+fn without_a_mode_a_secured_cluster_is_never_open() {
+    let stalled = |config: &mut Config, api: &Provider| {
+        auto(config, api);
+        api.state.lock().unwrap().slow = true;
+    };
+    whole(false, stalled, |whole, api| async move {
+        let mut early = std::pin::pin!(whole.authenticator.authenticate(None, None, None, None));
+        assert!(futures::poll!(&mut early).is_pending(), "calls wait for the first probe");
+        api.state.lock().unwrap().slow = false;
+        assert_eq!(early.await.err(), Some(Refusal::NoAuthorization));
+        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+        api.cluster(|cluster| cluster.security = Security::Unprotected);
+        assert_eq!(whole.outcome(None).await, REFUSED);
+    });
+}
+
+#[test]
+fn without_a_mode_the_gateway_closes_once_the_cluster_turns_out_to_be_secured() {
+    let down = |config: &mut Config, api: &Provider| {
+        auto(config, api);
+        api.cluster(|cluster| cluster.security = Security::Unprotected);
+        api.down(true);
+    };
+    whole(false, down, |whole, api| async move {
+        let protection = || whole.authenticator.protection();
+        assert_eq!(whole.outcome(None).await, ACCEPTED);
+        assert_eq!(protection(), Some(Protection::Unknown));
+        api.down(false);
+        eventually("an open API", || protection() == Some(Protection::Open)).await;
+        assert_eq!(whole.outcome(Some(&basic_header("any", "thing"))).await, ACCEPTED);
+
+        let stream = whole.open_stream(None).await;
+        api.cluster(|cluster| cluster.security = Security::Protected);
+        assert_eq!(end_of(stream).await.code(), Code::Unauthenticated);
+        assert_eq!(whole.outcome(None).await, REFUSED);
+        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+    });
+}
+
+#[test]
+fn a_secured_cluster_without_a_rest_address_refuses_calls_with_the_reason() {
+    let secured = |config: &mut Config, _: &Provider| {
+        config.authentication.secured_by = Some("CAMUNDA_SECURITY_AUTHORIZATIONS_ENABLED".into());
+    };
+    whole(false, secured, |whole, _| async move {
+        assert_eq!(whole.outcome(None).await, UNAVAILABLE);
+        let status = whole.topology_as(&demo()).await.expect_err("refused");
+        assert!(status.message().contains("`rest.reads_from`"), "{status}");
+    });
+}
+
+#[test]
+fn mode_none_ignores_the_clusters_security() {
+    let mut config = config();
+    config.rest.reads_from = vec!["http://127.0.0.1:1".to_owned()];
+    config.authentication.secured_by = Some("CAMUNDA_SECURITY_AUTHORIZATIONS_ENABLED".into());
+    config.authentication.mode = AuthenticationMode::None;
+    assert!(Authenticator::start(&config).expect("starts").is_none());
+}
+
+#[test]
+fn status_and_license_need_no_credentials_except_as_in_8_6() {
+    let anonymous =
+        async |whole: &Whole, path: &str| Request::new("GET", path).send(whole.rest).await.status;
+    let oidc = |config: &mut Config, provider: &Provider| provider.oidc(config);
+    for configure in [cluster, oidc] {
+        whole(false, configure, |whole, _| async move {
+            assert_eq!(anonymous(&whole, "/v2/status").await, 204);
+            assert_eq!(anonymous(&whole, "/v2/license").await, 200);
+            assert_eq!(anonymous(&whole, "/v2/topology").await, 401);
+        });
+    }
+    let exact = |config: &mut Config, provider: &Provider| {
+        provider.oidc(config);
+        config.compatibility.exact = true;
+    };
+    whole(false, exact, |whole, _| async move {
+        assert_eq!(anonymous(&whole, "/v2/license").await, 401);
+    });
+}
