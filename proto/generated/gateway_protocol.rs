@@ -20,7 +20,7 @@ pub struct StreamActivatedJobsRequest {
     /// since 8.9: how tenants are chosen
     #[prost(enumeration = "TenantFilter", tag = "7")]
     pub tenant_filter: i32,
-    /// since 8.10: give each job a token of who holds it
+    /// since 8.10: return a lease token with each job
     #[prost(bool, tag = "8")]
     pub with_lease: bool,
 }
@@ -51,7 +51,7 @@ pub struct ActivateJobsRequest {
     /// since 8.9: how tenants are chosen
     #[prost(enumeration = "TenantFilter", tag = "8")]
     pub tenant_filter: i32,
-    /// since 8.10: give each job a token of who holds it
+    /// since 8.10: return a lease token with each job
     #[prost(bool, tag = "9")]
     pub with_lease: bool,
 }
@@ -89,7 +89,7 @@ pub struct ActivatedJob {
     /// element instance key
     #[prost(int64, tag = "8")]
     pub element_instance_key: i64,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "9")]
     pub custom_headers: ::prost::alloc::string::String,
     /// worker name, for logs and the job record
@@ -98,10 +98,10 @@ pub struct ActivatedJob {
     /// remaining retries
     #[prost(int32, tag = "11")]
     pub retries: i32,
-    /// epoch milliseconds at which the lock ends
+    /// epoch milliseconds at which the lock expires
     #[prost(int64, tag = "12")]
     pub deadline: i64,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "13")]
     pub variables: ::prost::alloc::string::String,
     /// tenant id
@@ -110,7 +110,7 @@ pub struct ActivatedJob {
     /// since 8.8: set for task-listener jobs
     #[prost(message, optional, tag = "15")]
     pub user_task: ::core::option::Option<UserTaskProperties>,
-    /// since 8.8: what created the job
+    /// since 8.8: kind of element or listener that created the job
     #[prost(enumeration = "activated_job::JobKind", tag = "16")]
     pub kind: i32,
     /// since 8.8: listener event
@@ -122,9 +122,15 @@ pub struct ActivatedJob {
     /// since 8.10: priority
     #[prost(int32, tag = "19")]
     pub priority: i32,
-    /// since 8.10: token of who holds the job
+    /// since 8.10: business id of the process instance
+    #[prost(string, tag = "20")]
+    pub business_id: ::prost::alloc::string::String,
+    /// since 8.10: the job's lease token
     #[prost(string, optional, tag = "21")]
     pub job_lease_token: ::core::option::Option<::prost::alloc::string::String>,
+    /// since 8.10: physical tenant that the job belongs to
+    #[prost(string, tag = "22")]
+    pub physical_tenant_id: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `ActivatedJob`.
 pub mod activated_job {
@@ -193,6 +199,10 @@ pub mod activated_job {
         Start = 5,
         Unspecified = 6,
         Updating = 7,
+        /// since 8.10
+        BeforeAll = 8,
+        /// since 8.10
+        Cancel = 9,
     }
     impl ListenerEventType {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -209,6 +219,8 @@ pub mod activated_job {
                 Self::Start => "START",
                 Self::Unspecified => "UNSPECIFIED",
                 Self::Updating => "UPDATING",
+                Self::BeforeAll => "BEFORE_ALL",
+                Self::Cancel => "CANCEL",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -222,6 +234,8 @@ pub mod activated_job {
                 "START" => Some(Self::Start),
                 "UNSPECIFIED" => Some(Self::Unspecified),
                 "UPDATING" => Some(Self::Updating),
+                "BEFORE_ALL" => Some(Self::BeforeAll),
+                "CANCEL" => Some(Self::Cancel),
                 _ => None,
             }
         }
@@ -280,15 +294,18 @@ pub struct CompleteJobRequest {
     /// job key
     #[prost(int64, tag = "1")]
     pub job_key: i64,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "2")]
     pub variables: ::prost::alloc::string::String,
     /// since 8.8: job result
     #[prost(message, optional, tag = "3")]
     pub result: ::core::option::Option<JobResult>,
-    /// since 8.10: token of who holds the job
+    /// since 8.10: the job's lease token
     #[prost(string, optional, tag = "4")]
     pub job_lease_token: ::core::option::Option<::prost::alloc::string::String>,
+    /// since 8.10: business id to assign to the process instance
+    #[prost(string, optional, tag = "5")]
+    pub business_id: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// since 8.8: result of listener or ad-hoc sub-process jobs
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -343,11 +360,11 @@ pub struct JobResultActivateElement {
     /// since 8.8: BPMN element id
     #[prost(string, tag = "1")]
     pub element_id: ::prost::alloc::string::String,
-    /// since 8.8: JSON object text
+    /// since 8.8: JSON object as a string
     #[prost(string, tag = "2")]
     pub variables: ::prost::alloc::string::String,
 }
-/// since 8.8: wrapper so that absence can be told from emptiness
+/// since 8.8: wrapper so that an absent list differs from an empty one
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StringList {
     /// since 8.8: values
@@ -369,7 +386,7 @@ pub struct CreateProcessInstanceRequest {
     /// definition version; negative means latest
     #[prost(int32, tag = "3")]
     pub version: i32,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "4")]
     pub variables: ::prost::alloc::string::String,
     /// elements to start at
@@ -482,7 +499,7 @@ pub struct CreateProcessInstanceWithResultResponse {
     /// process instance key
     #[prost(int64, tag = "4")]
     pub process_instance_key: i64,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "5")]
     pub variables: ::prost::alloc::string::String,
     /// tenant id
@@ -504,7 +521,7 @@ pub struct EvaluateDecisionRequest {
     /// decision id
     #[prost(string, tag = "2")]
     pub decision_id: ::prost::alloc::string::String,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "3")]
     pub variables: ::prost::alloc::string::String,
     /// tenant id
@@ -532,7 +549,7 @@ pub struct EvaluateDecisionResponse {
     /// graph key
     #[prost(int64, tag = "6")]
     pub decision_requirements_key: i64,
-    /// JSON text
+    /// JSON value as a string
     #[prost(string, tag = "7")]
     pub decision_output: ::prost::alloc::string::String,
     /// all decisions that were evaluated
@@ -554,7 +571,7 @@ pub struct EvaluateDecisionResponse {
     #[prost(int64, tag = "13")]
     pub decision_evaluation_key: i64,
 }
-/// one decision of the graph that took part
+/// one evaluated decision of the graph
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EvaluatedDecision {
     /// decision key
@@ -572,7 +589,7 @@ pub struct EvaluatedDecision {
     /// e.g. DECISION_TABLE
     #[prost(string, tag = "5")]
     pub decision_type: ::prost::alloc::string::String,
-    /// JSON text
+    /// JSON value as a string
     #[prost(string, tag = "6")]
     pub decision_output: ::prost::alloc::string::String,
     /// matched rules
@@ -597,7 +614,7 @@ pub struct EvaluatedDecisionInput {
     /// input label
     #[prost(string, tag = "2")]
     pub input_name: ::prost::alloc::string::String,
-    /// JSON text
+    /// JSON value as a string
     #[prost(string, tag = "3")]
     pub input_value: ::prost::alloc::string::String,
 }
@@ -610,7 +627,7 @@ pub struct EvaluatedDecisionOutput {
     /// output label
     #[prost(string, tag = "2")]
     pub output_name: ::prost::alloc::string::String,
-    /// JSON text
+    /// JSON value as a string
     #[prost(string, tag = "3")]
     pub output_value: ::prost::alloc::string::String,
 }
@@ -627,7 +644,7 @@ pub struct MatchedDecisionRule {
     #[prost(message, repeated, tag = "3")]
     pub evaluated_outputs: ::prost::alloc::vec::Vec<EvaluatedDecisionOutput>,
 }
-/// old deployment call, processes only
+/// deprecated deployment call, processes only
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeployProcessRequest {
     /// processes
@@ -644,7 +661,7 @@ pub struct ProcessRequestObject {
     #[prost(bytes = "bytes", tag = "2")]
     pub definition: ::prost::bytes::Bytes,
 }
-/// result of the old deployment call
+/// result of the deprecated deployment call
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeployProcessResponse {
     /// deployment key
@@ -674,7 +691,7 @@ pub struct Resource {
     #[prost(bytes = "bytes", tag = "2")]
     pub content: ::prost::bytes::Bytes,
 }
-/// what the deployment contains
+/// the deployed items
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeployResourceResponse {
     /// deployment key
@@ -805,16 +822,16 @@ pub struct FailJobRequest {
     /// remaining retries
     #[prost(int32, tag = "2")]
     pub retries: i32,
-    /// free text
+    /// error message
     #[prost(string, tag = "3")]
     pub error_message: ::prost::alloc::string::String,
     /// milliseconds until the job may be activated again
     #[prost(int64, tag = "4")]
     pub retry_back_off: i64,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "5")]
     pub variables: ::prost::alloc::string::String,
-    /// since 8.10: token of who holds the job
+    /// since 8.10: the job's lease token
     #[prost(string, optional, tag = "6")]
     pub job_lease_token: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -830,13 +847,13 @@ pub struct ThrowErrorRequest {
     /// code matched against error catch events
     #[prost(string, tag = "2")]
     pub error_code: ::prost::alloc::string::String,
-    /// free text
+    /// error message
     #[prost(string, tag = "3")]
     pub error_message: ::prost::alloc::string::String,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "4")]
     pub variables: ::prost::alloc::string::String,
-    /// since 8.10: token of who holds the job
+    /// since 8.10: the job's lease token
     #[prost(string, optional, tag = "5")]
     pub job_lease_token: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -858,12 +875,15 @@ pub struct PublishMessageRequest {
     /// id for de-duplication
     #[prost(string, tag = "4")]
     pub message_id: ::prost::alloc::string::String,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "5")]
     pub variables: ::prost::alloc::string::String,
     /// tenant id
     #[prost(string, tag = "6")]
     pub tenant_id: ::prost::alloc::string::String,
+    /// since 8.10: business id of an instance that the message starts
+    #[prost(string, optional, tag = "7")]
+    pub business_id: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// key of the published message
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -891,7 +911,7 @@ pub struct ResolveIncidentResponse {}
 /// no fields
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TopologyRequest {}
-/// what the gateway knows about the cluster
+/// the gateway's view of the cluster
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TopologyResponse {
     /// known brokers
@@ -906,7 +926,7 @@ pub struct TopologyResponse {
     /// replicas per partition
     #[prost(int32, tag = "4")]
     pub replication_factor: i32,
-    /// version of this gateway
+    /// version of the oldest partition leader
     #[prost(string, tag = "5")]
     pub gateway_version: ::prost::alloc::string::String,
     /// since 8.9: cluster id
@@ -931,6 +951,12 @@ pub struct BrokerInfo {
     /// broker version
     #[prost(string, tag = "5")]
     pub version: ::prost::alloc::string::String,
+    /// since 8.10: the node id, prefixed with "<zone>\_" in a zone-aware cluster
+    #[prost(string, tag = "6")]
+    pub broker_id: ::prost::alloc::string::String,
+    /// since 8.10: empty unless the cluster is zone-aware
+    #[prost(string, tag = "7")]
+    pub zone: ::prost::alloc::string::String,
 }
 /// role and health of a partition on a broker
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1038,7 +1064,7 @@ pub struct UpdateJobRetriesRequest {
     /// caller reference copied into the resulting records
     #[prost(uint64, optional, tag = "3")]
     pub operation_reference: ::core::option::Option<u64>,
-    /// since 8.10: token of who holds the job
+    /// since 8.10: the job's lease token
     #[prost(string, optional, tag = "4")]
     pub job_lease_token: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -1057,26 +1083,26 @@ pub struct UpdateJobTimeoutRequest {
     /// caller reference copied into the resulting records
     #[prost(uint64, optional, tag = "3")]
     pub operation_reference: ::core::option::Option<u64>,
-    /// since 8.10: token of who holds the job
+    /// since 8.10: the job's lease token
     #[prost(string, optional, tag = "4")]
     pub job_lease_token: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// empty acknowledgement in 8.6
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UpdateJobTimeoutResponse {}
-/// since 8.10: let a job be taken sooner or later than others
+/// since 8.10: change the order in which jobs are activated
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UpdateJobPriorityRequest {
     /// job key
     #[prost(int64, tag = "1")]
     pub job_key: i64,
-    /// higher ones first
+    /// higher priorities are activated first
     #[prost(int32, optional, tag = "2")]
     pub priority: ::core::option::Option<i32>,
     /// caller reference copied into the resulting records
     #[prost(uint64, optional, tag = "3")]
     pub operation_reference: ::core::option::Option<u64>,
-    /// token of who holds the job
+    /// the job's lease token
     #[prost(string, optional, tag = "4")]
     pub job_lease_token: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -1089,7 +1115,7 @@ pub struct SetVariablesRequest {
     /// element instance key
     #[prost(int64, tag = "1")]
     pub element_instance_key: i64,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "2")]
     pub variables: ::prost::alloc::string::String,
     /// true: write to exactly this scope; false: propagate upwards
@@ -1149,7 +1175,7 @@ pub mod modify_process_instance_request {
     /// variables to set before activation
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct VariableInstruction {
-        /// JSON object text
+        /// JSON object as a string
         #[prost(string, tag = "1")]
         pub variables: ::prost::alloc::string::String,
         /// element id of the scope; empty for the process scope
@@ -1236,6 +1262,19 @@ pub mod migrate_process_instance_request {
 /// empty acknowledgement in 8.6
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MigrateProcessInstanceResponse {}
+/// since 8.10: assign a business id to a running instance
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AssignProcessInstanceBusinessIdRequest {
+    /// process instance key
+    #[prost(int64, tag = "1")]
+    pub process_instance_key: i64,
+    /// business id
+    #[prost(string, tag = "2")]
+    pub business_id: ::prost::alloc::string::String,
+}
+/// since 8.10: empty acknowledgement
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AssignProcessInstanceBusinessIdResponse {}
 /// delete a deployed resource
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteResourceRequest {
@@ -1298,6 +1337,8 @@ pub mod batch_operation_created_result {
         ResolveIncident = 7,
         UpdateVariable = 8,
         DeleteDecisionInstance = 9,
+        /// since 8.10
+        UpdateJob = 10,
     }
     impl BatchOperationTypeEnum {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -1316,6 +1357,7 @@ pub mod batch_operation_created_result {
                 Self::ResolveIncident => "RESOLVE_INCIDENT",
                 Self::UpdateVariable => "UPDATE_VARIABLE",
                 Self::DeleteDecisionInstance => "DELETE_DECISION_INSTANCE",
+                Self::UpdateJob => "UPDATE_JOB",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1331,6 +1373,7 @@ pub mod batch_operation_created_result {
                 "RESOLVE_INCIDENT" => Some(Self::ResolveIncident),
                 "UPDATE_VARIABLE" => Some(Self::UpdateVariable),
                 "DELETE_DECISION_INSTANCE" => Some(Self::DeleteDecisionInstance),
+                "UPDATE_JOB" => Some(Self::UpdateJob),
                 _ => None,
             }
         }
@@ -1342,7 +1385,7 @@ pub struct BroadcastSignalRequest {
     /// signal name
     #[prost(string, tag = "1")]
     pub signal_name: ::prost::alloc::string::String,
-    /// JSON object text
+    /// JSON object as a string
     #[prost(string, tag = "2")]
     pub variables: ::prost::alloc::string::String,
     /// tenant id
@@ -1368,7 +1411,7 @@ pub struct EvaluateConditionalRequest {
     /// since 8.9: definition key
     #[prost(int64, optional, tag = "2")]
     pub process_definition_key: ::core::option::Option<i64>,
-    /// since 8.9: JSON object text
+    /// since 8.9: JSON object as a string
     #[prost(string, tag = "3")]
     pub variables: ::prost::alloc::string::String,
 }
@@ -2084,6 +2127,37 @@ pub mod gateway_client {
             req.extensions_mut()
                 .insert(
                     GrpcMethod::new("gateway_protocol.Gateway", "UpdateJobPriority"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn assign_process_instance_business_id(
+            &mut self,
+            request: impl tonic::IntoRequest<
+                super::AssignProcessInstanceBusinessIdRequest,
+            >,
+        ) -> std::result::Result<
+            tonic::Response<super::AssignProcessInstanceBusinessIdResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/gateway_protocol.Gateway/AssignProcessInstanceBusinessId",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "gateway_protocol.Gateway",
+                        "AssignProcessInstanceBusinessId",
+                    ),
                 );
             self.inner.unary(req, path, codec).await
         }

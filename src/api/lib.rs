@@ -1,4 +1,4 @@
-//! The surfaces of the gateway: each translates its protocol into commands for the actors' door.
+//! The gateway's frontends. Each translates its protocol into commands for the actors.
 
 mod addresses;
 pub mod admin;
@@ -15,6 +15,3 @@ mod pages;
 mod physical_tenant;
 mod proxies;
 pub mod server;
-
-/// The gateway version clients see; they parse it as a semantic version and gate features by it.
-pub const GATEWAY_VERSION: &str = "8.6.0";

@@ -4,7 +4,10 @@ use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 
-use super::{BrokerId, MemberId, Millis, PartitionHealth, PartitionId, PartitionRole, Release};
+use super::ids::{BrokerId, MemberId, PartitionId};
+use super::protocol::{PartitionHealth, PartitionRole};
+use super::release::Release;
+use super::time::Millis;
 
 /// Everything known about the cluster at one moment (command-api §6.1).
 #[derive(Clone, Debug, Serialize)]

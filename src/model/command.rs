@@ -5,8 +5,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::Serialize;
 
+use super::authorization::Authorization;
+use super::class::Class;
+use super::ids::{BrokerId, Key, PartitionId};
 use super::intent;
-use super::{Authorization, BrokerId, Class, Key, PartitionId, Release, ValueType};
+use super::protocol::ValueType;
+use super::release::Release;
 
 macro_rules! command_kinds {
     ($($(#[$meta:meta])* $kind:ident = $value_type:ident, $module:ident::$intent:ident, $class:ident $(since $since:ident)?;)*) => {

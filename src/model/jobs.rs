@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::Authorization;
+use super::authorization::Authorization;
 
 /// Which frontend a request came through; some rules differ (command-api §4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

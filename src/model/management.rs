@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{BackupStatusCode, Key, MemberId, PartitionId};
+use super::ids::{Key, MemberId, PartitionId};
+use super::protocol::BackupStatusCode;
 
 /// What an operator asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -203,6 +203,7 @@ mod tests {
             port: 26501,
             partitions,
             version: "8.6.0".to_owned(),
+            ..BrokerInfo::default()
         };
         TopologyResponse {
             brokers: vec![

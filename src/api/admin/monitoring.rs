@@ -17,6 +17,7 @@ use super::answers::{actuator, path};
 use super::health::{Facts, Health};
 use super::testing::{self, TestBroker, Time};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
+use crate::call::topology::gateway_version;
 use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 use crate::lifecycle::Lifecycle;
@@ -175,7 +176,10 @@ impl Monitoring {
     fn respond(&self, request: &HttpRequest) -> Option<HttpResponse> {
         match path(request)? {
             "/actuator" => Some(index(request, self.management, self.secure)),
-            "/actuator/info" => Some(info(request)),
+            "/actuator/info" => {
+                let exact = self.force.config().compatibility.exact;
+                Some(info(request, gateway_version(&self.gateway.view(), exact)))
+            }
             "/actuator/prometheus" | "/metrics" => Some(self.metrics()),
             "/health" | "/actuator/health" => {
                 self.probe(request, |health, facts| health.whole(facts).answer())
@@ -290,12 +294,12 @@ fn index(request: &HttpRequest, management: bool, secure: bool) -> HttpResponse 
     actuator(request, StatusCode::OK, json!({ "_links": links }).to_string())
 }
 
-fn info(request: &HttpRequest) -> HttpResponse {
+fn info(request: &HttpRequest, gateway_version: &str) -> HttpResponse {
     let build = json!({ "build": {
         "artifact": "beegate",
         "name": "beegate",
         "version": env!("CARGO_PKG_VERSION"),
-        "gatewayVersion": crate::GATEWAY_VERSION,
+        "gatewayVersion": gateway_version,
     }});
     actuator(request, StatusCode::OK, build.to_string())
 }

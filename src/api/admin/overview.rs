@@ -5,6 +5,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 use super::process;
+use crate::call::topology::gateway_version;
 use beegate_actors::gateway::Gateway;
 use beegate_config::Config;
 
@@ -13,6 +14,7 @@ use beegate_config::Config;
 pub(super) struct Overview {
     started: Instant,
     mode: &'static str,
+    exact: bool,
     cluster: String,
     processes_page: Option<Value>,
 }
@@ -32,6 +34,7 @@ impl Overview {
         Self {
             started: Instant::now(),
             mode,
+            exact: config.compatibility.exact,
             cluster: config.cluster.name.clone(),
             processes_page: has_page.then_some(page),
         }
@@ -48,7 +51,7 @@ impl Overview {
         });
         json!({
             "version": env!("CARGO_PKG_VERSION"),
-            "gateway_version": crate::GATEWAY_VERSION,
+            "gateway_version": gateway_version(&view, self.exact),
             "mode": self.mode,
             "cluster": self.cluster,
             "processes_page": self.processes_page,

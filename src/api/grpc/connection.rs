@@ -90,7 +90,7 @@ struct Call<'a> {
 /// What a call is answered with.
 enum Content {
     Message(Bytes),
-    Jobs(JobDeliveries, Form),
+    Jobs(JobDeliveries, Form, Arc<str>),
     Service(tonic::body::Body),
 }
 
@@ -108,8 +108,8 @@ impl Connection {
             let (call, mut response) = this.begin(&request, back);
             let outcome = unless_panicked(pin!(this.answer(&call, body, &mut response))).await;
             match outcome {
-                Ok(Some((deliveries, form))) => {
-                    this.deliver(deliveries, form, call.bytes, response);
+                Ok(Some((deliveries, form, tenant))) => {
+                    this.deliver(deliveries, form, tenant, call.bytes, response);
                 }
                 outcome => response.end(outcome.map(drop)),
             }
@@ -141,7 +141,7 @@ impl Connection {
         call: &Call<'_>,
         body: RecvStream,
         response: &mut Response,
-    ) -> Result<Option<(JobDeliveries, Form)>, Stop> {
+    ) -> Result<Option<(JobDeliveries, Form, Arc<str>)>, Stop> {
         call::check_connection_capacity(call.others, self.common.calls_max)
             .map_err(|full| self.status(&full))?;
         call.head.check(&call.request.method)?;
@@ -156,7 +156,7 @@ impl Connection {
         match content? {
             Content::Message(message) => response.send(message).await?,
             Content::Service(body) => services::relay(body, response).await?,
-            Content::Jobs(deliveries, form) => return Ok(Some((deliveries, form))),
+            Content::Jobs(deliveries, form, tenant) => return Ok(Some((deliveries, form, tenant))),
         }
         Ok(None)
     }
@@ -186,17 +186,25 @@ impl Connection {
                 let message = reply.and_then(|reply| answer(&reply, compatibility));
                 Content::Message(message.map_err(|e| self.status(&e))?)
             }
-            Action::Poll => Content::Jobs(session.activate_jobs(input.poll(limit)?), Form::Poll),
+            Action::Poll => Content::Jobs(
+                session.activate_jobs(input.poll(limit)?),
+                Form::Poll,
+                Arc::clone(gateway.group()),
+            ),
             Action::Stream => {
                 let end = caller.expires().filter(|_| self.common.end_streams);
                 let form = Form::Stream { good_for: end.map(|at| Clock::system().until(at)) };
-                Content::Jobs(session.stream_jobs(input.stream()?), form)
+                Content::Jobs(
+                    session.stream_jobs(input.stream()?),
+                    form,
+                    Arc::clone(gateway.group()),
+                )
             }
             Action::Topology => {
                 let pb::TopologyRequest {} = input.request()?;
                 let (peer, cluster) = (session.client().peer, gateway.view());
                 let view = self.common.fleet.topology(Frontend::Grpc, peer, &cluster);
-                Content::Message(framed(&topology::topology(&view)).into())
+                Content::Message(framed(&topology::topology(&view, compatibility)).into())
             }
         })
     }
@@ -231,12 +239,13 @@ impl Connection {
         &self,
         deliveries: JobDeliveries,
         form: Form,
+        physical_tenant: Arc<str>,
         bytes: RequestBytes,
         mut response: Response,
     ) {
         let Common { max_message_size: limit, compatibility, .. } = *self.common;
         let socket = Rc::clone(&self.socket);
-        let mut jobs = Jobs { deliveries, form, socket, limit, compatibility };
+        let mut jobs = Jobs { deliveries, form, socket, limit, compatibility, physical_tenant };
         tokio::task::spawn_local(async move {
             let outcome = unless_panicked(pin!(jobs.send(&mut response))).await;
             drop(bytes);

@@ -6,6 +6,7 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -45,6 +46,7 @@ pub struct Jobs {
     /// Largest message, in bytes.
     pub limit: usize,
     pub compatibility: Compatibility,
+    pub physical_tenant: Arc<str>,
 }
 
 /// A delivery that was written, but for the jobs that are `returned`. Dropped, it gives all back.
@@ -138,7 +140,8 @@ impl Jobs {
         let message = framing::begin(out);
         for (index, job) in jobs.iter().enumerate() {
             let before = out.len();
-            let variables = activated::write_element(job, self.compatibility, out)?;
+            let variables =
+                activated::write_element(job, self.compatibility, &self.physical_tenant, out)?;
             if out.len() - message - PREFIX <= limit {
                 continue;
             }
@@ -170,7 +173,7 @@ impl Jobs {
         let (mut returned, mut reason) = (Vec::new(), String::new());
         for (index, job) in jobs.iter().enumerate() {
             let (key, message) = (job.key, framing::begin(out));
-            let written = activated::write(job, self.compatibility, out);
+            let written = activated::write(job, self.compatibility, &self.physical_tenant, out);
             let bytes = out.len() - message - PREFIX;
             reason = match written {
                 Ok(_) if bytes <= self.limit => {

@@ -5,12 +5,11 @@ use prost::Message;
 use tonic::Status;
 
 use super::convert::job::StreamRefused;
-use super::convert::newer::AsksForNewer;
 use super::convert::{decision, deployment, job, message, process_instance, variable};
 use super::framing::{PREFIX, framed};
 use super::proto as pb;
 use super::status::{method_not_found, status, undecodable};
-use crate::call::{self, CallKind, Caller, Newer};
+use crate::call::{self, CallKind, Caller, VersionedFields};
 use beegate_actors::gateway::Gateway;
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
@@ -39,11 +38,11 @@ type WriteAnswer = fn(&Reply, Compatibility) -> Result<Bytes, GatewayError>;
 
 /// The most frequent first.
 static RPCS: &[Rpc] = &[
-    command("CompleteJob", Kind::CompleteJob, |input| input.with_newer(job::complete), empty),
+    command("CompleteJob", Kind::CompleteJob, |input| input.versioned(job::complete), empty),
     command(
         "CreateProcessInstance",
         Kind::CreateProcessInstance,
-        |input| input.with_newer(process_instance::create),
+        |input| input.versioned(process_instance::create),
         |reply, _| {
             let created = process_instance::created(reply)?;
             call::created(created.process_instance_key);
@@ -56,17 +55,17 @@ static RPCS: &[Rpc] = &[
     command(
         "PublishMessage",
         Kind::PublishMessage,
-        |input| input.command(message::publish),
+        |input| input.versioned(message::publish),
         |reply, _| message::published(reply).map(encoded),
     ),
     command(
         "CreateProcessInstanceWithResult",
         Kind::CreateProcessInstanceWithResult,
-        |input| input.with_newer(process_instance::create_with_result),
+        |input| input.versioned(process_instance::create_with_result),
         |reply, _| process_instance::created_with_result(reply).map(encoded),
     ),
-    command("FailJob", Kind::FailJob, |input| input.with_newer(job::fail), empty),
-    command("ThrowError", Kind::ThrowError, |input| input.with_newer(job::throw_error), empty),
+    command("FailJob", Kind::FailJob, |input| input.versioned(job::fail), empty),
+    command("ThrowError", Kind::ThrowError, |input| input.versioned(job::throw_error), empty),
     command(
         "SetVariables",
         Kind::SetVariables,
@@ -76,23 +75,27 @@ static RPCS: &[Rpc] = &[
     command(
         "UpdateJobRetries",
         Kind::UpdateJobRetries,
-        |input| input.with_newer(|request, caller| Ok(job::update_retries(&request, caller))),
+        |input| {
+            input.versioned(|request, caller, fields| {
+                Ok(job::update_retries(request, caller, fields))
+            })
+        },
         empty,
     ),
     command(
         "UpdateJobTimeout",
         Kind::UpdateJobTimeout,
-        |input| input.with_newer(|request, caller| Ok(job::update_timeout(&request, caller))),
+        |input| {
+            input.versioned(|request, caller, fields| {
+                Ok(job::update_timeout(request, caller, fields))
+            })
+        },
         empty,
     ),
     command(
         "UpdateJobPriority",
         Kind::UpdateJob,
-        |input| {
-            input
-                .after_8_6()?
-                .with_newer(|request, caller| Ok(job::update_priority(&request, caller)))
-        },
+        |input| input.unless_exact()?.versioned(job::update_priority),
         empty,
     ),
     command(
@@ -104,7 +107,7 @@ static RPCS: &[Rpc] = &[
     command(
         "ModifyProcessInstance",
         Kind::ModifyProcessInstance,
-        |input| input.with_newer(process_instance::modify),
+        |input| input.versioned(process_instance::modify),
         empty,
     ),
     command(
@@ -128,7 +131,7 @@ static RPCS: &[Rpc] = &[
     command(
         "EvaluateConditional",
         Kind::EvaluateConditional,
-        |input| input.after_8_6()?.command(decision::evaluate_conditional),
+        |input| input.unless_exact()?.command(decision::evaluate_conditional),
         |reply, _| decision::conditional_evaluated(reply).map(encoded),
     ),
     command(
@@ -152,7 +155,17 @@ static RPCS: &[Rpc] = &[
     command(
         "DeleteResource",
         Kind::DeleteResource,
-        |input| input.with_newer(|request, caller| Ok(deployment::delete(&request, caller))),
+        |input| {
+            input.versioned(|request, caller, fields| {
+                Ok(deployment::delete(&request, caller, fields))
+            })
+        },
+        |reply, compatibility| deployment::deleted(reply, compatibility.exact).map(encoded),
+    ),
+    command(
+        "AssignProcessInstanceBusinessId",
+        Kind::AssignBusinessId,
+        |input| input.unless_exact()?.command(process_instance::assign_business_id),
         empty,
     ),
 ];
@@ -205,23 +218,26 @@ impl Input<'_> {
         R::decode(self.message.clone()).map_err(|_| undecodable())
     }
 
-    /// The request of ActivateJobs; no answer is to have more than `limit` bytes.
+    /// The request of ActivateJobs. No response may exceed `limit` bytes.
     pub fn poll(&self, limit: usize) -> Result<ActivateJobs, Status> {
-        let mut request: pb::ActivateJobsRequest = self.request()?;
+        let request: pb::ActivateJobsRequest = self.request()?;
         about(About::JobType, &request.r#type);
-        let newer = self.newer_properties(&mut request)?;
-        job::activate(request, newer, self.caller, limit).map_err(|e| self.status(&e))
+        let mut fields = VersionedFields::new(self.compatibility.exact);
+        let poll = job::activate(request, self.caller, &mut fields, limit);
+        let poll = poll.map_err(|e| self.status(&e))?;
+        Ok(ActivateJobs { newer: self.properties(fields)?, ..poll })
     }
 
     /// The request of StreamActivatedJobs.
     pub fn stream(&self) -> Result<StreamJobs, Status> {
-        let mut request: pb::StreamActivatedJobsRequest = self.request()?;
+        let request: pb::StreamActivatedJobsRequest = self.request()?;
         about(About::JobType, &request.r#type);
-        let newer = self.newer_properties(&mut request)?;
-        job::stream(request, newer, self.caller).map_err(|e| match e {
+        let mut fields = VersionedFields::new(self.compatibility.exact);
+        let stream = job::stream(request, self.caller, &mut fields).map_err(|e| match e {
             StreamRefused::Mapped(e) => self.status(&e),
             other => Status::invalid_argument(other.to_string()),
-        })
+        })?;
+        Ok(StreamJobs { newer: self.properties(fields)?, ..stream })
     }
 
     fn command<R: Message + Default>(
@@ -231,36 +247,23 @@ impl Input<'_> {
         convert(self.request()?, self.caller).map_err(|e| self.status(&e))
     }
 
-    /// The same for a request with fields that only newer brokers know.
-    fn with_newer<R: Message + Default + AsksForNewer>(
+    /// Like [`Input::command`], for a request with fields that need a minimum broker version.
+    fn versioned<R: Message + Default>(
         &self,
-        convert: fn(R, &Caller) -> Result<Command, GatewayError>,
+        convert: fn(R, &Caller, &mut VersionedFields) -> Result<Command, GatewayError>,
     ) -> Result<Command, Status> {
-        let mut request = self.request()?;
-        let newer = self.newer(&mut request)?;
-        let command = convert(request, self.caller).map_err(|e| self.status(&e))?;
-        newer.onto(command, &self.gateway.view()).map_err(|old| self.status(&old.of_rpc(self.rpc)))
+        let mut fields = VersionedFields::new(self.compatibility.exact);
+        let command = convert(self.request()?, self.caller, &mut fields);
+        let command = command.map_err(|e| self.status(&e))?;
+        fields.apply(command, &self.gateway.view()).map_err(|e| self.status(&e.for_rpc(self.rpc)))
     }
 
-    fn newer_properties(
-        &self,
-        request: &mut impl AsksForNewer,
-    ) -> Result<Vec<(&'static str, Bytes)>, Status> {
-        let properties = self.newer(request)?.properties(&self.gateway.view());
-        properties.map_err(|old| self.status(&old.of_rpc(self.rpc)))
-    }
-
-    /// What of a request only newer brokers can do; exactly as 8.6 it is ignored.
-    fn newer(&self, request: &mut impl AsksForNewer) -> Result<Newer, Status> {
-        let mut newer = Newer::default();
-        if !self.compatibility.exact {
-            request.newer(&mut newer).map_err(|e| self.status(&e))?;
-        }
-        Ok(newer)
+    fn properties(&self, fields: VersionedFields) -> Result<Vec<(&'static str, Bytes)>, Status> {
+        fields.properties(&self.gateway.view()).map_err(|e| self.status(&e.for_rpc(self.rpc)))
     }
 
     /// For an rpc that gateways of 8.6 do not know (gateway-behaviour §16).
-    fn after_8_6(&self) -> Result<&Self, Status> {
+    fn unless_exact(&self) -> Result<&Self, Status> {
         match self.compatibility.exact {
             true => Err(method_not_found(&format!("{PATH}{}", self.rpc))),
             false => Ok(self),

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::proto as pb;
-use crate::GATEWAY_VERSION;
+use crate::call::topology::{broker_id, gateway_version, zone};
+use beegate_config::Compatibility;
 use beegate_model::{
     BrokerView, ClusterView, PartitionHealth, PartitionId, PartitionRole, ReplicaView,
 };
@@ -11,19 +12,30 @@ use pb::partition::{PartitionBrokerHealth, PartitionBrokerRole};
 
 /// The cluster as clients see it. Never fails; before any broker is known it is all but empty.
 #[must_use]
-pub fn topology(view: &ClusterView) -> pb::TopologyResponse {
+pub fn topology(
+    view: &ClusterView,
+    Compatibility { exact }: Compatibility,
+) -> pb::TopologyResponse {
     let ranks = view.partitions.iter().map(|partition| partition.id).zip(0..).collect();
+    let brokers = view.brokers.iter().map(|broker| {
+        let id = if exact { String::new() } else { broker_id(view, broker) };
+        describe(&ranks, broker, id)
+    });
     pb::TopologyResponse {
-        brokers: view.brokers.iter().map(|broker| describe(&ranks, broker)).collect(),
+        brokers: brokers.collect(),
         cluster_size: view.cluster_size,
         partitions_count: view.partitions_count,
         replication_factor: view.replication_factor,
-        gateway_version: GATEWAY_VERSION.to_owned(),
-        ..Default::default()
+        gateway_version: gateway_version(view, exact).to_owned(),
+        cluster_id: view.cluster_id.as_deref().filter(|_| !exact).unwrap_or_default().to_owned(),
     }
 }
 
-fn describe(ranks: &BTreeMap<PartitionId, usize>, broker: &BrokerView) -> pb::BrokerInfo {
+fn describe(
+    ranks: &BTreeMap<PartitionId, usize>,
+    broker: &BrokerView,
+    id: String,
+) -> pb::BrokerInfo {
     let (host, port) = split(&broker.command_address);
     // In the order the cluster's partitions were discovered, not in the order this broker told.
     let rank = |replica: &ReplicaView| ranks.get(&replica.partition);
@@ -35,6 +47,8 @@ fn describe(ranks: &BTreeMap<PartitionId, usize>, broker: &BrokerView) -> pb::Br
         port,
         partitions: replicas.into_iter().filter_map(partition).collect(),
         version: broker.version.clone(),
+        zone: zone(&id).to_owned(),
+        broker_id: id,
     }
 }
 
@@ -74,7 +88,7 @@ mod tests {
 
     #[test]
     fn before_any_broker_is_known() {
-        let response = topology(&ClusterView::default());
+        let response = topology(&ClusterView::default(), Compatibility { exact: false });
         assert_eq!(response.cluster_size, -1);
         assert_eq!((response.partitions_count, response.replication_factor), (0, 0));
         assert_eq!(response.gateway_version, "8.6.0");
@@ -106,7 +120,7 @@ mod tests {
             }],
             ..Default::default()
         };
-        let broker = &topology(&view).brokers[0];
+        let broker = &topology(&view, Compatibility { exact: false }).brokers[0];
         assert_eq!((broker.host.as_str(), broker.port), ("::1", 26501));
         let seen: Vec<_> =
             broker.partitions.iter().map(|p| (p.partition_id, p.role, p.health)).collect();

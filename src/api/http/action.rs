@@ -72,6 +72,7 @@ impl Call<'_> {
             parts: &self.parts,
             caller: self.caller,
             cluster: &self.gateway().view(),
+            id_pattern: &self.frontend.id_pattern,
             exact: self.frontend.exact,
         })
     }
@@ -109,6 +110,11 @@ impl Call<'_> {
             Action::Command { kind, translate, respond: answer } => {
                 self.command(kind, translate, answer).await
             }
+            Action::Create { kind, translate, respond } => {
+                let mut response = self.command(kind, translate, Some(respond)).await?;
+                *response.status_mut() = StatusCode::CREATED;
+                Ok(response)
+            }
             Action::CommandOf89 { kind, translate, respond: answer } => {
                 let newer = self.answered.keys == KeyForm::String;
                 let needed = library::needs_content_of_8_9(self.request.headers(), newer);
@@ -126,7 +132,7 @@ impl Call<'_> {
             Action::Topology => {
                 let (peer, cluster) = (self.peer(), self.gateway().view());
                 let view = self.frontend.fleet.topology(model::Frontend::Rest, peer, &cluster);
-                self.json(|members| v2::topology::topology(&view, members))
+                self.json(|members| v2::topology::topology(&view, self.frontend.exact, members))
             }
             Action::License => self.json(v2::topology::license),
             Action::CurrentUser => {

@@ -55,6 +55,8 @@ pub(super) enum Body {
 pub(super) enum Action {
     /// Sends a command and answers with its reply; without an answer, with 204.
     Command { kind: CommandKind, translate: Translate, respond: Option<WriteResponse> },
+    /// Like `Command`, but responds with 201.
+    Create { kind: CommandKind, translate: Translate, respond: WriteResponse },
     /// The same, but only clients that need the content of 8.9 get it.
     CommandOf89 { kind: CommandKind, translate: Translate, respond: WriteResponse },
     /// Sends a command whose record is the request.
@@ -112,6 +114,7 @@ impl Endpoint {
     pub(super) fn kind(&self) -> CallKind {
         match self.action {
             Action::Command { kind, .. }
+            | Action::Create { kind, .. }
             | Action::CommandOf89 { kind, .. }
             | Action::EveryPartition { kind, .. }
             | Action::Plain(Plain { kind, .. }) => CallKind::Command(kind),

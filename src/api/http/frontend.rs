@@ -28,7 +28,7 @@ use crate::physical_tenant;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
-use beegate_config::{BasePath, Config, KeyForm, Keys};
+use beegate_config::{BasePath, Config, IdPattern, KeyForm, Keys};
 use beegate_metrics::http::HttpMetrics;
 use beegate_model::ClusterView;
 use beegate_model::Frontend::Rest;
@@ -66,6 +66,7 @@ pub(super) struct Frontend {
     pub(super) jobs_max: usize,
     /// Answer exactly as the JVM gateway of 8.6 does (`compatibility.exact`).
     pub(super) exact: bool,
+    pub(super) id_pattern: IdPattern,
     /// `rest.keys`.
     keys: Keys,
     pub(super) documents: Arc<Store>,
@@ -143,6 +144,7 @@ impl Frontend {
             jobs_max: config.grpc.max_message_size,
             exact,
             // 8.6 has no strings, and what talks to the embedded broker was written for numbers.
+            id_pattern: config.rest.id_pattern.clone(),
             keys: match config.rest.keys {
                 _ if exact => Keys::Number,
                 Keys::Auto if config.embedded_broker() => Keys::Number,

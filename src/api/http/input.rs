@@ -5,7 +5,9 @@ use bytes::Bytes;
 use super::json::{FromJson, Unreadable};
 use super::multipart::Part;
 use super::problem::Problem;
-use crate::call::{Caller, Newer, TooOld};
+use crate::call::business_id::{InvalidBusinessId, LENGTH_MAX};
+use crate::call::{Caller, FieldError, VersionedFields};
+use beegate_config::IdPattern;
 use beegate_model::{ClusterView, Command, CommandKind, Key, Route};
 use beegate_wire::record::Record;
 
@@ -26,7 +28,9 @@ pub(super) struct Input<'a> {
     pub(super) caller: &'a Caller,
     /// The brokers, some of which may be too old for it.
     pub(super) cluster: &'a ClusterView,
-    /// Answer exactly as 8.6 does.
+    /// `rest.id_pattern`.
+    pub(super) id_pattern: &'a IdPattern,
+    /// `compatibility.exact`.
     pub(super) exact: bool,
 }
 
@@ -57,12 +61,23 @@ impl<'a> Input<'a> {
         (!text.is_empty() && !none).then_some(text)
     }
 
-    /// The command with what only newer brokers know. Exactly as in 8.6 that is ignored.
-    pub(super) fn with(&self, newer: Newer, command: Command) -> Result<Command, Problem> {
-        match self.exact {
-            true => Ok(command),
-            false => newer.onto(command, self.cluster).map_err(too_old),
-        }
+    /// The value of a path variable; empty if the path has none of this name.
+    pub(super) fn variable(&self, name: &str) -> &'a str {
+        self.path.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| value)
+    }
+
+    /// An empty set of fields that need a minimum broker version.
+    pub(super) fn versioned(&self) -> VersionedFields {
+        VersionedFields::new(self.exact)
+    }
+
+    /// Adds those fields to a command, or refuses the first that the brokers do not support.
+    pub(super) fn with(
+        &self,
+        fields: VersionedFields,
+        command: Command,
+    ) -> Result<Command, Problem> {
+        Ok(fields.apply(command, self.cluster)?)
     }
 
     /// A command for the entity whose key is in the path.
@@ -95,12 +110,21 @@ impl<'a> Input<'a> {
     }
 }
 
-/// The answer to a member that the brokers are too old for.
-pub(super) fn too_old(TooOld { field, since }: TooOld) -> Problem {
-    Problem::invalid(format!(
-        "The member '{field}' is not supported: it needs brokers of version {since} or newer, and \
-         without it the request would do something else."
-    ))
+impl From<FieldError> for Problem {
+    fn from(error: FieldError) -> Self {
+        Self::invalid(match error {
+            FieldError::Unsupported { field, since } => format!(
+                "The field '{field}' is not supported: it needs brokers of version {since} or \
+                 newer, and without it the request would do something else."
+            ),
+            FieldError::BusinessId(InvalidBusinessId::Blank(_)) => {
+                "No businessId provided.".to_owned()
+            }
+            FieldError::BusinessId(InvalidBusinessId::TooLong(_)) => {
+                format!("The provided businessId exceeds the limit of {LENGTH_MAX} characters.")
+            }
+        })
+    }
 }
 
 fn read<'a, T: FromJson<'a>>(text: &'a [u8]) -> Result<T, Unreadable> {

@@ -25,6 +25,7 @@ mod documents;
 mod endpoint;
 mod fallback;
 mod frontend;
+mod ids;
 mod input;
 mod jobs_body;
 mod json;

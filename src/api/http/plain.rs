@@ -1,148 +1,162 @@
-//! Endpoints whose request is the command's record, member by member. Most of what only newer brokers
-//! can do is of this kind; the table in [`v2`](super::v2) has a row for each.
+//! Table-driven endpoints, whose request maps field by field to the command's record. Most endpoints
+//! for identities and listeners are of this kind.
 
 use actix_web::http::StatusCode;
 use bytes::Bytes;
 
+use super::ids::IdRule;
 use super::input::Input;
-use super::json::{FromJson, Object, Variables, document, for_each_field};
+use super::json::{FromJson, Object, for_each_field};
 use super::problem::{Problem, Violations};
-use crate::call::is_blank;
 use beegate_model::{Command, CommandKind, Key, PartitionId, Reply, Route};
 use beegate_wire::DecodeError;
-use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 use beegate_wire::msgpack::{Kind, Reader};
-use beegate_wire::record::{Binary, property_bytes, with_properties};
+use beegate_wire::record::{Symbol, from_properties, property_bytes};
 
-/// What such an endpoint does.
+/// The definition of a table-driven endpoint.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plain {
-    /// The command it sends.
+    /// The command that it sends.
     pub(super) kind: CommandKind,
-    /// Where to.
-    pub(super) to: To,
-    /// Properties that the endpoint stands for.
+    /// The partition that receives the command.
+    pub(super) target: Target,
+    /// Properties that the endpoint implies.
     pub(super) fixed: &'static [(&'static str, &'static str)],
-    /// Members of its body. What the path names is a property, too.
-    pub(super) members: &'static [Member],
-    /// Its answer; 204 if it has none.
-    pub(super) response: Option<(StatusCode, &'static [Member])>,
+    /// For each path variable that is validated, in order: its name in messages, and its rule.
+    /// Every path variable becomes a property.
+    pub(super) path_ids: &'static [(&'static str, IdRule)],
+    /// The fields of the request body.
+    pub(super) fields: &'static [Field],
+    /// Status and fields of the response; `None` for 204.
+    pub(super) response: Option<(StatusCode, &'static [Field])>,
 }
 
-/// The partition that takes a command.
+/// The partition that receives a command.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum To {
-    /// That of deployments, which tells the others.
-    First,
-    /// Any.
+pub(super) enum Target {
+    /// The deployment partition, which distributes the change to the others.
+    Deployment,
+    /// Any partition.
     Any,
-    /// That of the key in the path.
+    /// The partition of the key in the path.
     Key,
 }
 
-/// A member of a request or an answer.
+/// A field of a request or response. Its record property has the same name.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Member {
+pub(super) struct Field {
     name: &'static str,
-    /// What it is called in the record.
-    property: &'static str,
     of: Type,
-    needed: bool,
+    required: bool,
 }
 
-/// What a member holds.
+/// The type of a field.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Type {
-    Text,
+    String,
+    /// A string that a response has as `null` when it is empty.
+    NullIfEmpty,
+    Id(IdRule),
     Number,
-    Flag,
-    Texts,
-    /// An object that becomes a document.
-    Variables,
-    /// Anything, sent as the bytes of its MsgPack.
-    Value,
+    Bool,
+    Strings,
 }
 
-impl Member {
-    /// A member that must be there.
-    pub(super) const fn needed(name: &'static str, of: Type) -> Self {
-        Self { name, property: name, of, needed: true }
-    }
+/// A field that must be present and not empty.
+pub(super) const fn required(name: &'static str, of: Type) -> Field {
+    Field { name, of, required: true }
+}
 
-    /// A member that may be there.
-    pub(super) const fn optional(name: &'static str, of: Type) -> Self {
-        Self { name, property: name, of, needed: false }
-    }
+/// A field that may be absent.
+pub(super) const fn optional(name: &'static str, of: Type) -> Field {
+    Field { name, of, required: false }
+}
 
-    /// The same, called otherwise in the record.
-    pub(super) const fn stored_as(self, property: &'static str) -> Self {
-        Self { property, ..self }
-    }
-
-    /// Names and ids have to say something.
-    fn is_blank(&self, json: &str) -> bool {
-        matches!(self.of, Type::Text) && is_blank(json.trim_matches('"'))
-    }
-
-    fn value(&self, text: &str) -> Result<Bytes, Problem> {
-        Ok(match self.of {
-            Type::Text => property_bytes(&String::from_json(text)?),
-            Type::Number => property_bytes(&i32::from_json(text)?),
-            Type::Flag => property_bytes(&bool::from_json(text)?),
-            Type::Texts => property_bytes(&Vec::<String>::from_json(text)?),
-            Type::Variables => property_bytes(&document(Some(Variables::from_json(text)?))?),
-            Type::Value => property_bytes(&Binary(json_to_msgpack(text, JsonDialect::Strict)?)),
-        })
+impl Field {
+    /// Validates the field's JSON value and encodes it as a property.
+    fn encode(
+        &self,
+        json: &str,
+        input: &Input<'_>,
+        violations: &mut Violations,
+    ) -> Result<Bytes, Problem> {
+        let (value, empty) = match self.of {
+            Type::String | Type::NullIfEmpty => {
+                let string = String::from_json(json)?;
+                (property_bytes(&string), string.trim().is_empty())
+            }
+            Type::Id(rule) => {
+                let id = String::from_json(json)?;
+                rule.check(self.name, &id, input.id_pattern, violations);
+                (property_bytes(&id), false)
+            }
+            Type::Number => (property_bytes(&i32::from_json(json)?), false),
+            Type::Bool => (property_bytes(&bool::from_json(json)?), false),
+            Type::Strings => {
+                let strings = Vec::<String>::from_json(json)?;
+                (property_bytes(&strings), strings.is_empty())
+            }
+        };
+        if empty && self.required {
+            violations.missing(self.name);
+        }
+        Ok(value)
     }
 }
 
 impl Plain {
-    /// The command of a request.
+    /// An endpoint without a body that responds with 204.
+    pub(super) const fn new(kind: CommandKind, target: Target) -> Self {
+        Self { kind, target, fixed: &[], path_ids: &[], fields: &[], response: None }
+    }
+
+    /// Translates a request into the command.
     pub(super) fn translate(&self, input: &Input<'_>) -> Result<Command, Problem> {
+        let mut violations = Violations::default();
+        for ((field, rule), (_, id)) in self.path_ids.iter().zip(input.path) {
+            rule.check(field, id, input.id_pattern, &mut violations);
+        }
         let mut properties = Vec::new();
-        for (name, text) in input.path {
+        for (name, value) in input.path {
             let value = match name.ends_with("Key") {
                 true => property_bytes(&input.key.0),
-                false => property_bytes(text),
+                false => property_bytes(value),
             };
             properties.push((*name, value));
         }
-        for (name, text) in self.fixed {
-            properties.push((*name, property_bytes(&(*text).to_owned())));
+        for (name, value) in self.fixed {
+            properties.push((*name, property_bytes(&Symbol::Borrowed(value))));
         }
-        let mut given = vec![None; self.members.len()];
-        if !self.members.is_empty() {
-            for_each_field(input.object()?, |name, text| {
-                let place = self.members.iter().position(|member| member.name == name);
-                if let Some(given) = place.and_then(|place| given.get_mut(place)) {
-                    *given = (text != "null").then_some(text);
+        let mut values = vec![None; self.fields.len()];
+        if !self.fields.is_empty() {
+            for_each_field(input.object()?, |name, json| {
+                if let Some(index) = self.fields.iter().position(|field| field.name == name) {
+                    values[index] = (json != "null").then_some(json);
                 }
                 Ok(())
             })?;
         }
-        let mut violations = Violations::default();
-        for (member, text) in self.members.iter().zip(given) {
-            match text {
-                Some(text) if !(member.needed && member.is_blank(text)) => {
-                    properties.push((member.property, member.value(text)?));
+        for (field, json) in self.fields.iter().zip(values) {
+            match json {
+                Some(json) => {
+                    properties.push((field.name, field.encode(json, input, &mut violations)?));
                 }
-                _ if member.needed => violations.missing(member.name),
-                _ => {}
+                None if field.required => violations.missing(field.name),
+                None => {}
             }
         }
         violations.check()?;
-        let record = with_properties(&Bytes::new(), &properties)?;
-        let (route, key) = match self.to {
-            To::First => (Route::Partition(PartitionId::DEPLOYMENT), Key::NONE),
-            To::Any => (Route::RoundRobin, Key::NONE),
-            To::Key => (Route::Key(input.key), input.key),
+        let (route, key) = match self.target {
+            Target::Deployment => (Route::Partition(PartitionId::DEPLOYMENT), Key::NONE),
+            Target::Any => (Route::RoundRobin, Key::NONE),
+            Target::Key => (Route::Key(input.key), input.key),
         };
-        Ok(input.raw(route, key, record))
+        Ok(input.raw(route, key, from_properties(&properties)))
     }
 
-    /// Writes the members of its answer; the record of the reply has them all.
+    /// Writes the fields of a response from the reply's record.
     pub(super) fn write(
-        answer: &'static [Member],
+        fields: &'static [Field],
         reply: &Reply,
         out: &mut Object<'_>,
     ) -> Result<(), DecodeError> {
@@ -151,15 +165,15 @@ impl Plain {
         for _ in 0..record.map()? {
             properties.push((record.str()?, record.raw()?));
         }
-        for Member { name, property, .. } in answer {
-            let Some((_, value)) = properties.iter().find(|(name, _)| name == property) else {
+        for Field { name, of, .. } in fields {
+            let Some((_, value)) = properties.iter().find(|(property, _)| property == name) else {
                 out.raw(name, "null");
                 continue;
             };
-            let mut read = Reader::new(value);
-            match read.kind()? {
-                Kind::Int if name.ends_with("Key") => out.key(name, read.int()?),
-                Kind::Bin => out.msgpack(name, &read.bin()?)?,
+            let mut reader = Reader::new(value);
+            match (reader.kind()?, of) {
+                (Kind::Int, _) if name.ends_with("Key") => out.key(name, reader.int()?),
+                (_, Type::NullIfEmpty) => out.string_or_null(name, reader.str()?),
                 _ => out.msgpack(name, value)?,
             }
         }
@@ -172,62 +186,60 @@ mod tests {
     use super::super::json::{Style, object};
     use super::*;
     use crate::call::Caller;
+    use beegate_config::Config;
     use beegate_model::{ClusterView, Frontend, ValueType};
 
-    const MEMBERS: &[Member] = &[
-        Member::needed("name", Type::Text),
-        Member::needed("value", Type::Value),
-        Member::optional("retries", Type::Number),
-        Member::optional("result", Type::Flag).stored_as("done"),
+    const FIELDS: &[Field] = &[
+        required("name", Type::String),
+        required("types", Type::Strings),
+        optional("retries", Type::Number),
+        optional("tag", Type::NullIfEmpty),
     ];
     const PLAIN: Plain = Plain {
-        kind: CommandKind::CreateClusterVariable,
-        to: To::Any,
         fixed: &[("scope", "TENANT")],
-        members: MEMBERS,
-        response: Some((StatusCode::OK, MEMBERS)),
+        fields: FIELDS,
+        ..Plain::new(CommandKind::CreateGlobalListener, Target::Any)
     };
 
-    fn translated(body: &str) -> Result<Command, Problem> {
-        let (caller, cluster) = (Caller::anonymous(Frontend::Rest, false), ClusterView::default());
+    fn translate(body: &str) -> Result<Command, Problem> {
         PLAIN.translate(&Input {
             kind: PLAIN.kind,
             key: Key(5),
             path: &[("tenantId", "a".to_owned()), ("someKey", "5".to_owned())],
             body: body.as_bytes(),
             parts: &[],
-            caller: &caller,
-            cluster: &cluster,
+            caller: &Caller::anonymous(Frontend::Rest, false),
+            cluster: &ClusterView::default(),
+            id_pattern: &Config::defaults().rest.id_pattern,
             exact: false,
         })
     }
 
     #[test]
-    fn members_and_path_become_properties_and_an_answer_shows_them() {
-        let command = translated(r#"{"value":{"a":[1]},"name":"n","result":true,"x":1}"#).unwrap();
+    fn fields_and_path_become_properties_and_the_response_shows_them() {
+        let command = translate(r#"{"types":["t"],"name":"n","tag":"","x":1}"#).unwrap();
         let expected = b"\x86\xa8tenantId\xa1a\xa7someKey\x05\xa5scope\xa6TENANT\xa4name\xa1n\
-                         \xa5value\xc4\x05\x81\xa1a\x91\x01\xa4done\xc3";
+                         \xa5types\x91\xa1t\xa3tag\xa0";
         assert_eq!(command.value, expected[..]);
         let reply = Reply {
             partition: PartitionId(1),
             key: Key(1),
-            value_type: ValueType::ClusterVariable,
+            value_type: ValueType::GlobalListener,
             intent: 1,
             value: command.value,
         };
         let mut out = String::new();
-        object(&mut out, Style::PLAIN, |out| Plain::write(MEMBERS, &reply, out)).unwrap();
-        assert_eq!(out, r#"{"name":"n","value":{"a":[1]},"retries":null,"result":true}"#);
+        object(&mut out, Style::PLAIN, |out| Plain::write(FIELDS, &reply, out)).unwrap();
+        assert_eq!(out, r#"{"name":"n","types":["t"],"retries":null,"tag":null}"#);
     }
 
     #[test]
-    fn what_is_missing_is_named() {
-        let missing = Problem::invalid("No name provided. No value provided.");
-        assert_eq!(translated("{}").unwrap_err(), missing);
-        assert_eq!(translated(r#"{"name":null,"value":null}"#).unwrap_err(), missing);
-        let blank = Problem::invalid("No name provided.");
-        assert_eq!(translated(r#"{"name":" ","value":""}"#).unwrap_err(), blank);
-        let text = r#"{"name":"n","value":1,"retries":"many"}"#;
-        assert_eq!(translated(text).unwrap_err(), super::super::json::Unreadable.into());
+    fn missing_fields_are_named() {
+        let missing = Problem::invalid("No name provided. No types provided.");
+        for body in ["{}", r#"{"name":null,"types":null}"#, r#"{"name":" ","types":[]}"#] {
+            assert_eq!(translate(body).unwrap_err(), missing);
+        }
+        let body = r#"{"name":"n","types":["t"],"retries":"many"}"#;
+        assert_eq!(translate(body).unwrap_err(), super::super::json::Unreadable.into());
     }
 }

@@ -12,8 +12,8 @@ use beegate_model::intent::cluster_variable as intents;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_net::Responder;
 use beegate_wire::DecodeError;
-use beegate_wire::msgpack::Reader;
 use beegate_wire::msgpack::json::msgpack_to_json;
+use beegate_wire::record::{ClusterVariableRecord, Record as _};
 
 /// What a command does with such a variable, if it is such a command.
 #[must_use]
@@ -34,8 +34,8 @@ pub async fn change(
     value: Bytes,
     responder: Responder,
 ) {
-    let variable = match read(&value) {
-        Ok(variable) => variable,
+    let (variable, has_secrets) = match read(&value) {
+        Ok(read) => read,
         Err(error) => {
             let message =
                 format!("Expected to handle client message, but could not read it: {error}");
@@ -43,10 +43,6 @@ pub async fn change(
         }
     };
     let name = variable.name.clone();
-    let done = match &context.search {
-        Some(search) => search.change_cluster_variable(operation, variable).await,
-        None => None,
-    };
     let value_type = ValueType::ClusterVariable;
     let rejected = |rejection, why: &str| Response::Rejection {
         rejection,
@@ -55,6 +51,15 @@ pub async fn change(
         key: Key::NONE,
         value_type,
         intent,
+    };
+    if has_secrets {
+        let why = "the embedded broker has no secret store for the kind SECRET_REFERENCE";
+        let rejection = rejected(RejectionType::InvalidArgument, why);
+        return responder.reply(reply::response(partition, rejection));
+    }
+    let done = match &context.search {
+        Some(search) => search.change_cluster_variable(operation, variable).await,
+        None => None,
     };
     let response = match done {
         Some(Ok(())) => {
@@ -73,18 +78,14 @@ pub async fn change(
     responder.reply(reply::response(partition, response));
 }
 
-fn read(record: &Bytes) -> Result<ClusterVariable, DecodeError> {
-    let mut record = Reader::new(record);
-    let (mut name, mut scope, mut tenant) = (String::new(), String::new(), String::new());
-    let mut value = "null".to_owned();
-    for _ in 0..record.map()? {
-        match record.str()? {
-            "name" => record.str()?.clone_into(&mut name),
-            "scope" => record.str()?.clone_into(&mut scope),
-            "tenantId" => record.str()?.clone_into(&mut tenant),
-            "value" => value = msgpack_to_json(&record.bin()?)?,
-            _ => record.raw().map(drop)?,
-        }
-    }
-    Ok(ClusterVariable { name, tenant: (scope == "TENANT").then_some(tenant), value })
+/// The variable in a record, and whether it refers to secrets.
+fn read(record: &Bytes) -> Result<(ClusterVariable, bool), DecodeError> {
+    let record = ClusterVariableRecord::from_bytes(record)?;
+    let variable = ClusterVariable {
+        name: record.name,
+        tenant: (record.scope == "TENANT").then_some(record.tenant_id),
+        value: msgpack_to_json(&record.value.0)?,
+        metadata: msgpack_to_json(record.metadata.as_msgpack())?,
+    };
+    Ok((variable, record.kind != "JSON"))
 }

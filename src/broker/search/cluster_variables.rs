@@ -23,6 +23,8 @@ pub struct ClusterVariable {
     pub tenant: Option<String>,
     /// Its value as JSON.
     pub value: String,
+    /// Its metadata as a JSON object.
+    pub metadata: String,
 }
 
 /// What identifies it in the table.
@@ -39,22 +41,25 @@ pub fn change(
     operation: Operation,
     variable: &ClusterVariable,
 ) -> rusqlite::Result<Result<(), DirectoryError>> {
-    let ClusterVariable { name, tenant, value } = variable;
+    let ClusterVariable { name, tenant, value, metadata } = variable;
     let place = place(tenant.as_deref(), name);
     let changed = match operation {
         Operation::Create => {
             let scope = if tenant.is_some() { "TENANT" } else { "GLOBAL" };
-            let sql = "INSERT INTO \"cluster-variables\" (place, name, scope, tenantId, value) \
-                VALUES (?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
-            database.prepare_cached(sql)?.execute(params![place, name, scope, tenant, value])?
+            let sql = "INSERT INTO \"cluster-variables\" (place, name, scope, tenantId, value, \
+                metadataJson) VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
+            database
+                .prepare_cached(sql)?
+                .execute(params![place, name, scope, tenant, value, metadata])?
         }
         Operation::Delete => {
             let sql = "DELETE FROM \"cluster-variables\" WHERE place = ?";
             database.prepare_cached(sql)?.execute(params![place])?
         }
         _ => {
-            let sql = "UPDATE \"cluster-variables\" SET value = ?2 WHERE place = ?1";
-            database.prepare_cached(sql)?.execute(params![place, value])?
+            let sql =
+                "UPDATE \"cluster-variables\" SET value = ?2, metadataJson = ?3 WHERE place = ?1";
+            database.prepare_cached(sql)?.execute(params![place, value, metadata])?
         }
     };
     Ok(match (changed, operation) {

@@ -496,6 +496,9 @@ pub static CLUSTER_VARIABLES: Table = Table {
         flag("isTruncated").made_of("length(t.value) > 8191"),
         text("scope"),
         text("tenantId"),
+        text("kind").made_of("'JSON'"),
+        text("metadataJson").shown(Shown::Never),
+        json("metadata").made_of("coalesce(t.metadataJson, '{}')"),
     ],
     indices: &[],
 };

@@ -82,6 +82,7 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
     ("camundaidentitybaseurl", "authentication.identity_base_url"),
     ("zeebegatewaysecurityauthenticationidentitybaseurl", "authentication.identity_base_url"),
     ("camundasecurityauthenticationoidcusernameclaim", "authentication.username_claim"),
+    ("camundasecurityidvalidationpattern", "rest.id_pattern"),
     ("camundasecurityauthenticationoidcclientidclaim", "authentication.client_id_claim"),
     (
         "camundasecurityauthenticationoidcpreferusernameclaim",

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::proxies::ProxyProtocol;
 use super::tls::ServerTls;
 use crate::base_path::BasePath;
+use crate::id_pattern::IdPattern;
 use crate::value;
 
 /// `[rest]`.
@@ -21,6 +22,7 @@ pub struct Rest {
     pub allowed_origins: Vec<String>,
     #[serde(with = "value::size")]
     pub max_body_size: usize,
+    pub id_pattern: IdPattern,
     pub keys: Keys,
     pub reads_from: Vec<String>,
     #[serde(with = "value::duration")]

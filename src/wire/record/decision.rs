@@ -1,7 +1,7 @@
 //! Decisions.
 
 use super::define::record;
-use super::{Binary, Document};
+use super::document::{Binary, Document};
 use beegate_model::DEFAULT_TENANT;
 
 record! {

@@ -1,7 +1,8 @@
 //! Deploying and deleting resources.
 
 use super::define::record;
-use super::{Binary, Symbol};
+use super::document::Binary;
+use super::property::Symbol;
 use beegate_model::DEFAULT_TENANT;
 
 record! {

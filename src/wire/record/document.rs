@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::Property;
-use crate::DecodeError;
+use super::property::Property;
+use crate::error::DecodeError;
 use crate::msgpack::{Kind, Reader, Writer, bin_len};
 
 /// A MsgPack map that travels as binary data: process variables and the like (command-api §2.1).

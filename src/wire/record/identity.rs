@@ -1,7 +1,7 @@
 //! Users and their permissions (brokers 8.6 and 8.7).
 
-use super::Symbol;
 use super::define::record;
+use super::property::Symbol;
 
 record! {
     /// A user.

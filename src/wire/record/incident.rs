@@ -1,7 +1,7 @@
 //! Incidents.
 
-use super::Symbol;
 use super::define::record;
+use super::property::Symbol;
 use beegate_model::DEFAULT_TENANT;
 
 record! {

@@ -2,9 +2,12 @@
 
 use bytes::Bytes;
 
+use super::ad_hoc::ActivateElement;
+use super::auth::AuthInfo;
 use super::define::record;
-use super::{AuthInfo, Document, RawValue, Record as _, Symbol};
-use crate::DecodeError;
+use super::document::{Document, RawValue};
+use super::property::{Record as _, Symbol};
+use crate::error::DecodeError;
 use beegate_model::{Authorization, DEFAULT_TENANT, Release};
 
 record! {
@@ -76,6 +79,46 @@ record! {
     pub struct JobPush {
         key: i64 = "key" or -1;
         record: JobRecord = "record" or JobRecord::default();
+    }
+
+    /// The part of a job batch or stream that requests a lease token for each job (8.10).
+    pub struct Leasing {
+        with_lease: bool = "withLease" or false;
+    }
+
+    /// The part of a job batch or stream that selects tenants: `PROVIDED` or `ASSIGNED` (8.9).
+    pub struct JobTenants {
+        tenant_filter: Symbol = "tenantFilter" or Symbol::Borrowed("PROVIDED");
+    }
+
+    /// The part of a job completion that [`JobRecord`] omits, to keep activated jobs small.
+    pub struct JobCompletion {
+        result: JobResult = "result" or JobResult::default();
+        /// The business id to assign to the process instance.
+        business_id: String = "businessId" or String::new();
+    }
+
+    /// The result of a task listener's or an ad-hoc sub-process's job (8.8).
+    pub struct JobResult {
+        result_type: Symbol = "type" or Symbol::Borrowed("USER_TASK");
+        denied: bool = "denied" or false;
+        denied_reason: String = "deniedReason" or String::new();
+        corrections: JobResultCorrections = "corrections" or JobResultCorrections::default();
+        /// The properties of `corrections` that apply. An empty value clears the attribute.
+        corrected_attributes: Vec<String> = "correctedAttributes" or Vec::new();
+        activate_elements: Vec<ActivateElement> = "activateElements" or Vec::new();
+        is_completion_condition_fulfilled: bool = "isCompletionConditionFulfilled" or false;
+        is_cancel_remaining_instances: bool = "isCancelRemainingInstances" or false;
+    }
+
+    /// A task listener's corrections to a user task.
+    pub struct JobResultCorrections {
+        assignee: String = "assignee" or String::new();
+        due_date: String = "dueDate" or String::new();
+        follow_up_date: String = "followUpDate" or String::new();
+        candidate_users: Vec<String> = "candidateUsersList" or Vec::new();
+        candidate_groups: Vec<String> = "candidateGroupsList" or Vec::new();
+        priority: i32 = "priority" or -1;
     }
 }
 

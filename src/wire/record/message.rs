@@ -1,7 +1,7 @@
 //! Messages.
 
-use super::Document;
 use super::define::record;
+use super::document::Document;
 use beegate_model::DEFAULT_TENANT;
 
 record! {

@@ -5,24 +5,29 @@
 
 mod define;
 mod document;
+mod dynamic;
 mod property;
 
+mod ad_hoc;
 mod admin;
 mod auth;
+mod conditional;
 mod decision;
 mod deployment;
+mod expression;
 mod identity;
 mod incident;
 mod job;
 mod message;
-mod newer;
 mod process_instance;
 mod signal;
 mod user_task;
 mod variable;
 
+pub use ad_hoc::{ActivateElement, AdHocInstructionRecord};
 pub use admin::{CheckpointRecord, ClockRecord};
 pub use auth::AuthInfo;
+pub use conditional::{ConditionalEvaluationRecord, StartedProcessInstance};
 pub use decision::{
     DecisionEvaluationRecord, EvaluatedDecision, EvaluatedInput, EvaluatedOutput, MatchedRule,
 };
@@ -31,23 +36,23 @@ pub use deployment::{
     FetchedResource, FormMetadata, ProcessMetadata, ResourceDeletionRecord, ResourceMetadata,
 };
 pub use document::{Binary, Document, RawValue};
+pub use dynamic::{from_properties, property_bytes, with_properties};
+pub use expression::{ExpressionRecord, SecretReference};
 pub use identity::{AuthorizationRecord, Permission, UserRecord};
 pub use incident::IncidentRecord;
-pub use job::{JobBatchRecord, JobPush, JobRecord, JobStreamMetadata};
-pub use message::{MessageCorrelationRecord, MessageRecord};
-pub use newer::{
-    ActivateElement, AdHocInstructionRecord, BusinessIdRecord, ConditionalEvaluationRecord,
-    CreatedNames, CreationInstructions, ExpressionRecord, JobCompletion, JobResult,
-    JobResultCorrections, JobTenants, Leasing, ModificationByElement, MoveInstruction,
-    RuntimeInstruction, StartedProcessInstance, TerminateByElement, property_bytes,
-    with_properties,
+pub use job::{
+    JobBatchRecord, JobCompletion, JobPush, JobRecord, JobResult, JobResultCorrections,
+    JobStreamMetadata, JobTenants, Leasing,
 };
+pub use message::{MessageCorrelationRecord, MessageRecord};
 pub use process_instance::{
-    ActivateInstruction, MappingInstruction, ProcessInstanceCreationRecord,
+    ActivateInstruction, BusinessIdRecord, CreatedNames, CreationInstructions, MappingInstruction,
+    ModificationByElement, MoveInstruction, ProcessInstanceCreationRecord,
     ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,
-    ProcessInstanceResultRecord, StartInstruction, TerminateInstruction, VariableInstruction,
+    ProcessInstanceResultRecord, RuntimeInstruction, StartInstruction, TerminateByElement,
+    TerminateInstruction, VariableInstruction,
 };
 pub use property::{Property, Record, Symbol};
 pub use signal::SignalRecord;
 pub use user_task::UserTaskRecord;
-pub use variable::VariableDocumentRecord;
+pub use variable::{ClusterVariableRecord, VariableDocumentRecord};

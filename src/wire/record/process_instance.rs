@@ -1,7 +1,8 @@
 //! Creating, cancelling, modifying and migrating process instances.
 
 use super::define::record;
-use super::{Document, Symbol};
+use super::document::Document;
+use super::property::Symbol;
 use beegate_model::DEFAULT_TENANT;
 
 record! {
@@ -85,5 +86,51 @@ record! {
         process_instance_key: i64 = "processInstanceKey";
         target_process_definition_key: i64 = "targetProcessDefinitionKey";
         mapping_instructions: Vec<MappingInstruction> = "mappingInstructions" or Vec::new();
+    }
+
+    /// The tags (8.8) and business id (8.9) in a creation or result record.
+    pub struct CreatedNames {
+        tags: Vec<String> = "tags" or Vec::new();
+        business_id: String = "businessId" or String::new();
+    }
+
+    /// An instruction that takes effect while a new process instance runs (8.8).
+    pub struct RuntimeInstruction {
+        instruction_type: Symbol = "type" or Symbol::Borrowed("TERMINATE_PROCESS_INSTANCE");
+        after_element_id: String = "afterElementId" or String::new();
+    }
+
+    /// The runtime instructions in a creation record.
+    pub struct CreationInstructions {
+        runtime_instructions: Vec<RuntimeInstruction> = "runtimeInstructions" or Vec::new();
+    }
+
+    /// Assignment of a business id (8.10). Also reads the business id of a message.
+    pub struct BusinessIdRecord {
+        process_instance_key: i64 = "processInstanceKey" or -1;
+        business_id: String = "businessId" or String::new();
+    }
+
+    /// Moves tokens of a process instance from one element to another (8.9).
+    pub struct MoveInstruction {
+        source_element_id: String = "sourceElementId" or String::new();
+        source_element_instance_key: i64 = "sourceElementInstanceKey" or -1;
+        target_element_id: String = "targetElementId" or String::new();
+        variable_instructions: Vec<VariableInstruction> = "variableInstructions" or Vec::new();
+        ancestor_scope_key: i64 = "ancestorScopeKey" or -1;
+        infer_ancestor_scope: bool = "inferAncestorScopeFromSourceHierarchy" or false;
+        use_source_parent: bool = "useSourceParentKeyAsAncestorScopeKey" or false;
+    }
+
+    /// Terminates one element instance by key, or all instances of an element (8.9).
+    pub struct TerminateByElement {
+        element_instance_key: i64 = "elementInstanceKey" or -1;
+        element_id: String = "elementId" or String::new();
+    }
+
+    /// The instructions of a modification that can refer to elements by id.
+    pub struct ModificationByElement {
+        terminate_instructions: Vec<TerminateByElement> = "terminateInstructions" or Vec::new();
+        move_instructions: Vec<MoveInstruction> = "moveInstructions" or Vec::new();
     }
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
-use crate::DecodeError;
+use crate::error::DecodeError;
 use crate::msgpack::{Reader, Writer, int_len, list_header_len, str_len};
 
 /// Name of an enum constant: protocol enums inside records travel as text.

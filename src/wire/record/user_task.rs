@@ -1,7 +1,7 @@
 //! User tasks.
 
 use super::define::record;
-use super::{Document, RawValue};
+use super::document::{Document, RawValue};
 use beegate_model::DEFAULT_TENANT;
 
 record! {

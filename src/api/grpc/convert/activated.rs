@@ -38,7 +38,9 @@ mod field {
     pub const LISTENER_EVENT_TYPE: u32 = 17;
     pub const TAGS: u32 = 18;
     pub const PRIORITY: u32 = 19;
+    pub const BUSINESS_ID: u32 = 20;
     pub const JOB_LEASE_TOKEN: u32 = 21;
+    pub const PHYSICAL_TENANT_ID: u32 = 22;
 }
 
 /// Bytes that are usually enough for a job.
@@ -54,9 +56,10 @@ pub fn size_hint(job: &ActivatedJob) -> usize {
 pub fn write_element(
     job: &ActivatedJob,
     compatibility: Compatibility,
+    physical_tenant: &str,
     out: &mut Vec<u8>,
 ) -> Result<usize, GatewayError> {
-    delimited(JOBS, size_hint(job), out, |out| write(job, compatibility, out))
+    delimited(JOBS, size_hint(job), out, |out| write(job, compatibility, physical_tenant, out))
 }
 
 /// Appends an `ActivatedJob`; exactly as of 8.6 it does not say what it is for. Gives the length of its variables.
@@ -66,6 +69,7 @@ pub fn write_element(
 pub fn write(
     ActivatedJob { key, record: job }: &ActivatedJob,
     compatibility: Compatibility,
+    physical_tenant: &str,
     out: &mut Vec<u8>,
 ) -> Result<usize, GatewayError> {
     number(field::KEY, key.0, out);
@@ -95,7 +99,11 @@ pub fn write(
     }
     string::encode_repeated(field::TAGS, &job.tags, out);
     number(field::PRIORITY, job.priority.into(), out);
+    text(field::BUSINESS_ID, &job.business_id, out);
     text(field::JOB_LEASE_TOKEN, &job.job_lease_token, out);
+    if !compatibility.exact {
+        text(field::PHYSICAL_TENANT_ID, physical_tenant, out);
+    }
     Ok(variable_bytes)
 }
 
@@ -226,9 +234,10 @@ mod tests {
                 retries: 11,
                 deadline: 12,
                 job_kind: "TASK_LISTENER".into(),
-                job_listener_event_type: "UPDATING".into(),
+                job_listener_event_type: "BEFORE_ALL".into(),
                 tags: vec!["a".to_owned(), String::new()],
                 priority: -19,
+                business_id: "order".to_owned(),
                 job_lease_token: "token".to_owned(),
                 ..Default::default()
             };
@@ -251,13 +260,15 @@ mod tests {
                 tenant_id: "<default>".to_owned(),
                 user_task: Some(pb::UserTaskProperties { action, ..Default::default() }),
                 kind: JobKind::TaskListener.into(),
-                listener_event_type: ListenerEventType::Updating.into(),
+                listener_event_type: ListenerEventType::BeforeAll.into(),
                 tags: vec!["a".to_owned(), String::new()],
                 priority: -19,
+                business_id: "order".to_owned(),
                 job_lease_token: Some("token".to_owned()),
+                physical_tenant_id: "east".to_owned(),
             };
             let (job, mut out) = (ActivatedJob { key: Key(1), record }, Vec::new());
-            write(&job, Compatibility { exact: false }, &mut out).unwrap();
+            write(&job, Compatibility { exact: false }, "east", &mut out).unwrap();
             assert_eq!(out, expected.encode_to_vec());
         }
     }
@@ -271,7 +282,8 @@ mod tests {
         for text in &texts {
             let record = JobRecord { variables: variables(text).unwrap(), ..Default::default() };
             let job = ActivatedJob { key: Key(7), record };
-            let written = write_element(&job, Compatibility { exact: false }, &mut out).unwrap();
+            let written =
+                write_element(&job, Compatibility { exact: false }, "east", &mut out).unwrap();
             assert_eq!(written, text.len());
         }
         let read = pb::ActivateJobsResponse::decode(&*out).unwrap();

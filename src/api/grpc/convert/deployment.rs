@@ -3,15 +3,16 @@
 use bytes::Bytes;
 
 use super::{DEPLOYMENT, keyed, read, unkeyed};
-use crate::call::Caller;
+use crate::call::{Caller, VersionedFields};
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Reply};
+use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Release, Reply};
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
     FormMetadata, ProcessMetadata, ResourceDeletionRecord,
 };
+use pb::batch_operation_created_result::BatchOperationTypeEnum;
 use pb::deployment::Metadata;
 
 fn deployment(
@@ -134,9 +135,34 @@ fn form(one: FormMetadata) -> Metadata {
 
 /// DeleteResource.
 #[must_use]
-pub fn delete(request: &pb::DeleteResourceRequest, caller: &Caller) -> Command {
+pub fn delete(
+    request: &pb::DeleteResourceRequest,
+    caller: &Caller,
+    fields: &mut VersionedFields,
+) -> Command {
+    fields.flag("deleteHistory", Release::V8_9, request.delete_history);
     let record =
         ResourceDeletionRecord { resource_key: request.resource_key, ..Default::default() };
     keyed(CommandKind::DeleteResource, request.resource_key, &record, caller)
         .with_reference(request.operation_reference)
+}
+
+/// DeleteResource's response, which is empty in 8.6.
+///
+/// # Errors
+/// As [`deployed`].
+pub fn deleted(reply: &Reply, exact: bool) -> Result<pb::DeleteResourceResponse, GatewayError> {
+    if exact {
+        return Ok(pb::DeleteResourceResponse::default());
+    }
+    let record: ResourceDeletionRecord = read(reply)?;
+    let batch_type = BatchOperationTypeEnum::from_str_name(&record.batch_operation_type);
+    let batch = (record.batch_operation_key >= 0).then(|| pb::BatchOperationCreatedResult {
+        batch_operation_key: record.batch_operation_key.to_string(),
+        batch_operation_type: batch_type.unwrap_or_default().into(),
+    });
+    Ok(pb::DeleteResourceResponse {
+        resource_key: record.resource_key.to_string(),
+        batch_operation: batch,
+    })
 }

@@ -9,6 +9,7 @@ use prost_reflect::{DescriptorPool, DynamicMessage};
 use serde_json::Value;
 
 use super::*;
+use crate::call::VersionedFields;
 use beegate_config::Compatibility;
 use beegate_model::{ActivateJobs, Frontend, PartitionId, Release};
 use beegate_wire::record::JobBatchRecord;
@@ -76,30 +77,31 @@ fn first_batch(poll: ActivateJobs) -> Command {
 
 fn translate(rpc: &str, json: &Value) -> Result<Command, GatewayError> {
     let caller = &Caller::anonymous(Frontend::Grpc, false);
+    let fields = &mut VersionedFields::new(true);
     match rpc {
         "ActivateJobs" => {
-            job::activate(request(rpc, json), Vec::new(), caller, 1 << 22).map(first_batch)
+            job::activate(request(rpc, json), caller, fields, 1 << 22).map(first_batch)
         }
         "BroadcastSignal" => message::broadcast(request(rpc, json), caller),
         "CancelProcessInstance" => Ok(process_instance::cancel(&request(rpc, json), caller)),
-        "CompleteJob" => job::complete(request(rpc, json), caller),
-        "CreateProcessInstance" => process_instance::create(request(rpc, json), caller),
+        "CompleteJob" => job::complete(request(rpc, json), caller, fields),
+        "CreateProcessInstance" => process_instance::create(request(rpc, json), caller, fields),
         "CreateProcessInstanceWithResult" => {
-            process_instance::create_with_result(request(rpc, json), caller)
+            process_instance::create_with_result(request(rpc, json), caller, fields)
         }
-        "DeleteResource" => Ok(deployment::delete(&request(rpc, json), caller)),
+        "DeleteResource" => Ok(deployment::delete(&request(rpc, json), caller, fields)),
         "DeployProcess" => Ok(deployment::deploy_process(request(rpc, json), caller)),
         "DeployResource" => deployment::deploy(request(rpc, json), caller),
         "EvaluateDecision" => decision::evaluate(request(rpc, json), caller),
-        "FailJob" => job::fail(request(rpc, json), caller),
+        "FailJob" => job::fail(request(rpc, json), caller, fields),
         "MigrateProcessInstance" => Ok(process_instance::migrate(request(rpc, json), caller)),
-        "ModifyProcessInstance" => process_instance::modify(request(rpc, json), caller),
-        "PublishMessage" => message::publish(request(rpc, json), caller),
+        "ModifyProcessInstance" => process_instance::modify(request(rpc, json), caller, fields),
+        "PublishMessage" => message::publish(request(rpc, json), caller, fields),
         "ResolveIncident" => Ok(variable::resolve_incident(&request(rpc, json), caller)),
         "SetVariables" => variable::set(&request(rpc, json), caller),
-        "ThrowError" => job::throw_error(request(rpc, json), caller),
-        "UpdateJobRetries" => Ok(job::update_retries(&request(rpc, json), caller)),
-        "UpdateJobTimeout" => Ok(job::update_timeout(&request(rpc, json), caller)),
+        "ThrowError" => job::throw_error(request(rpc, json), caller, fields),
+        "UpdateJobRetries" => Ok(job::update_retries(request(rpc, json), caller, fields)),
+        "UpdateJobTimeout" => Ok(job::update_timeout(request(rpc, json), caller, fields)),
         other => panic!("no translation of {other}"),
     }
 }
@@ -203,7 +205,7 @@ fn answer(rpc: &str, reply: &Reply) -> Option<Value> {
             let job = |(key, record)| {
                 let job = beegate_actors::gateway::ActivatedJob { key: Key(key), record };
                 let mut out = Vec::new();
-                super::activated::write(&job, exact, &mut out).unwrap();
+                super::activated::write(&job, exact, "default", &mut out).unwrap();
                 crate::grpc::proto::ActivatedJob::decode(&*out).unwrap()
             };
             let jobs = jobs.map(job).collect();

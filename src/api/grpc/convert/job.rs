@@ -1,32 +1,30 @@
 //! Jobs: polls, streams and the commands on single jobs.
 
-use bytes::Bytes;
-
 use super::document::variables;
 use super::keyed;
-use crate::call::{Caller, is_blank};
+use crate::call::job::{Corrections, result_type};
+use crate::call::{Caller, VersionedFields, is_blank};
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
-use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, StreamJobs};
-use beegate_wire::record::JobRecord;
+use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, Release, StreamJobs};
+use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
 
-/// ActivateJobs, with what only newer brokers know of it. `max_message_size` bounds each answer, in
-/// bytes.
+/// ActivateJobs. `max_message_size` limits each response, in bytes.
 ///
 /// # Errors
 /// Tenant errors.
 pub fn activate(
     request: pb::ActivateJobsRequest,
-    newer: Vec<(&'static str, Bytes)>,
     caller: &Caller,
+    fields: &mut VersionedFields,
     max_message_size: usize,
 ) -> Result<ActivateJobs, GatewayError> {
-    let filter = request.tenant_filter();
-    let tenant_ids = tenants("ActivateJobs", filter, request.tenant_ids, &newer, caller)?;
+    let assigned = is_assigned(request.tenant_filter, fields)?;
+    fields.activation(assigned, request.with_lease);
     Ok(ActivateJobs {
         frontend: Frontend::Grpc,
-        tenant_ids,
-        newer,
+        tenant_ids: tenants("ActivateJobs", assigned, request.tenant_ids, caller)?,
+        newer: Vec::new(),
         job_type: request.r#type,
         worker: request.worker,
         timeout_ms: request.timeout,
@@ -38,33 +36,39 @@ pub fn activate(
     })
 }
 
-/// The tenants that jobs are taken from: none where brokers take those of the caller.
-fn tenants(
-    rpc: &str,
-    filter: pb::TenantFilter,
-    given: Vec<String>,
-    newer: &[(&'static str, Bytes)],
-    caller: &Caller,
-) -> Result<Vec<String>, GatewayError> {
-    // Exactly as 8.6 nothing is newer.
-    match filter {
-        pb::TenantFilter::Assigned if !newer.is_empty() => Ok(Vec::new()),
-        _ => caller.job_tenants(rpc, given),
+/// Whether the tenant filter selects all tenants that are assigned to the caller.
+fn is_assigned(filter: i32, fields: &VersionedFields) -> Result<bool, GatewayError> {
+    match pb::TenantFilter::try_from(filter) {
+        _ if fields.are_ignored() => Ok(false),
+        Ok(filter) => Ok(filter == pb::TenantFilter::Assigned),
+        Err(_) => Err(GatewayError::InvalidArgument(
+            "Unrecognized tenantFilter option; expected one of ASSIGNED or PROVIDED.".to_owned(),
+        )),
     }
 }
 
-/// StreamActivatedJobs, with what only newer brokers know of it. Tenants are checked before type and timeout (gateway-behaviour §9.1).
+/// The tenants to activate jobs for. With `assigned` the brokers determine them.
+fn tenants(
+    rpc: &str,
+    assigned: bool,
+    requested: Vec<String>,
+    caller: &Caller,
+) -> Result<Vec<String>, GatewayError> {
+    if assigned { Ok(Vec::new()) } else { caller.job_tenants(rpc, requested) }
+}
+
+/// StreamActivatedJobs. Tenants are checked before type and timeout (gateway-behaviour §9.1).
 ///
 /// # Errors
 /// As [`activate`]; a blank type or a timeout below 1 ms.
 pub fn stream(
     request: pb::StreamActivatedJobsRequest,
-    newer: Vec<(&'static str, Bytes)>,
     caller: &Caller,
+    fields: &mut VersionedFields,
 ) -> Result<StreamJobs, StreamRefused> {
-    let filter = request.tenant_filter();
-    let tenant_ids = tenants("StreamActivatedJobs", filter, request.tenant_ids, &newer, caller)
-        .map_err(StreamRefused::Mapped)?;
+    let assigned = is_assigned(request.tenant_filter, fields)?;
+    fields.activation(assigned, request.with_lease);
+    let tenant_ids = tenants("StreamActivatedJobs", assigned, request.tenant_ids, caller)?;
     if is_blank(&request.r#type) {
         return Err(StreamRefused::BlankType);
     }
@@ -76,23 +80,23 @@ pub fn stream(
         worker: request.worker,
         timeout_ms: request.timeout,
         fetch_variables: request.fetch_variable,
-        newer,
+        newer: Vec::new(),
         tenant_ids,
         authorization: caller.authorization(),
     })
 }
 
-/// Why a job stream cannot be opened. The two checks of its own answer without status details
+/// Why a job stream cannot be opened. The two stream-specific errors have no status details
 /// (gateway-behaviour §2).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StreamRefused {
-    /// An error of the common table.
+    /// An error that all rpcs share.
     #[error(transparent)]
-    Mapped(GatewayError),
-    /// No job type.
+    Mapped(#[from] GatewayError),
+    /// The job type is blank.
     #[error("Expected to stream activated jobs with type to be present, but it was blank")]
     BlankType,
-    /// No time to work on a job.
+    /// The job timeout is not positive.
     #[error(
         "Expected to stream activated jobs with timeout to be greater than zero, but it was {0}"
     )]
@@ -103,16 +107,55 @@ pub enum StreamRefused {
 ///
 /// # Errors
 /// JSON errors.
-pub fn complete(request: pb::CompleteJobRequest, caller: &Caller) -> Result<Command, GatewayError> {
+pub fn complete(
+    request: pb::CompleteJobRequest,
+    caller: &Caller,
+    fields: &mut VersionedFields,
+) -> Result<Command, GatewayError> {
+    fields.lease_token(request.job_lease_token);
+    fields.business_id(Release::V8_10, request.business_id);
+    if let Some(result) = request.result.filter(|_| !fields.are_ignored()) {
+        fields.job_result(&job_result(result)?);
+    }
     let record = JobRecord { variables: variables(&request.variables)?, ..Default::default() };
     Ok(keyed(CommandKind::CompleteJob, request.job_key, &record, caller))
+}
+
+fn job_result(result: pb::JobResult) -> Result<JobResult, GatewayError> {
+    let corrections = result.corrections.unwrap_or_default();
+    let corrections = Corrections {
+        assignee: corrections.assignee,
+        due_date: corrections.due_date,
+        follow_up_date: corrections.follow_up_date,
+        candidate_users: corrections.candidate_users.map(|list| list.values),
+        candidate_groups: corrections.candidate_groups.map(|list| list.values),
+        priority: corrections.priority,
+    };
+    let elements = result.activate_elements.into_iter().map(|element| {
+        let variables = variables(&element.variables)?;
+        Ok(ActivateElement { element_id: element.element_id, variables })
+    });
+    Ok(JobResult {
+        result_type: result_type(result.r#type.as_deref()),
+        denied: result.denied.unwrap_or_default(),
+        denied_reason: result.denied_reason.unwrap_or_default(),
+        activate_elements: elements.collect::<Result<_, GatewayError>>()?,
+        is_completion_condition_fulfilled: result.is_completion_condition_fulfilled == Some(true),
+        is_cancel_remaining_instances: result.is_cancel_remaining_instances == Some(true),
+        ..corrections.into_result()
+    })
 }
 
 /// FailJob.
 ///
 /// # Errors
 /// JSON errors.
-pub fn fail(request: pb::FailJobRequest, caller: &Caller) -> Result<Command, GatewayError> {
+pub fn fail(
+    request: pb::FailJobRequest,
+    caller: &Caller,
+    fields: &mut VersionedFields,
+) -> Result<Command, GatewayError> {
+    fields.lease_token(request.job_lease_token);
     let record = JobRecord {
         retries: request.retries,
         retry_backoff: request.retry_back_off,
@@ -130,7 +173,9 @@ pub fn fail(request: pb::FailJobRequest, caller: &Caller) -> Result<Command, Gat
 pub fn throw_error(
     request: pb::ThrowErrorRequest,
     caller: &Caller,
+    fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
+    fields.lease_token(request.job_lease_token);
     let record = JobRecord {
         variables: variables(&request.variables)?,
         error_code: request.error_code,
@@ -142,7 +187,12 @@ pub fn throw_error(
 
 /// UpdateJobRetries.
 #[must_use]
-pub fn update_retries(request: &pb::UpdateJobRetriesRequest, caller: &Caller) -> Command {
+pub fn update_retries(
+    request: pb::UpdateJobRetriesRequest,
+    caller: &Caller,
+    fields: &mut VersionedFields,
+) -> Command {
+    fields.lease_token(request.job_lease_token);
     let record = JobRecord { retries: request.retries, ..Default::default() };
     keyed(CommandKind::UpdateJobRetries, request.job_key, &record, caller)
         .with_reference(request.operation_reference)
@@ -150,17 +200,34 @@ pub fn update_retries(request: &pb::UpdateJobRetriesRequest, caller: &Caller) ->
 
 /// UpdateJobTimeout.
 #[must_use]
-pub fn update_timeout(request: &pb::UpdateJobTimeoutRequest, caller: &Caller) -> Command {
+pub fn update_timeout(
+    request: pb::UpdateJobTimeoutRequest,
+    caller: &Caller,
+    fields: &mut VersionedFields,
+) -> Command {
+    fields.lease_token(request.job_lease_token);
     let record = JobRecord { timeout: request.timeout, ..Default::default() };
     keyed(CommandKind::UpdateJobTimeout, request.job_key, &record, caller)
         .with_reference(request.operation_reference)
 }
 
-/// UpdateJobPriority; the priority itself is what only newer brokers know.
-#[must_use]
-pub fn update_priority(request: &pb::UpdateJobPriorityRequest, caller: &Caller) -> Command {
+/// UpdateJobPriority.
+///
+/// # Errors
+/// The priority is absent. Sending 0 instead would reset the job's priority.
+pub fn update_priority(
+    request: pb::UpdateJobPriorityRequest,
+    caller: &Caller,
+    fields: &mut VersionedFields,
+) -> Result<Command, GatewayError> {
+    if request.priority.is_none() {
+        let message = "Expected to update job priority, but priority must be provided";
+        return Err(GatewayError::InvalidArgument(message.to_owned()));
+    }
+    fields.value("priority", Release::V8_10, request.priority);
+    fields.lease_token(request.job_lease_token);
     let record =
         JobRecord { changed_attributes: vec!["priority".to_owned()], ..Default::default() };
-    keyed(CommandKind::UpdateJob, request.job_key, &record, caller)
-        .with_reference(request.operation_reference)
+    Ok(keyed(CommandKind::UpdateJob, request.job_key, &record, caller)
+        .with_reference(request.operation_reference))
 }

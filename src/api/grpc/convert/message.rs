@@ -2,10 +2,10 @@
 
 use super::document::variables;
 use super::{correlation_route, read, unkeyed};
-use crate::call::Caller;
+use crate::call::{Caller, VersionedFields};
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_model::{Command, CommandKind, Release, Reply, Route};
 use beegate_request_log::{About, about};
 use beegate_wire::record::{MessageRecord, SignalRecord};
 
@@ -16,9 +16,11 @@ use beegate_wire::record::{MessageRecord, SignalRecord};
 pub fn publish(
     request: pb::PublishMessageRequest,
     caller: &Caller,
+    fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
     about(About::Message, &request.name);
     let tenant_id = caller.tenant("PublishMessage", request.tenant_id)?;
+    fields.business_id(Release::V8_10, request.business_id.filter(|id| !id.is_empty()));
     let route = correlation_route(&request.correlation_key);
     let record = MessageRecord {
         name: request.name,

@@ -10,7 +10,6 @@ pub mod deployment;
 pub mod document;
 pub mod job;
 pub mod message;
-pub mod newer;
 pub mod process_instance;
 pub mod variable;
 

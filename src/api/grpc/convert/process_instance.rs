@@ -1,26 +1,39 @@
-//! Process instances: create, with result, cancel, modify, migrate.
+//! Process instances: creation, cancellation, modification, migration and business ids.
 
 use std::time::Duration;
 
 use super::document::{document_text, variables};
 use super::{keyed, read, unkeyed};
-use crate::call::Caller;
+use crate::call::{Caller, VersionedFields, business_id};
 use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_model::{Command, CommandKind, Release, Reply, Route};
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
-    ActivateInstruction, CreatedNames, MappingInstruction, ProcessInstanceCreationRecord,
-    ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,
-    ProcessInstanceResultRecord, StartInstruction, TerminateInstruction, VariableInstruction,
+    ActivateInstruction, BusinessIdRecord, CreatedNames, MappingInstruction, MoveInstruction,
+    ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
+    ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord,
+    RuntimeInstruction, StartInstruction, TerminateByElement, TerminateInstruction,
+    VariableInstruction,
 };
+use pb::modify_process_instance_request as modification;
+use pb::process_instance_creation_runtime_instruction::Instruction;
 
 fn creation(
     rpc: &str,
     request: pb::CreateProcessInstanceRequest,
     caller: &Caller,
+    fields: &mut VersionedFields,
 ) -> Result<ProcessInstanceCreationRecord, GatewayError> {
     let tenant_id = caller.tenant(rpc, request.tenant_id)?;
+    let instructions = request.runtime_instructions.into_iter().filter_map(|one| one.instruction);
+    let instructions = instructions.map(|Instruction::Terminate(terminate)| RuntimeInstruction {
+        after_element_id: terminate.after_element_id,
+        ..RuntimeInstruction::default()
+    });
+    fields.list("runtimeInstructions", Release::V8_8, instructions.collect());
+    fields.list("tags", Release::V8_8, request.tags);
+    fields.business_id_of_creation(request.business_id);
     Ok(ProcessInstanceCreationRecord {
         bpmn_process_id: request.bpmn_process_id,
         process_definition_key: request.process_definition_key,
@@ -43,10 +56,11 @@ fn creation(
 pub fn create(
     request: pb::CreateProcessInstanceRequest,
     caller: &Caller,
+    fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
     about(About::Process, &request.bpmn_process_id);
     let reference = request.operation_reference;
-    let record = creation("CreateProcessInstance", request, caller)?;
+    let record = creation("CreateProcessInstance", request, caller, fields)?;
     Ok(unkeyed(CommandKind::CreateProcessInstance, Route::Creation, &record, caller)
         .with_reference(reference))
 }
@@ -77,13 +91,14 @@ pub fn created(reply: &Reply) -> Result<pb::CreateProcessInstanceResponse, Gatew
 pub fn create_with_result(
     request: pb::CreateProcessInstanceWithResultRequest,
     caller: &Caller,
+    fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
     if let Some(request) = &request.request {
         about(About::Process, &request.bpmn_process_id);
     }
     let inner = request.request.unwrap_or_default();
     let reference = inner.operation_reference;
-    let mut record = creation("CreateProcessInstanceWithResult", inner, caller)?;
+    let mut record = creation("CreateProcessInstanceWithResult", inner, caller, fields)?;
     record.fetch_variables = request.fetch_variables;
     let kind = CommandKind::CreateProcessInstanceWithResult;
     let mut command = unkeyed(kind, Route::Creation, &record, caller).with_reference(reference);
@@ -128,17 +143,29 @@ pub fn cancel(request: &pb::CancelProcessInstanceRequest, caller: &Caller) -> Co
 pub fn modify(
     request: pb::ModifyProcessInstanceRequest,
     caller: &Caller,
+    fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
-    let activate_instructions =
-        request.activate_instructions.into_iter().map(activate).collect::<Result<_, _>>()?;
+    if !fields.are_ignored() {
+        let moves = request.move_instructions.into_iter().map(move_instruction);
+        fields.list("moveInstructions", Release::V8_9, moves.collect::<Result<_, _>>()?);
+    }
+    let terminate = request.terminate_instructions;
+    if terminate.iter().any(|one| !one.element_id.is_empty()) {
+        let by_element = terminate.iter().map(|one| TerminateByElement {
+            element_instance_key: optional_key(one.element_instance_key),
+            element_id: one.element_id.clone(),
+        });
+        let (field, all) = ("terminateInstructions.elementId", by_element.collect::<Vec<_>>());
+        fields.add(Some(field), Release::V8_9, "terminateInstructions", &all);
+    }
+    let activate = request.activate_instructions.into_iter().map(activate_instruction);
     let record = ProcessInstanceModificationRecord {
         process_instance_key: request.process_instance_key,
-        terminate_instructions: request
-            .terminate_instructions
+        terminate_instructions: terminate
             .iter()
             .map(|one| TerminateInstruction { element_instance_key: one.element_instance_key })
             .collect(),
-        activate_instructions,
+        activate_instructions: activate.collect::<Result<_, _>>()?,
         ..Default::default()
     };
     let kind = CommandKind::ModifyProcessInstance;
@@ -146,25 +173,57 @@ pub fn modify(
         .with_reference(request.operation_reference))
 }
 
-fn activate(
-    instruction: pb::modify_process_instance_request::ActivateInstruction,
+/// An absent key is 0 in protobuf and -1 in a record.
+fn optional_key(key: i64) -> i64 {
+    if key == 0 { -1 } else { key }
+}
+
+fn variable_instructions(
+    instructions: Vec<modification::VariableInstruction>,
+) -> Result<Vec<VariableInstruction>, GatewayError> {
+    let instructions = instructions.into_iter().map(|one| {
+        Ok(VariableInstruction { variables: variables(&one.variables)?, element_id: one.scope_id })
+    });
+    instructions.collect()
+}
+
+fn activate_instruction(
+    instruction: modification::ActivateInstruction,
 ) -> Result<ActivateInstruction, GatewayError> {
-    let variable_instructions = instruction
-        .variable_instructions
-        .into_iter()
-        .map(|one| {
-            Ok(VariableInstruction {
-                variables: variables(&one.variables)?,
-                element_id: one.scope_id,
-            })
-        })
-        .collect::<Result<_, GatewayError>>()?;
     Ok(ActivateInstruction {
         element_id: instruction.element_id,
         ancestor_scope_key: instruction.ancestor_element_instance_key,
-        variable_instructions,
+        variable_instructions: variable_instructions(instruction.variable_instructions)?,
         ..Default::default()
     })
+}
+
+fn move_instruction(
+    instruction: modification::MoveInstruction,
+) -> Result<MoveInstruction, GatewayError> {
+    Ok(MoveInstruction {
+        source_element_id: instruction.source_element_id,
+        source_element_instance_key: optional_key(instruction.source_element_instance_key),
+        target_element_id: instruction.target_element_id,
+        variable_instructions: variable_instructions(instruction.variable_instructions)?,
+        ancestor_scope_key: optional_key(instruction.ancestor_element_instance_key),
+        infer_ancestor_scope: instruction.infer_ancestor_scope_from_source_hierarchy,
+        use_source_parent: instruction.use_source_parent_key_as_ancestor_scope_key,
+    })
+}
+
+/// AssignProcessInstanceBusinessId.
+///
+/// # Errors
+/// The business id is blank or too long.
+pub fn assign_business_id(
+    request: pb::AssignProcessInstanceBusinessIdRequest,
+    caller: &Caller,
+) -> Result<Command, GatewayError> {
+    let pb::AssignProcessInstanceBusinessIdRequest { process_instance_key, business_id } = request;
+    business_id::check(&business_id).map_err(business_id::InvalidBusinessId::for_rpc)?;
+    let record = BusinessIdRecord { process_instance_key, business_id };
+    Ok(keyed(CommandKind::AssignBusinessId, process_instance_key, &record, caller))
 }
 
 /// MigrateProcessInstance. A missing plan is sent as key 0 and no mapping.

@@ -99,6 +99,10 @@ fn matched_rule(o: &mut Object<'_>, rule: &MatchedRule) -> Result<(), DecodeErro
             outputs.object(|o| {
                 o.string("outputId", &evaluated.output_id);
                 o.string("outputName", &evaluated.output_name);
+                if o.complete() {
+                    o.string("ruleId", &rule.rule_id);
+                    o.int("ruleIndex", rule.rule_index);
+                }
                 o.msgpack_string("outputValue", &evaluated.output_value.0)
             })
         })

@@ -1,14 +1,15 @@
 //! `/v2/jobs`.
 
-use super::super::input::{Input, too_old};
+use super::super::input::Input;
 use super::super::json::{Array, Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::call::{Newer, UserTask};
+use crate::call::UserTask;
+use crate::call::job::{Corrections, result_type};
 use beegate_actors::gateway::ActivatedJob;
 use beegate_model::{ActivateJobs, Command, Frontend, Release};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
-use beegate_wire::record::{ActivateElement, JobRecord, JobResult, JobResultCorrections};
+use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
 
 request! {
     struct ActivateRequest<'a> {
@@ -25,22 +26,22 @@ request! {
 
     struct CompleteRequest<'a> {
         variables: Variables<'a> = "variables";
-        result: ResultOfJob<'a> = "result";
+        result: ResultRequest<'a> = "result";
         business_id: String = "businessId";
         job_lease_token: String = "jobLeaseToken";
     }
 
-    struct ResultOfJob<'a> {
+    struct ResultRequest<'a> {
         result_type: String = "type";
         denied: bool = "denied" or false;
         denied_reason: String = "deniedReason" or String::new();
-        corrections: Corrections<'a> = "corrections";
+        corrections: CorrectionsRequest<'a> = "corrections";
         activate_elements: Vec<Element<'a>> = "activateElements";
         is_completion_condition_fulfilled: bool = "isCompletionConditionFulfilled" or false;
         is_cancel_remaining_instances: bool = "isCancelRemainingInstances" or false;
     }
 
-    struct Corrections<'a> {
+    struct CorrectionsRequest<'a> {
         assignee: String = "assignee";
         due_date: String = "dueDate";
         follow_up_date: String = "followUpDate";
@@ -115,12 +116,9 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         violations.value("tenantFilter", other, "PROVIDED or ASSIGNED");
     }
     violations.check()?;
-    let mut newer = Newer::default();
-    if assigned {
-        newer.assigned_tenants();
-    }
-    newer.lease(request.with_lease.filter(|_| !input.exact));
-    let newer = newer.properties(input.cluster).map_err(too_old)?;
+    let mut fields = input.versioned();
+    fields.activation(assigned, request.with_lease == Some(true));
+    let properties = fields.properties(input.cluster)?;
     let tenant_ids = request.tenant_ids.unwrap_or_default();
     about(About::JobType, &job_type);
     let (tenant_ids, authorization) = if input.exact {
@@ -139,7 +137,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         max_jobs: request.max_jobs_to_activate.unwrap_or_default(),
         fetch_variables: request.fetch_variable.unwrap_or_default(),
         tenant_ids,
-        newer,
+        newer: properties,
         request_timeout_ms: request.request_timeout.unwrap_or_default(),
         authorization,
         max_response_bytes: None,
@@ -210,52 +208,44 @@ fn user_task(o: &mut Object<'_>, task: &UserTask) -> Result<(), DecodeError> {
 
 pub(super) fn complete(input: &Input<'_>) -> Result<Command, Problem> {
     let request: CompleteRequest<'_> = input.optional()?;
-    let mut newer = Newer::default();
-    if let Some(result) = request.result {
-        newer.job_result(&job_result(result)?);
+    let mut fields = input.versioned();
+    if let Some(result) = request.result.filter(|_| !input.exact) {
+        fields.job_result(&job_result(result)?);
     }
-    newer.text("businessId", Release::V8_10, request.business_id);
-    newer.lease_token(request.job_lease_token);
+    fields.business_id(Release::V8_10, request.business_id);
+    fields.lease_token(request.job_lease_token);
     let record = JobRecord { variables: document(request.variables)?, ..JobRecord::default() };
-    input.with(newer, input.keyed(&record))
+    input.with(fields, input.keyed(&record))
 }
 
-fn job_result(given: ResultOfJob<'_>) -> Result<JobResult, Problem> {
-    let corrections = given.corrections.unwrap_or_default();
-    let corrected = [
-        (corrections.assignee.is_some(), "assignee"),
-        (corrections.due_date.is_some(), "dueDate"),
-        (corrections.follow_up_date.is_some(), "followUpDate"),
-        (corrections.candidate_users.is_some(), "candidateUsers"),
-        (corrections.candidate_groups.is_some(), "candidateGroups"),
-        (corrections.priority.is_some(), "priority"),
-    ];
-    let names = corrected.into_iter().filter_map(|(given, name)| given.then_some(name));
-    let elements = given.activate_elements.unwrap_or_default().into_iter().map(|element| {
+fn job_result(result: ResultRequest<'_>) -> Result<JobResult, Problem> {
+    let mut violations = Violations::default();
+    let name = result.result_type.as_deref();
+    if let Some(other) = name.filter(|name| !["userTask", "adHocSubProcess"].contains(name)) {
+        violations.value("result.type", other, "userTask or adHocSubProcess");
+    }
+    violations.check()?;
+    let corrections = result.corrections.unwrap_or_default();
+    let corrections = Corrections {
+        assignee: corrections.assignee,
+        due_date: corrections.due_date,
+        follow_up_date: corrections.follow_up_date,
+        candidate_users: corrections.candidate_users,
+        candidate_groups: corrections.candidate_groups,
+        priority: corrections.priority,
+    };
+    let elements = result.activate_elements.unwrap_or_default().into_iter().map(|element| {
         let variables = document(element.variables)?;
         Ok(ActivateElement { element_id: element.element_id.unwrap_or_default(), variables })
     });
     Ok(JobResult {
-        result_type: match given.result_type.as_deref() {
-            Some("adHocSubProcess") => "AD_HOC_SUB_PROCESS".into(),
-            _ => "USER_TASK".into(),
-        },
-        denied: given.denied.unwrap_or_default(),
-        denied_reason: given.denied_reason.unwrap_or_default(),
-        corrected_attributes: names.map(str::to_owned).collect(),
-        corrections: JobResultCorrections {
-            assignee: corrections.assignee.unwrap_or_default(),
-            due_date: corrections.due_date.unwrap_or_default(),
-            follow_up_date: corrections.follow_up_date.unwrap_or_default(),
-            candidate_users: corrections.candidate_users.unwrap_or_default(),
-            candidate_groups: corrections.candidate_groups.unwrap_or_default(),
-            priority: corrections.priority.unwrap_or(-1),
-        },
+        result_type: result_type(name),
+        denied: result.denied.unwrap_or_default(),
+        denied_reason: result.denied_reason.unwrap_or_default(),
         activate_elements: elements.collect::<Result<_, Problem>>()?,
-        is_completion_condition_fulfilled: given
-            .is_completion_condition_fulfilled
-            .unwrap_or_default(),
-        is_cancel_remaining_instances: given.is_cancel_remaining_instances.unwrap_or_default(),
+        is_completion_condition_fulfilled: result.is_completion_condition_fulfilled == Some(true),
+        is_cancel_remaining_instances: result.is_cancel_remaining_instances == Some(true),
+        ..corrections.into_result()
     })
 }
 
@@ -265,9 +255,9 @@ fn leased(
     token: Option<String>,
     record: &JobRecord,
 ) -> Result<Command, Problem> {
-    let mut newer = Newer::default();
-    newer.lease_token(token);
-    input.with(newer, input.keyed(record))
+    let mut fields = input.versioned();
+    fields.lease_token(token);
+    input.with(fields, input.keyed(record))
 }
 
 pub(super) fn fail(input: &Input<'_>) -> Result<Command, Problem> {
@@ -319,12 +309,12 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
         record.timeout = timeout;
         record.changed_attributes.push("timeout".to_owned());
     }
-    let mut newer = Newer::default();
+    let mut fields = input.versioned();
     if priority.is_some() {
         record.changed_attributes.push("priority".to_owned());
     }
-    newer.number("priority", Release::V8_10, priority);
-    newer.lease_token(request.job_lease_token);
-    let command = input.with(newer, input.keyed(&record))?;
+    fields.value("priority", Release::V8_10, priority);
+    fields.lease_token(request.job_lease_token);
+    let command = input.with(fields, input.keyed(&record))?;
     Ok(Command { operation_reference, ..command })
 }

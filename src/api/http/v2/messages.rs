@@ -5,7 +5,6 @@ use bytes::Bytes;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::call::Newer;
 use beegate_model::{Command, Release, Reply, Route};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
@@ -58,9 +57,9 @@ pub(super) fn publish(input: &Input<'_>) -> Result<Command, Problem> {
         tenant_id,
         ..MessageRecord::default()
     };
-    let mut newer = Newer::default();
-    newer.text("businessId", Release::V8_10, request.business_id);
-    input.with(newer, input.unkeyed(route, &record))
+    let mut fields = input.versioned();
+    fields.business_id(Release::V8_10, request.business_id.filter(|id| !id.is_empty()));
+    input.with(fields, input.unkeyed(route, &record))
 }
 
 pub(super) fn published(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
@@ -83,9 +82,9 @@ pub(super) fn correlate(input: &Input<'_>) -> Result<Command, Problem> {
         tenant_id,
         ..MessageCorrelationRecord::default()
     };
-    let mut newer = Newer::default();
-    newer.text("businessId", Release::V8_10, request.business_id);
-    input.with(newer, input.unkeyed(route, &record))
+    let mut fields = input.versioned();
+    fields.business_id(Release::V8_10, request.business_id.filter(|id| !id.is_empty()));
+    input.with(fields, input.unkeyed(route, &record))
 }
 
 pub(super) fn correlated(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {

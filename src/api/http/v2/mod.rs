@@ -1,21 +1,24 @@
 //! The resources of `/v2`, one file each, and the table of all endpoints.
 
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::Method;
 
 use super::endpoint::{Action, Body, DocumentAction, Endpoint, Translate, WriteResponse};
-use super::plain::Type::{self, Flag, Number, Text, Texts, Value, Variables};
-use super::plain::{Member, Plain, To};
-use beegate_model::CommandKind::{self, self as Kind};
+use super::plain::{Plain, Target};
+use beegate_model::CommandKind as Kind;
 
 pub(super) mod authentication;
 mod authorizations;
 mod clock;
+mod cluster_variables;
 mod conditionals;
 mod decisions;
 mod deployments;
 mod element_instances;
+mod expressions;
+mod identity;
 mod incidents;
 pub(super) mod jobs;
+mod listeners;
 mod messages;
 mod process_instances;
 pub(super) mod resources;
@@ -23,24 +26,17 @@ mod signals;
 pub(super) mod topology;
 mod user_tasks;
 
-const fn needed(name: &'static str, of: Type) -> Member {
-    Member::needed(name, of)
-}
-
-const fn optional(name: &'static str, of: Type) -> Member {
-    Member::optional(name, of)
-}
-
+/// An endpoint that 8.6 has.
 const fn row(method: Method, path: &'static str, body: Body, action: Action) -> Endpoint {
     Endpoint { method, path, body, action, newer: false }
 }
 
-/// An endpoint that 8.6 does not have.
-const fn newer(method: Method, path: &'static str, body: Body, action: Action) -> Endpoint {
+/// An endpoint that 8.6 does not have, and that `compatibility.exact` therefore hides.
+const fn extra(method: Method, path: &'static str, body: Body, action: Action) -> Endpoint {
     Endpoint { method, path, body, action, newer: true }
 }
 
-const fn everywhere(kind: CommandKind, translate: Translate) -> Action {
+const fn everywhere(kind: Kind, translate: Translate) -> Action {
     Action::EveryPartition { kind, translate }
 }
 
@@ -48,146 +44,34 @@ const fn documents(action: DocumentAction) -> Action {
     Action::Documents(action)
 }
 
-const fn no_content(kind: CommandKind, translate: Translate) -> Action {
+const fn no_content(kind: Kind, translate: Translate) -> Action {
     Action::Command { kind, translate, respond: None }
 }
 
-const fn content(kind: CommandKind, translate: Translate, answer: WriteResponse) -> Action {
-    Action::Command { kind, translate, respond: Some(answer) }
+const fn content(kind: Kind, translate: Translate, respond: WriteResponse) -> Action {
+    Action::Command { kind, translate, respond: Some(respond) }
 }
 
-/// A command that is newer than 8.6, for which the request is the record.
-const fn plain(kind: CommandKind, to: To, members: &'static [Member]) -> Plain {
-    Plain { kind, to, members, fixed: &[], response: None }
+/// A command whose record has only the key in the path.
+const fn batch_operation(kind: Kind) -> Action {
+    Action::Plain(Plain::new(kind, Target::Any))
 }
 
-/// Its answer is 200 with these members.
-const fn asks(
-    kind: CommandKind,
-    to: To,
-    members: &'static [Member],
-    all: &'static [Member],
-) -> Action {
-    Action::Plain(Plain { response: Some((StatusCode::OK, all)), ..plain(kind, to, members) })
-}
-
-/// Its answer is 201 and what was created.
-const fn creates(kind: CommandKind, members: &'static [Member]) -> Action {
-    let answer = Some((StatusCode::CREATED, members));
-    Action::Plain(Plain { response: answer, ..plain(kind, To::First, members) })
-}
-
-/// Its answer is 200 and what it became.
-const fn updates(kind: CommandKind, members: &'static [Member], all: &'static [Member]) -> Action {
-    asks(kind, To::First, members, all)
-}
-
-const fn deletes(kind: CommandKind) -> Action {
-    Action::Plain(plain(kind, To::First, &[]))
-}
-
-/// Who is added to a group, role or tenant, or taken out: `{entityId}`, which is of this type.
-const fn member(kind: CommandKind, entity_type: &'static [(&'static str, &'static str)]) -> Action {
-    Action::Plain(Plain { fixed: entity_type, ..plain(kind, To::First, &[]) })
-}
-
-const USER: &[(&str, &str)] = &[("entityType", "USER")];
-const CLIENT: &[(&str, &str)] = &[("entityType", "CLIENT")];
-const GROUP: &[(&str, &str)] = &[("entityType", "GROUP")];
-const ROLE: &[(&str, &str)] = &[("entityType", "ROLE")];
-const MAPPING_RULE: &[(&str, &str)] = &[("entityType", "MAPPING_RULE")];
-
-/// What is changed of groups, roles and tenants.
-const NAMED: &[Member] = &[needed("name", Text), optional("description", Text)];
-const A_GROUP: &[Member] =
-    &[needed("groupId", Text), needed("name", Text), optional("description", Text)];
-const A_ROLE: &[Member] =
-    &[needed("roleId", Text), needed("name", Text), optional("description", Text)];
-const A_TENANT: &[Member] =
-    &[needed("tenantId", Text), needed("name", Text), optional("description", Text)];
-const RULE: &[Member] =
-    &[needed("claimName", Text), needed("claimValue", Text), needed("name", Text)];
-const A_RULE: &[Member] = &[
-    needed("mappingRuleId", Text),
-    needed("claimName", Text),
-    needed("claimValue", Text),
-    needed("name", Text),
-];
-const VALUE: &[Member] = &[needed("value", Value)];
-const VARIABLE: &[Member] = &[needed("name", Text), needed("value", Value)];
-const A_VARIABLE: &[Member] = &[
-    needed("name", Text),
-    needed("value", Value),
-    needed("scope", Text),
-    optional("tenantId", Text),
-];
-const LISTENER: &[Member] = &[
-    needed("type", Text),
-    optional("retries", Number),
-    needed("eventTypes", Texts),
-    optional("afterNonGlobal", Flag),
-    optional("priority", Number),
-];
-const A_LISTENER: &[Member] = &[
-    needed("id", Text),
-    needed("type", Text),
-    optional("retries", Number),
-    needed("eventTypes", Texts),
-    optional("afterNonGlobal", Flag),
-    optional("priority", Number),
-];
-const OF_API: &[(&str, &str)] = &[("source", "API"), ("listenerType", "USER_TASK")];
-const BUSINESS_ID: &[Member] = &[needed("businessId", Text)];
-const EXPRESSION: &[Member] = &[needed("expression", Text), optional("variables", Variables)];
-const EVALUATED: &[Member] = &[
-    needed("expression", Text),
-    needed("result", Value).stored_as("resultValue"),
-    needed("warnings", Texts),
-];
-const A_RESOURCE: &[Member] = &[
-    needed("resourceId", Text),
-    needed("resourceName", Text),
-    needed("version", Number),
-    needed("versionTag", Text),
-    needed("deploymentKey", Text),
-    needed("tenantId", Text),
-    needed("resourceKey", Text),
-];
-
-const fn variable(
-    kind: CommandKind,
-    scope: &'static [(&'static str, &'static str)],
-    members: &'static [Member],
-) -> Action {
-    let answer = Some((StatusCode::OK, A_VARIABLE));
-    Action::Plain(Plain { fixed: scope, response: answer, ..plain(kind, To::Any, members) })
-}
-
-/// A listener's answer has all that is known of it.
-const fn listener(kind: CommandKind, members: &'static [Member], status: StatusCode) -> Action {
-    let answer = Some((status, A_LISTENER));
-    Action::Plain(Plain { fixed: OF_API, response: answer, ..plain(kind, To::First, members) })
-}
-
-const GLOBAL: &[(&str, &str)] = &[("scope", "GLOBAL")];
-const TENANT: &[(&str, &str)] = &[("scope", "TENANT")];
-
-/// Every endpoint (rest-v2 §5, §7). An incident's resolution may have a body, as in 8.8, where 8.6
-/// demands a Content-Type for the body it does not read.
+/// Every endpoint that beegate serves itself (rest-v2 §5, §7).
 #[rustfmt::skip]
 pub(super) static ENDPOINTS: &[Endpoint] = &[
     row(Method::GET, "/v2/topology", Body::None, Action::Topology),
     row(Method::GET, "/v1/topology", Body::None, Action::Topology),
     row(Method::GET, "/v2/license", Body::None, Action::License),
-    newer(Method::GET, "/v2/status", Body::None, Action::Status),
-    newer(Method::GET, "/cluster/gateways", Body::None, Action::Fleet),
-    newer(Method::GET, "/v2/authentication/me", Body::None, Action::CurrentUser),
-    newer(Method::GET, "/v2/openapi.json", Body::None, Action::OpenApi),
+    extra(Method::GET, "/v2/status", Body::None, Action::Status),
+    extra(Method::GET, "/cluster/gateways", Body::None, Action::Fleet),
+    extra(Method::GET, "/v2/authentication/me", Body::None, Action::CurrentUser),
+    extra(Method::GET, "/v2/openapi.json", Body::None, Action::OpenApi),
     row(Method::POST, "/v2/process-instances", Body::Required,
         content(Kind::CreateProcessInstance, process_instances::create,
             process_instances::created)),
     row(Method::POST, "/v2/process-instances/{processInstanceKey}/cancellation", Body::Optional,
-        no_content(Kind::CancelProcessInstance, process_instances::cancel)),
+        no_content(Kind::CancelProcessInstance, process_instances::change_state)),
     row(Method::POST, "/v2/process-instances/{processInstanceKey}/migration", Body::Required,
         no_content(Kind::MigrateProcessInstance, process_instances::migrate)),
     row(Method::POST, "/v2/process-instances/{processInstanceKey}/modification", Body::Required,
@@ -240,7 +124,7 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
     row(Method::PUT, "/v2/clock", Body::Required, everywhere(Kind::PinClock, clock::pin)),
     row(Method::POST, "/v2/clock/reset", Body::None, everywhere(Kind::ResetClock, clock::reset)),
     row(Method::POST, "/v2/documents", Body::Upload, documents(DocumentAction::Create)),
-    newer(Method::POST, "/v2/documents/batch", Body::Upload,
+    extra(Method::POST, "/v2/documents/batch", Body::Upload,
         documents(DocumentAction::CreateBatch)),
     row(Method::GET, "/v2/documents/{documentId}", Body::None, documents(DocumentAction::Read)),
     row(Method::DELETE, "/v2/documents/{documentId}", Body::None,
@@ -251,122 +135,129 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         Action::Refuse("User creation is not yet implemented")),
     row(Method::POST, "/v2/authorizations/{ownerKey}", Body::Required,
         Action::Refuse("Authorization patching is not yet implemented")),
-    newer(Method::POST, "/v2/process-instances/{processInstanceKey}/suspension", Body::None,
-        Action::Plain(plain(Kind::SuspendProcessInstance, To::Key, &[]))),
-    newer(Method::POST, "/v2/process-instances/{processInstanceKey}/resumption", Body::None,
-        Action::Plain(plain(Kind::ResumeProcessInstance, To::Key, &[]))),
-    newer(Method::POST, "/v2/process-instances/{processInstanceKey}/business-id-assignment",
+    extra(Method::POST, "/v2/process-instances/{processInstanceKey}/suspension", Body::Optional,
+        no_content(Kind::SuspendProcessInstance, process_instances::change_state)),
+    extra(Method::POST, "/v2/process-instances/{processInstanceKey}/resumption", Body::Optional,
+        no_content(Kind::ResumeProcessInstance, process_instances::change_state)),
+    extra(Method::POST, "/v2/process-instances/{processInstanceKey}/business-id-assignment",
         Body::Required,
-        Action::Plain(plain(Kind::AssignBusinessId, To::Key, BUSINESS_ID))),
-    newer(Method::POST, "/v2/element-instances/ad-hoc-activities/{adHocSubProcessInstanceKey}/activation",
+        no_content(Kind::AssignBusinessId, process_instances::assign_business_id)),
+    extra(Method::POST, "/v2/element-instances/ad-hoc-activities/{adHocSubProcessInstanceKey}/activation",
         Body::Required,
         no_content(Kind::ActivateAdHocActivities, element_instances::activate_ad_hoc)),
-    newer(Method::POST, "/v2/conditionals/evaluation", Body::Required,
+    extra(Method::POST, "/v2/conditionals/evaluation", Body::Required,
         content(Kind::EvaluateConditional, conditionals::evaluate, conditionals::evaluated)),
-    newer(Method::POST, "/v2/expression/evaluation", Body::Required,
-        asks(Kind::EvaluateExpression, To::Any, EXPRESSION, EVALUATED)),
-    newer(Method::GET, "/v2/resources/{resourceKey}", Body::None,
-        asks(Kind::FetchResource, To::Key, &[], A_RESOURCE)),
-    newer(Method::GET, "/v2/resources/{resourceKey}/content", Body::None,
+    extra(Method::POST, "/v2/expression/evaluation", Body::Required,
+        content(Kind::EvaluateExpression, expressions::evaluate, expressions::evaluated)),
+    extra(Method::GET, "/v2/resources/{resourceKey}", Body::None, resources::GET),
+    extra(Method::GET, "/v2/resources/{resourceKey}/content", Body::None,
         Action::Content { binary: false }),
-    newer(Method::GET, "/v2/resources/{resourceKey}/content/binary", Body::None,
+    extra(Method::GET, "/v2/resources/{resourceKey}/content/binary", Body::None,
         Action::Content { binary: true }),
-    newer(Method::POST, "/v2/batch-operations/{batchOperationKey}/cancellation", Body::None,
-        Action::Plain(plain(Kind::CancelBatchOperation, To::Any, &[]))),
-    newer(Method::POST, "/v2/batch-operations/{batchOperationKey}/suspension", Body::None,
-        Action::Plain(plain(Kind::SuspendBatchOperation, To::Any, &[]))),
-    newer(Method::POST, "/v2/batch-operations/{batchOperationKey}/resumption", Body::None,
-        Action::Plain(plain(Kind::ResumeBatchOperation, To::Any, &[]))),
-    newer(Method::POST, "/v2/cluster-variables/global", Body::Required,
-        variable(Kind::CreateClusterVariable, GLOBAL, VARIABLE)),
-    newer(Method::PUT, "/v2/cluster-variables/global/{name}", Body::Required,
-        variable(Kind::UpdateClusterVariable, GLOBAL, VALUE)),
-    newer(Method::DELETE, "/v2/cluster-variables/global/{name}", Body::None,
-        Action::Plain(Plain { fixed: GLOBAL, ..plain(Kind::DeleteClusterVariable, To::Any, &[]) })),
-    newer(Method::POST, "/v2/cluster-variables/tenants/{tenantId}", Body::Required,
-        variable(Kind::CreateClusterVariable, TENANT, VARIABLE)),
-    newer(Method::PUT, "/v2/cluster-variables/tenants/{tenantId}/{name}", Body::Required,
-        variable(Kind::UpdateClusterVariable, TENANT, VALUE)),
-    newer(Method::DELETE, "/v2/cluster-variables/tenants/{tenantId}/{name}", Body::None,
-        Action::Plain(Plain { fixed: TENANT, ..plain(Kind::DeleteClusterVariable, To::Any, &[]) })),
-    newer(Method::POST, "/v2/global-task-listeners", Body::Required,
-        listener(Kind::CreateGlobalListener, A_LISTENER, StatusCode::CREATED)),
-    newer(Method::PUT, "/v2/global-task-listeners/{id}", Body::Required,
-        listener(Kind::UpdateGlobalListener, LISTENER, StatusCode::OK)),
-    newer(Method::DELETE, "/v2/global-task-listeners/{id}", Body::None,
-        deletes(Kind::DeleteGlobalListener)),
-    newer(Method::DELETE, "/v2/users/{username}", Body::None, deletes(Kind::DeleteUser)),
-    newer(Method::POST, "/v2/groups", Body::Required, creates(Kind::CreateGroup, A_GROUP)),
-    newer(Method::PUT, "/v2/groups/{groupId}", Body::Required,
-        updates(Kind::UpdateGroup, NAMED, A_GROUP)),
-    newer(Method::DELETE, "/v2/groups/{groupId}", Body::None, deletes(Kind::DeleteGroup)),
-    newer(Method::PUT, "/v2/groups/{groupId}/users/{entityId}", Body::None,
-        member(Kind::AddToGroup, USER)),
-    newer(Method::DELETE, "/v2/groups/{groupId}/users/{entityId}", Body::None,
-        member(Kind::RemoveFromGroup, USER)),
-    newer(Method::PUT, "/v2/groups/{groupId}/clients/{entityId}", Body::None,
-        member(Kind::AddToGroup, CLIENT)),
-    newer(Method::DELETE, "/v2/groups/{groupId}/clients/{entityId}", Body::None,
-        member(Kind::RemoveFromGroup, CLIENT)),
-    newer(Method::PUT, "/v2/groups/{groupId}/mapping-rules/{entityId}", Body::None,
-        member(Kind::AddToGroup, MAPPING_RULE)),
-    newer(Method::DELETE, "/v2/groups/{groupId}/mapping-rules/{entityId}", Body::None,
-        member(Kind::RemoveFromGroup, MAPPING_RULE)),
-    newer(Method::POST, "/v2/roles", Body::Required, creates(Kind::CreateRole, A_ROLE)),
-    newer(Method::PUT, "/v2/roles/{roleId}", Body::Required,
-        updates(Kind::UpdateRole, NAMED, A_ROLE)),
-    newer(Method::DELETE, "/v2/roles/{roleId}", Body::None, deletes(Kind::DeleteRole)),
-    newer(Method::PUT, "/v2/roles/{roleId}/users/{entityId}", Body::None,
-        member(Kind::AddToRole, USER)),
-    newer(Method::DELETE, "/v2/roles/{roleId}/users/{entityId}", Body::None,
-        member(Kind::RemoveFromRole, USER)),
-    newer(Method::PUT, "/v2/roles/{roleId}/groups/{entityId}", Body::None,
-        member(Kind::AddToRole, GROUP)),
-    newer(Method::DELETE, "/v2/roles/{roleId}/groups/{entityId}", Body::None,
-        member(Kind::RemoveFromRole, GROUP)),
-    newer(Method::PUT, "/v2/roles/{roleId}/clients/{entityId}", Body::None,
-        member(Kind::AddToRole, CLIENT)),
-    newer(Method::DELETE, "/v2/roles/{roleId}/clients/{entityId}", Body::None,
-        member(Kind::RemoveFromRole, CLIENT)),
-    newer(Method::PUT, "/v2/roles/{roleId}/mapping-rules/{entityId}", Body::None,
-        member(Kind::AddToRole, MAPPING_RULE)),
-    newer(Method::DELETE, "/v2/roles/{roleId}/mapping-rules/{entityId}", Body::None,
-        member(Kind::RemoveFromRole, MAPPING_RULE)),
-    newer(Method::POST, "/v2/tenants", Body::Required, creates(Kind::CreateTenant, A_TENANT)),
-    newer(Method::PUT, "/v2/tenants/{tenantId}", Body::Required,
-        updates(Kind::UpdateTenant, NAMED, A_TENANT)),
-    newer(Method::DELETE, "/v2/tenants/{tenantId}", Body::None, deletes(Kind::DeleteTenant)),
-    newer(Method::PUT, "/v2/tenants/{tenantId}/users/{entityId}", Body::None,
-        member(Kind::AddToTenant, USER)),
-    newer(Method::DELETE, "/v2/tenants/{tenantId}/users/{entityId}", Body::None,
-        member(Kind::RemoveFromTenant, USER)),
-    newer(Method::PUT, "/v2/tenants/{tenantId}/groups/{entityId}", Body::None,
-        member(Kind::AddToTenant, GROUP)),
-    newer(Method::DELETE, "/v2/tenants/{tenantId}/groups/{entityId}", Body::None,
-        member(Kind::RemoveFromTenant, GROUP)),
-    newer(Method::PUT, "/v2/tenants/{tenantId}/roles/{entityId}", Body::None,
-        member(Kind::AddToTenant, ROLE)),
-    newer(Method::DELETE, "/v2/tenants/{tenantId}/roles/{entityId}", Body::None,
-        member(Kind::RemoveFromTenant, ROLE)),
-    newer(Method::PUT, "/v2/tenants/{tenantId}/clients/{entityId}", Body::None,
-        member(Kind::AddToTenant, CLIENT)),
-    newer(Method::DELETE, "/v2/tenants/{tenantId}/clients/{entityId}", Body::None,
-        member(Kind::RemoveFromTenant, CLIENT)),
-    newer(Method::PUT, "/v2/tenants/{tenantId}/mapping-rules/{entityId}", Body::None,
-        member(Kind::AddToTenant, MAPPING_RULE)),
-    newer(Method::DELETE, "/v2/tenants/{tenantId}/mapping-rules/{entityId}", Body::None,
-        member(Kind::RemoveFromTenant, MAPPING_RULE)),
-    newer(Method::POST, "/v2/mapping-rules", Body::Required,
-        creates(Kind::CreateMappingRule, A_RULE)),
-    newer(Method::PUT, "/v2/mapping-rules/{mappingRuleId}", Body::Required,
-        updates(Kind::UpdateMappingRule, RULE, A_RULE)),
-    newer(Method::DELETE, "/v2/mapping-rules/{mappingRuleId}", Body::None,
-        deletes(Kind::DeleteMappingRule)),
-    newer(Method::POST, "/v2/authorizations", Body::Required,
-        content(Kind::CreateAuthorization, authorizations::create, authorizations::created)),
-    newer(Method::PUT, "/v2/authorizations/{ownerKey}", Body::Required,
+    extra(Method::POST, "/v2/batch-operations/{batchOperationKey}/cancellation", Body::None,
+        batch_operation(Kind::CancelBatchOperation)),
+    extra(Method::POST, "/v2/batch-operations/{batchOperationKey}/suspension", Body::None,
+        batch_operation(Kind::SuspendBatchOperation)),
+    extra(Method::POST, "/v2/batch-operations/{batchOperationKey}/resumption", Body::None,
+        batch_operation(Kind::ResumeBatchOperation)),
+    extra(Method::POST, "/v2/cluster-variables/global", Body::Required,
+        content(Kind::CreateClusterVariable, cluster_variables::create,
+            cluster_variables::written)),
+    extra(Method::PUT, "/v2/cluster-variables/global/{name}", Body::Required,
+        content(Kind::UpdateClusterVariable, cluster_variables::update,
+            cluster_variables::written)),
+    extra(Method::DELETE, "/v2/cluster-variables/global/{name}", Body::None,
+        no_content(Kind::DeleteClusterVariable, cluster_variables::delete)),
+    extra(Method::POST, "/v2/cluster-variables/tenants/{tenantId}", Body::Required,
+        content(Kind::CreateClusterVariable, cluster_variables::create,
+            cluster_variables::written)),
+    extra(Method::PUT, "/v2/cluster-variables/tenants/{tenantId}/{name}", Body::Required,
+        content(Kind::UpdateClusterVariable, cluster_variables::update,
+            cluster_variables::written)),
+    extra(Method::DELETE, "/v2/cluster-variables/tenants/{tenantId}/{name}", Body::None,
+        no_content(Kind::DeleteClusterVariable, cluster_variables::delete)),
+    extra(Method::POST, "/v2/global-task-listeners", Body::Required, listeners::CREATE),
+    extra(Method::PUT, "/v2/global-task-listeners/{id}", Body::Required, listeners::UPDATE),
+    extra(Method::DELETE, "/v2/global-task-listeners/{id}", Body::None, listeners::DELETE),
+    extra(Method::DELETE, "/v2/users/{username}", Body::None, identity::delete(Kind::DeleteUser)),
+    extra(Method::POST, "/v2/groups", Body::Required,
+        identity::create(Kind::CreateGroup, identity::GROUP)),
+    extra(Method::PUT, "/v2/groups/{groupId}", Body::Required,
+        identity::update(Kind::UpdateGroup, identity::GROUP)),
+    extra(Method::DELETE, "/v2/groups/{groupId}", Body::None, identity::delete(Kind::DeleteGroup)),
+    extra(Method::PUT, "/v2/groups/{groupId}/users/{entityId}", Body::None,
+        identity::member(Kind::AddToGroup, identity::GROUP_USERS)),
+    extra(Method::DELETE, "/v2/groups/{groupId}/users/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromGroup, identity::GROUP_USERS)),
+    extra(Method::PUT, "/v2/groups/{groupId}/clients/{entityId}", Body::None,
+        identity::member(Kind::AddToGroup, identity::GROUP_CLIENTS)),
+    extra(Method::DELETE, "/v2/groups/{groupId}/clients/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromGroup, identity::GROUP_CLIENTS)),
+    extra(Method::PUT, "/v2/groups/{groupId}/mapping-rules/{entityId}", Body::None,
+        identity::member(Kind::AddToGroup, identity::GROUP_RULES)),
+    extra(Method::DELETE, "/v2/groups/{groupId}/mapping-rules/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromGroup, identity::GROUP_RULES)),
+    extra(Method::POST, "/v2/roles", Body::Required,
+        identity::create(Kind::CreateRole, identity::ROLE)),
+    extra(Method::PUT, "/v2/roles/{roleId}", Body::Required,
+        identity::update(Kind::UpdateRole, identity::ROLE)),
+    extra(Method::DELETE, "/v2/roles/{roleId}", Body::None, identity::delete(Kind::DeleteRole)),
+    extra(Method::PUT, "/v2/roles/{roleId}/users/{entityId}", Body::None,
+        identity::member(Kind::AddToRole, identity::ROLE_USERS)),
+    extra(Method::DELETE, "/v2/roles/{roleId}/users/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromRole, identity::ROLE_USERS)),
+    extra(Method::PUT, "/v2/roles/{roleId}/groups/{entityId}", Body::None,
+        identity::member(Kind::AddToRole, identity::ROLE_GROUPS)),
+    extra(Method::DELETE, "/v2/roles/{roleId}/groups/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromRole, identity::ROLE_GROUPS)),
+    extra(Method::PUT, "/v2/roles/{roleId}/clients/{entityId}", Body::None,
+        identity::member(Kind::AddToRole, identity::ROLE_CLIENTS)),
+    extra(Method::DELETE, "/v2/roles/{roleId}/clients/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromRole, identity::ROLE_CLIENTS)),
+    extra(Method::PUT, "/v2/roles/{roleId}/mapping-rules/{entityId}", Body::None,
+        identity::member(Kind::AddToRole, identity::ROLE_RULES)),
+    extra(Method::DELETE, "/v2/roles/{roleId}/mapping-rules/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromRole, identity::ROLE_RULES)),
+    extra(Method::POST, "/v2/tenants", Body::Required,
+        identity::create(Kind::CreateTenant, identity::TENANT)),
+    extra(Method::PUT, "/v2/tenants/{tenantId}", Body::Required,
+        identity::update(Kind::UpdateTenant, identity::TENANT)),
+    extra(Method::DELETE, "/v2/tenants/{tenantId}", Body::None, identity::delete(Kind::DeleteTenant)),
+    extra(Method::PUT, "/v2/tenants/{tenantId}/users/{entityId}", Body::None,
+        identity::member(Kind::AddToTenant, identity::TENANT_USERS)),
+    extra(Method::DELETE, "/v2/tenants/{tenantId}/users/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromTenant, identity::TENANT_USERS)),
+    extra(Method::PUT, "/v2/tenants/{tenantId}/groups/{entityId}", Body::None,
+        identity::member(Kind::AddToTenant, identity::TENANT_GROUPS)),
+    extra(Method::DELETE, "/v2/tenants/{tenantId}/groups/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromTenant, identity::TENANT_GROUPS)),
+    extra(Method::PUT, "/v2/tenants/{tenantId}/roles/{entityId}", Body::None,
+        identity::member(Kind::AddToTenant, identity::TENANT_ROLES)),
+    extra(Method::DELETE, "/v2/tenants/{tenantId}/roles/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromTenant, identity::TENANT_ROLES)),
+    extra(Method::PUT, "/v2/tenants/{tenantId}/clients/{entityId}", Body::None,
+        identity::member(Kind::AddToTenant, identity::TENANT_CLIENTS)),
+    extra(Method::DELETE, "/v2/tenants/{tenantId}/clients/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromTenant, identity::TENANT_CLIENTS)),
+    extra(Method::PUT, "/v2/tenants/{tenantId}/mapping-rules/{entityId}", Body::None,
+        identity::member(Kind::AddToTenant, identity::TENANT_RULES)),
+    extra(Method::DELETE, "/v2/tenants/{tenantId}/mapping-rules/{entityId}", Body::None,
+        identity::member(Kind::RemoveFromTenant, identity::TENANT_RULES)),
+    extra(Method::POST, "/v2/mapping-rules", Body::Required,
+        identity::create(Kind::CreateMappingRule, identity::MAPPING_RULE)),
+    extra(Method::PUT, "/v2/mapping-rules/{mappingRuleId}", Body::Required,
+        identity::update(Kind::UpdateMappingRule, identity::MAPPING_RULE)),
+    extra(Method::DELETE, "/v2/mapping-rules/{mappingRuleId}", Body::None,
+        identity::delete(Kind::DeleteMappingRule)),
+    extra(Method::POST, "/v2/authorizations", Body::Required,
+        Action::Create {
+            kind: Kind::CreateAuthorization,
+            translate: authorizations::create,
+            respond: authorizations::created,
+        }),
+    extra(Method::PUT, "/v2/authorizations/{ownerKey}", Body::Required,
         no_content(Kind::UpdateAuthorization, authorizations::update)),
-    newer(Method::DELETE, "/v2/authorizations/{ownerKey}", Body::None,
+    extra(Method::DELETE, "/v2/authorizations/{ownerKey}", Body::None,
         no_content(Kind::DeleteAuthorization, authorizations::delete)),
 ];
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::call::{Newer, created as created_instance};
+use crate::call::{FieldError, business_id, created as created_instance};
 use beegate_model::{Command, CommandKind, Release, Reply, Route, ValueType};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
-    ActivateInstruction, CreatedNames, MappingInstruction, MoveInstruction,
+    ActivateInstruction, BusinessIdRecord, CreatedNames, MappingInstruction, MoveInstruction,
     ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
     ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord, Record,
     RuntimeInstruction, StartInstruction, TerminateByElement, TerminateInstruction,
@@ -29,7 +29,7 @@ request! {
         start_instructions: Vec<Start<'a>> = "startInstructions" or Vec::new();
         await_completion: bool = "awaitCompletion" or false;
         fetch_variables: Vec<String> = "fetchVariables";
-        // 8.6 reads it and forgets it.
+        // 8.6 accepts it but ignores it.
         request_timeout: i64 = "requestTimeout";
         runtime_instructions: Vec<Runtime<'a>> = "runtimeInstructions";
         tags: Vec<String> = "tags";
@@ -45,8 +45,12 @@ request! {
         element_id: String = "elementId";
     }
 
-    struct CancelRequest<'a> {
+    struct ChangeStateRequest<'a> {
         operation_reference: i64 = "operationReference";
+    }
+
+    struct AssignBusinessIdRequest<'a> {
+        business_id: String = "businessId";
     }
 
     struct MigrateRequest<'a> {
@@ -91,6 +95,7 @@ request! {
     }
 
     struct Source<'a> {
+        source_type: String = "sourceType";
         source_element_id: String = "sourceElementId";
         source_element_instance_key: i64 = "sourceElementInstanceKey";
     }
@@ -110,9 +115,9 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         [request.process_definition_id.is_some(), request.process_definition_key.is_some()],
     );
     violations.operation_reference(request.operation_reference);
-    // Without it another version would run.
+    // Brokers have no such property, and would start the latest version instead.
     if request.process_definition_version_tag.is_some() && !input.exact {
-        violations.add("The member 'processDefinitionVersionTag' is not supported");
+        violations.add("The field 'processDefinitionVersionTag' is not supported");
     }
     violations.check()?;
     about(About::Process, request.process_definition_id.as_deref().unwrap_or_default());
@@ -136,18 +141,13 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         tenant_id,
         ..ProcessInstanceCreationRecord::default()
     };
-    let mut newer = Newer::default();
-    let runtime = request.runtime_instructions.unwrap_or_default().into_iter();
-    let runtime = runtime.map(|one| RuntimeInstruction {
-        instruction_type: one
-            .instruction_type
-            .map_or("TERMINATE_PROCESS_INSTANCE".into(), Into::into),
-        after_element_id: one.after_element_id.unwrap_or_default(),
-    });
-    newer.list("runtimeInstructions", Release::V8_8, runtime.collect());
-    newer.list("tags", Release::V8_8, request.tags.unwrap_or_default());
-    newer.business_id(request.business_id);
-    let command = input.with(newer, input.unkeyed(Route::RoundRobin, &record))?;
+    let mut fields = input.versioned();
+    let runtime = request.runtime_instructions.filter(|_| !input.exact).unwrap_or_default();
+    let runtime = runtime.into_iter().map(runtime_instruction).collect::<Result<_, _>>()?;
+    fields.list("runtimeInstructions", Release::V8_8, runtime);
+    fields.list("tags", Release::V8_8, request.tags.unwrap_or_default());
+    fields.business_id_of_creation(request.business_id);
+    let command = input.with(fields, input.unkeyed(Route::RoundRobin, &record))?;
     let kind = if awaited { CommandKind::CreateProcessInstanceWithResult } else { command.kind };
     let timeout = request.request_timeout.filter(|_| awaited && !input.exact).unwrap_or_default();
     let timeout = u64::try_from(timeout).ok().filter(|&millis| millis > 0);
@@ -159,8 +159,20 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
     })
 }
 
-/// A created instance has empty variables in its answer; one whose result was awaited has those of
-/// its result.
+fn runtime_instruction(request: Runtime<'_>) -> Result<RuntimeInstruction, Problem> {
+    let instruction = RuntimeInstruction {
+        after_element_id: request.after_element_id.unwrap_or_default(),
+        ..RuntimeInstruction::default()
+    };
+    let mut violations = Violations::default();
+    if let Some(other) = request.instruction_type.filter(|it| *it != instruction.instruction_type) {
+        violations.value("runtimeInstructions.type", other, &instruction.instruction_type);
+    }
+    violations.check()?;
+    Ok(instruction)
+}
+
+/// The response has variables only if the result was awaited.
 pub(super) fn created(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
     let result = if reply.value_type == ValueType::ProcessInstanceResult {
         ProcessInstanceResultRecord::from_bytes(&reply.value)?
@@ -190,14 +202,22 @@ pub(super) fn created(reply: &Reply, answer: &mut Object<'_>) -> Result<(), Deco
     Ok(())
 }
 
-pub(super) fn cancel(input: &Input<'_>) -> Result<Command, Problem> {
-    let request: CancelRequest<'_> = input.optional()?;
+/// Cancellation, suspension and resumption differ only in their intent.
+pub(super) fn change_state(input: &Input<'_>) -> Result<Command, Problem> {
+    let request: ChangeStateRequest<'_> = input.optional()?;
     let mut violations = Violations::default();
     violations.operation_reference(request.operation_reference);
     violations.check()?;
     let record = ProcessInstanceRecord::default();
     let command = input.keyed(&record);
     Ok(Command { operation_reference: request.operation_reference, ..command })
+}
+
+pub(super) fn assign_business_id(input: &Input<'_>) -> Result<Command, Problem> {
+    let request: AssignBusinessIdRequest<'_> = input.required()?;
+    let business_id = request.business_id.unwrap_or_default();
+    business_id::check(&business_id).map_err(FieldError::BusinessId)?;
+    Ok(input.keyed(&BusinessIdRecord { process_instance_key: input.key.0, business_id }))
 }
 
 pub(super) fn migrate(input: &Input<'_>) -> Result<Command, Problem> {
@@ -251,15 +271,17 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
     }
     violations.operation_reference(request.operation_reference);
     violations.check()?;
-    let mut newer = Newer::default();
-    let moves = request.move_instructions.unwrap_or_default().into_iter().map(move_instruction);
-    newer.list("moveInstructions", Release::V8_9, moves.collect::<Result<_, _>>()?);
+    let mut fields = input.versioned();
+    let moves = request.move_instructions.filter(|_| !input.exact).unwrap_or_default();
+    let moves = moves.into_iter().map(move_instruction);
+    fields.list("moveInstructions", Release::V8_9, moves.collect::<Result<_, _>>()?);
     if by_element {
         let terminate = terminate.iter().map(|one| TerminateByElement {
             element_instance_key: one.element_instance_key.unwrap_or(-1),
             element_id: one.element_id.clone().unwrap_or_default(),
         });
-        newer.terminate_by_element(terminate.collect());
+        let (field, all) = ("terminateInstructions.elementId", terminate.collect::<Vec<_>>());
+        fields.add(Some(field), Release::V8_9, "terminateInstructions", &all);
     }
     let record = ProcessInstanceModificationRecord {
         process_instance_key: input.key.0,
@@ -274,7 +296,7 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
             .collect::<Result<_, _>>()?,
         ..ProcessInstanceModificationRecord::default()
     };
-    let command = input.with(newer, input.keyed(&record))?;
+    let command = input.with(fields, input.keyed(&record))?;
     Ok(Command { operation_reference: request.operation_reference, ..command })
 }
 
@@ -291,6 +313,19 @@ fn variable_instructions(
 fn move_instruction(given: Move<'_>) -> Result<MoveInstruction, Problem> {
     let (source, ancestor) = (given.source.unwrap_or_default(), given.ancestor.unwrap_or_default());
     let scope = ancestor.scope_type.as_deref();
+    let mut violations = Violations::default();
+    match source.source_type.as_deref() {
+        Some("byId") if source.source_element_id.is_none() => violations.missing("sourceElementId"),
+        Some("byKey") if source.source_element_instance_key.is_none() => {
+            violations.missing("sourceElementInstanceKey");
+        }
+        None | Some("byId" | "byKey") => {}
+        Some(other) => violations.value("sourceType", other, "byId or byKey"),
+    }
+    if let Some(other) = scope.filter(|it| !["direct", "inferred", "sourceParent"].contains(it)) {
+        violations.value("ancestorScopeType", other, "direct, inferred or sourceParent");
+    }
+    violations.check()?;
     Ok(MoveInstruction {
         source_element_id: source.source_element_id.unwrap_or_default(),
         source_element_instance_key: source.source_element_instance_key.unwrap_or(-1),

@@ -1,15 +1,17 @@
 //! `/v2/resources`.
 
+use actix_web::http::StatusCode;
 use bytes::Bytes;
 
+use super::super::endpoint::Action;
 use super::super::input::Input;
 use super::super::json::{Object, request};
+use super::super::plain::{Field, Plain, Target, Type, required};
 use super::super::problem::{Problem, Violations};
-use crate::call::Newer;
-use beegate_model::{Command, Key, Release, Reply};
+use beegate_model::{Command, CommandKind, Key, Release, Reply};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
-    FetchedResource, Record, ResourceDeletionRecord, property_bytes, with_properties,
+    FetchedResource, Record, ResourceDeletionRecord, from_properties, property_bytes,
 };
 
 request! {
@@ -19,6 +21,22 @@ request! {
     }
 }
 
+const FIELDS: &[Field] = &[
+    required("resourceId", Type::String),
+    required("resourceName", Type::String),
+    required("version", Type::Number),
+    required("versionTag", Type::NullIfEmpty),
+    required("deploymentKey", Type::String),
+    required("tenantId", Type::String),
+    required("resourceKey", Type::String),
+];
+
+/// Looks up the metadata of a resource (8.7).
+pub(super) const GET: Action = Action::Plain(Plain {
+    response: Some((StatusCode::OK, FIELDS)),
+    ..Plain::new(CommandKind::FetchResource, Target::Key)
+});
+
 pub(super) fn delete(input: &Input<'_>) -> Result<Command, Problem> {
     let request: DeleteRequest<'_> = input.optional()?;
     let mut violations = Violations::default();
@@ -26,13 +44,13 @@ pub(super) fn delete(input: &Input<'_>) -> Result<Command, Problem> {
     violations.check()?;
     let record =
         ResourceDeletionRecord { resource_key: input.key.0, ..ResourceDeletionRecord::default() };
-    let mut newer = Newer::default();
-    newer.flag("deleteHistory", Release::V8_9, request.delete_history);
-    let command = input.with(newer, input.keyed(&record))?;
+    let mut fields = input.versioned();
+    fields.flag("deleteHistory", Release::V8_9, request.delete_history);
+    let command = input.with(fields, input.keyed(&record))?;
     Ok(Command { operation_reference: request.operation_reference, ..command })
 }
 
-/// What 8.9 answers.
+/// The response of 8.9 and later.
 pub(super) fn deleted(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = ResourceDeletionRecord::from_bytes(&reply.value)?;
     answer.key("resourceKey", record.resource_key);
@@ -47,13 +65,12 @@ pub(super) fn deleted(reply: &Reply, answer: &mut Object<'_>) -> Result<(), Deco
     })
 }
 
-/// The record that asks for one.
+/// The record of a command that fetches a resource.
 pub(in crate::http) fn fetch(key: Key) -> Bytes {
-    with_properties(&Bytes::new(), &[("resourceKey", property_bytes(&key.0))])
-        .expect("a new record")
+    from_properties(&[("resourceKey", property_bytes(&key.0))])
 }
 
-/// The name of a fetched resource and what is in it.
+/// The name and content of a fetched resource.
 pub(in crate::http) fn content(reply: &Reply) -> Result<(String, Bytes), DecodeError> {
     let FetchedResource { resource_name, resource } = FetchedResource::from_bytes(&reply.value)?;
     Ok((resource_name, resource.0))

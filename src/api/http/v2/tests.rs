@@ -120,7 +120,7 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
     let found = router.find(&method, path, &headers).expect("an endpoint");
     let key = found.variables[0].map_or(Key::NONE, |(_, text)| Key(text.parse().expect("a key")));
     let (body, parts) = (body(input), parts(exchange));
-    let cluster = ClusterView::default();
+    let (cluster, config) = (ClusterView::default(), beegate_config::Config::defaults());
     let caller = &Caller::anonymous(Frontend::Rest, false);
     let kind = match found.endpoint.kind() {
         CallKind::Command(kind) => kind,
@@ -134,6 +134,7 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
         parts: &parts,
         caller,
         cluster: &cluster,
+        id_pattern: &config.rest.id_pattern,
         exact: false,
     };
     check(found.endpoint.action, input);

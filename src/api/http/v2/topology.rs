@@ -1,6 +1,7 @@
 //! `/v2/topology` and the other reads that need no command.
 
 use super::super::json::Object;
+use crate::call::topology::{broker_id, gateway_version};
 use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole};
 use beegate_wire::DecodeError;
 
@@ -8,20 +9,20 @@ use beegate_wire::DecodeError;
 /// `brokers` is left out.
 pub(in crate::http) fn topology(
     view: &ClusterView,
+    exact: bool,
     answer: &mut Object<'_>,
 ) -> Result<(), DecodeError> {
     if !view.brokers.is_empty() {
         answer.array("brokers", |brokers| {
-            view.brokers.iter().try_for_each(|b| brokers.object(|o| broker(o, b)))
+            view.brokers.iter().try_for_each(|b| brokers.object(|o| broker(o, view, b)))
         })?;
     }
     answer.int("clusterSize", view.cluster_size);
     answer.int("partitionsCount", view.partitions_count);
     answer.int("replicationFactor", view.replication_factor);
-    answer.string("gatewayVersion", crate::GATEWAY_VERSION);
+    answer.string("gatewayVersion", gateway_version(view, exact));
     if answer.all() {
-        // Brokers do not tell it to gateways.
-        answer.raw("clusterId", "null");
+        answer.string_or_null("clusterId", view.cluster_id.as_deref().unwrap_or_default());
         let change = view.configuration.map_or(0, |configuration| configuration.last_change);
         answer.string("lastCompletedChangeId", &change.to_string());
     }
@@ -41,12 +42,12 @@ pub(in crate::http) fn license(answer: &mut Object<'_>) -> Result<(), DecodeErro
     Ok(())
 }
 
-fn broker(o: &mut Object<'_>, broker: &BrokerView) -> Result<(), DecodeError> {
+fn broker(o: &mut Object<'_>, view: &ClusterView, broker: &BrokerView) -> Result<(), DecodeError> {
     let address = broker.command_address.rsplit_once(':');
     let (host, port) = address.unwrap_or((broker.command_address.as_str(), "0"));
     o.int("nodeId", broker.id.node());
     if o.all() {
-        o.string("brokerId", &broker.id.to_string());
+        o.string("brokerId", &broker_id(view, broker));
     }
     o.string("host", host);
     o.int("port", port.parse::<u16>().unwrap_or_default());

@@ -3,19 +3,20 @@
 use super::given::Given;
 use super::{Processed, check_size, event, reject};
 use crate::api::CommandInput;
+use crate::cluster_variables::ClusterVariables;
 use crate::event::Event;
-use crate::state::entries;
+use crate::state::{Name, entries};
 use crate::transaction::Transaction;
 use beegate_feel::{Expression, Warning};
 use beegate_model::intent::expression as intents;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::msgpack::Writer;
-use beegate_wire::record::{ExpressionRecord, RawValue, Record};
+use beegate_wire::record::{Binary, ExpressionRecord, Record};
 
 /// EXPRESSION EVALUATE: among variables of the command, and those of an element instance.
 pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ExpressionRecord::from_bytes(&command.value)?;
-    let variables = entries(&record.variables)?;
+    let mut variables = entries(&record.variables)?;
     check_size(tx, &record.variables)?;
     let scope = Key(record.scope_key);
     let found = tx.state.elements.get(scope);
@@ -27,6 +28,11 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
              was found"
         );
         return reject(RejectionType::NotFound, reason);
+    }
+    // Without a scope, the command's tenant selects the cluster variables. Its own variables win.
+    if scope.0 < 0 && !record.tenant_id.is_empty() {
+        let of_tenant = tx.config.cluster_wide.variables.of(&record.tenant_id).cloned();
+        variables.splice(..0, of_tenant.map(|all| (Name(ClusterVariables::NAME.into()), all)));
     }
     let refused = |why: String| reject(RejectionType::InvalidArgument, why);
     let expression = match Expression::parse(&record.expression) {
@@ -43,7 +49,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     };
     let mut result = Writer::default();
     found.value.to_msgpack(&mut result);
-    record.result = RawValue(result.finish());
+    record.result = Binary(result.finish());
     record.warnings = found.warnings.iter().map(Warning::to_string).collect();
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });

@@ -87,20 +87,20 @@ pub fn check(event: TaskEvent, result: &JobResult) -> Result<(), String> {
         return Err("it denies the change and corrects it at once".to_owned());
     }
     let mut corrected = result.corrected_attributes.iter();
-    match corrected.find(|name| !ATTRIBUTES.iter().any(|(known, _)| known == name)) {
+    match corrected.find(|name| !ATTRIBUTES.contains(&name.as_str())) {
         Some(other) => Err(format!("a user task has no attribute '{other}' that can be corrected")),
         None => Ok(()),
     }
 }
 
-/// What can be corrected: its name, and its name in an update.
-const ATTRIBUTES: [(&str, &str); 6] = [
-    ("assignee", "assignee"),
-    ("candidateGroups", "candidateGroupsList"),
-    ("candidateUsers", "candidateUsersList"),
-    ("dueDate", "dueDate"),
-    ("followUpDate", "followUpDate"),
-    ("priority", "priority"),
+/// The attributes that a listener can correct, by their names in records.
+const ATTRIBUTES: [&str; 6] = [
+    "assignee",
+    "candidateGroupsList",
+    "candidateUsersList",
+    "dueDate",
+    "followUpDate",
+    "priority",
 ];
 
 /// Applies what a worker corrected.
@@ -117,8 +117,8 @@ fn correct(task: &UserTask, change: &mut UserTaskChange, result: JobResult) {
         ("followUpDate", &mut after.follow_up_date, new.follow_up_date),
     ];
     let lists = [
-        ("candidateGroups", &mut after.candidate_groups, new.candidate_groups),
-        ("candidateUsers", &mut after.candidate_users, new.candidate_users),
+        ("candidateGroupsList", &mut after.candidate_groups, new.candidate_groups),
+        ("candidateUsersList", &mut after.candidate_users, new.candidate_users),
     ];
     texts.into_iter().filter(|(name, ..)| corrected(name)).for_each(|(_, old, new)| *old = new);
     lists.into_iter().filter(|(name, ..)| corrected(name)).for_each(|(_, old, new)| *old = new);
@@ -135,7 +135,7 @@ fn correct(task: &UserTask, change: &mut UserTaskChange, result: JobResult) {
         task.priority != after.priority,
     ];
     let changed = ATTRIBUTES.iter().zip(differs).filter(|(_, differs)| *differs);
-    change.changed_attributes = changed.map(|((_, name), _)| (*name).to_owned()).collect();
+    change.changed_attributes = changed.map(|(name, _)| (*name).to_owned()).collect();
 }
 
 /// A worker did a listener of an element instance's task.

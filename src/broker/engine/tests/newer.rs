@@ -73,18 +73,21 @@ fn workers_deny_and_correct_what_people_do() {
     let corrected = |names: &[&str]| JobResult {
         corrections: JobResultCorrections {
             assignee: "bob".to_owned(),
+            candidate_users: vec!["eve".to_owned()],
             priority: 7,
             ..JobResultCorrections::default()
         },
         corrected_attributes: names.iter().map(|name| (*name).to_owned()).collect(),
         ..JobResult::default()
     };
-    let wrong = cluster.complete_with(job, json!({}), &corrected(&["key"]));
+    let wrong = cluster.complete_with(job, json!({}), &corrected(&["candidateUsers"]));
     assert_eq!(rejected(&wrong).0, RejectionType::InvalidArgument);
-    cluster.complete_with(job, json!({}), &corrected(&["assignee", "priority"]));
+    let names = ["assignee", "candidateUsersList", "priority"];
+    cluster.complete_with(job, json!({}), &corrected(&names));
     let reply: UserTaskRecord = done(&cluster.replies.remove(&assigned).expect("an answer")).1;
     assert_eq!((reply.assignee.as_str(), reply.priority), ("bob", 7));
-    assert_eq!(reply.changed_attributes, ["assignee", "priority"]);
+    assert_eq!(reply.candidate_users_list, ["eve"]);
+    assert_eq!(reply.changed_attributes, names);
 }
 
 #[test]

@@ -1,0 +1,216 @@
+//! Request fields that need a minimum broker version.
+//!
+//! A broker ignores record properties that it does not know, and would then do something other than
+//! what was requested. So these fields are sent only if every partition leader supports them, and
+//! are refused by name otherwise.
+
+use bytes::Bytes;
+
+use super::business_id::{self, InvalidBusinessId};
+use beegate_error::GatewayError;
+use beegate_model::{ClusterView, Command, Release, Route};
+use beegate_wire::record::{Property, property_bytes, with_properties};
+
+/// Collects the fields of one request that 8.6 does not have.
+#[derive(Debug)]
+pub struct VersionedFields {
+    /// With `compatibility.exact` the fields are ignored, as a gateway of 8.6 ignores them.
+    ignored: bool,
+    fields: Vec<Field>,
+    /// Replaces the command's route.
+    route: Option<Route>,
+    invalid: Option<InvalidBusinessId>,
+}
+
+#[derive(Debug)]
+struct Field {
+    /// The name in the request; `None` if omitting the property changes nothing.
+    name: Option<&'static str>,
+    since: Release,
+    property: &'static str,
+    value: Bytes,
+}
+
+/// Why a field is refused. Each frontend has its own wording.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FieldError {
+    /// A partition leader is older than `since`, the first release that supports the field.
+    Unsupported { field: &'static str, since: Release },
+    /// The business id is blank or too long.
+    BusinessId(InvalidBusinessId),
+}
+
+impl VersionedFields {
+    /// An empty set; `exact` is `compatibility.exact`.
+    pub(crate) fn new(exact: bool) -> Self {
+        Self { ignored: exact, fields: Vec::new(), route: None, invalid: None }
+    }
+
+    /// Whether the fields are ignored instead of sent or refused.
+    pub(crate) fn are_ignored(&self) -> bool {
+        self.ignored
+    }
+
+    /// Adds a record property that brokers support from `since` on. With older brokers the request
+    /// is refused by the field's `name`; without a name the property is omitted.
+    pub(crate) fn add(
+        &mut self,
+        name: Option<&'static str>,
+        since: Release,
+        property: &'static str,
+        value: &impl Property,
+    ) {
+        if !self.ignored {
+            self.fields.push(Field { name, since, property, value: property_bytes(value) });
+        }
+    }
+
+    /// Adds a field, if present, whose property has the same name.
+    pub(crate) fn value(
+        &mut self,
+        name: &'static str,
+        since: Release,
+        value: Option<impl Property>,
+    ) {
+        if let Some(value) = value {
+            self.add(Some(name), since, name, &value);
+        }
+    }
+
+    /// Adds a string unless it is empty.
+    pub(crate) fn string(&mut self, name: &'static str, since: Release, value: Option<String>) {
+        self.value(name, since, value.filter(|value| !value.is_empty()));
+    }
+
+    /// Adds a list unless it is empty.
+    pub(crate) fn list<T: Property>(&mut self, name: &'static str, since: Release, items: Vec<T>) {
+        self.value(name, since, (!items.is_empty()).then_some(items));
+    }
+
+    /// Adds a flag if it is set.
+    pub(crate) fn flag(&mut self, name: &'static str, since: Release, value: Option<bool>) {
+        self.value(name, since, value.filter(|set| *set));
+    }
+
+    /// Adds a business id, which must be valid if present.
+    pub(crate) fn business_id(&mut self, since: Release, id: Option<String>) {
+        if let Some(id) = id.filter(|_| !self.ignored) {
+            self.invalid = business_id::check(&id).err();
+            self.value("businessId", since, Some(id));
+        }
+    }
+
+    /// Adds the business id of a new process instance; an empty one is none. Each partition checks
+    /// uniqueness on its own, so the id also selects the partition.
+    pub(crate) fn business_id_of_creation(&mut self, id: Option<String>) {
+        if let Some(id) = id.filter(|id| !id.is_empty() && !self.ignored) {
+            self.route = Some(Route::CorrelationKey(id.clone().into()));
+            self.business_id(Release::V8_9, Some(id));
+        }
+    }
+
+    /// The properties to send to this cluster.
+    ///
+    /// # Errors
+    /// As [`VersionedFields::apply`].
+    pub(crate) fn properties(
+        self,
+        cluster: &ClusterView,
+    ) -> Result<Vec<(&'static str, Bytes)>, FieldError> {
+        if self.fields.is_empty() {
+            return Ok(Vec::new());
+        }
+        if let Some(invalid) = self.invalid {
+            return Err(FieldError::BusinessId(invalid));
+        }
+        // Without a leader the command fails later, with a more accurate error.
+        let oldest =
+            cluster.oldest_leader().map_or(Release::NEWEST, |(_, leader)| leader.release());
+        let mut properties = Vec::new();
+        for Field { name, since, property, value } in self.fields {
+            match name {
+                _ if oldest >= since => properties.push((property, value)),
+                Some(field) => return Err(FieldError::Unsupported { field, since }),
+                None => {}
+            }
+        }
+        Ok(properties)
+    }
+
+    /// Adds the fields to the record of a command.
+    ///
+    /// # Errors
+    /// The first field that is invalid, or that a leader of this cluster does not support.
+    pub(crate) fn apply(
+        mut self,
+        command: Command,
+        cluster: &ClusterView,
+    ) -> Result<Command, FieldError> {
+        let route = self.route.take().unwrap_or(command.route);
+        let properties = self.properties(cluster)?;
+        let value = with_properties(&command.value, &properties).expect("a record is a map");
+        Ok(Command { value, route, ..command })
+    }
+}
+
+impl FieldError {
+    /// The error as the gRPC API words it.
+    pub(crate) fn for_rpc(self, rpc: &str) -> GatewayError {
+        match self {
+            Self::Unsupported { field, since } => GatewayError::InvalidArgument(format!(
+                "Expected to handle gRPC request {rpc} with field '{field}', but it needs brokers \
+                 of version {since} or newer"
+            )),
+            Self::BusinessId(invalid) => invalid.for_rpc(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{cluster_of, command};
+    use super::*;
+
+    #[test]
+    fn the_oldest_leader_decides() {
+        let sent = |versions: &[&str]| {
+            let mut fields = VersionedFields::new(false);
+            fields.list("tags", Release::V8_8, vec!["a".to_owned()]);
+            fields.business_id(Release::V8_9, Some("b".to_owned()));
+            fields.apply(command(), &cluster_of(versions)).map(|command| command.value)
+        };
+        let all = Bytes::from_static(b"\x82\xa4tags\x91\xa1a\xaabusinessId\xa1b");
+        assert_eq!(sent(&["8.9.0", "8.10.2"]), Ok(all.clone()));
+        assert_eq!(sent(&[]), Ok(all), "a missing leader is reported by the dispatcher");
+        let unsupported = |field, since| Err(FieldError::Unsupported { field, since });
+        assert_eq!(sent(&["8.9.0", "8.8.21"]), unsupported("businessId", Release::V8_9));
+        assert_eq!(sent(&["8.6.0", "8.9.0"]), unsupported("tags", Release::V8_8));
+    }
+
+    #[test]
+    fn the_business_id_of_a_creation_selects_the_partition() {
+        let route = |exact, id: &str| {
+            let mut fields = VersionedFields::new(exact);
+            fields.business_id_of_creation(Some(id.to_owned()));
+            fields.apply(command(), &cluster_of(&["8.9.0"])).expect("supported").route
+        };
+        assert_eq!(route(false, "order-7"), Route::CorrelationKey(Bytes::from_static(b"order-7")));
+        assert_eq!(route(false, ""), command().route);
+        assert_eq!(route(true, "order-7"), command().route);
+    }
+
+    #[test]
+    fn empty_and_ignored_fields_add_nothing() {
+        let mut empty = VersionedFields::new(false);
+        empty.list("tags", Release::V8_8, Vec::<String>::new());
+        empty.string("jobLeaseToken", Release::V8_10, Some(String::new()));
+        empty.flag("deleteHistory", Release::V8_9, Some(false));
+        let mut ignored = VersionedFields::new(true);
+        ignored.flag("deleteHistory", Release::V8_9, Some(true));
+        ignored.business_id(Release::V8_10, Some(" ".to_owned()));
+        for fields in [empty, ignored] {
+            let sent = fields.apply(command(), &cluster_of(&["8.6.0"])).expect("nothing to refuse");
+            assert_eq!(sent.value, command().value);
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! `/v2/global-task-listeners` (8.9).
+
+use actix_web::http::StatusCode;
+
+use super::super::endpoint::Action;
+use super::super::ids::IdRule::Pattern;
+use super::super::plain::{Field, Plain, Target, Type, optional, required};
+use beegate_model::CommandKind as Kind;
+
+/// The fields of a response. A creation has them from `id` on, an update from `type` on.
+const FIELDS: &[Field] = &[
+    required("source", Type::String),
+    required("id", Type::Id(Pattern)),
+    required("type", Type::Id(Pattern)),
+    optional("retries", Type::Number),
+    required("eventTypes", Type::Strings),
+    optional("afterNonGlobal", Type::Bool),
+    optional("priority", Type::Number),
+];
+
+const fn plain(kind: Kind) -> Plain {
+    Plain {
+        fixed: &[("source", "API"), ("listenerType", "USER_TASK")],
+        path_ids: &[("id", Pattern)],
+        ..Plain::new(kind, Target::Deployment)
+    }
+}
+
+pub(super) const CREATE: Action = Action::Plain(Plain {
+    fields: FIELDS.split_at(1).1,
+    response: Some((StatusCode::CREATED, FIELDS)),
+    ..plain(Kind::CreateGlobalListener)
+});
+
+pub(super) const UPDATE: Action = Action::Plain(Plain {
+    fields: FIELDS.split_at(2).1,
+    response: Some((StatusCode::OK, FIELDS)),
+    ..plain(Kind::UpdateGlobalListener)
+});
+
+pub(super) const DELETE: Action = Action::Plain(plain(Kind::DeleteGlobalListener));
