@@ -53,9 +53,13 @@ const IMPURE: &[&str] = &[
 /// Cycles that are allowed because the algorithm is recursive: the crate's folder, the prefixes of
 /// the file names, and the reason.
 const RECURSIVE: &[(&str, &[&str], &str)] = &[
-    ("broker/bpmn", &[""], "elements hold elements, and are read with them"),
-    ("broker/dmn", &[""], "decisions require decisions, and are read with them"),
-    ("broker/feel", &[""], "expressions hold expressions, and functions are values"),
+    (
+        "broker/dmn",
+        &["eval/decision", "eval/knowledge"],
+        "decisions call functions, which evaluate decisions",
+    ),
+    ("broker/feel", &["model/"], "functions are values, and contain expressions and values"),
+    ("broker/feel", &["eval/", "builtins/"], "expressions call functions, which evaluate others"),
     ("broker/engine", &["element/"], "elements begin and end others"),
     (
         "broker/engine",

@@ -1,32 +1,32 @@
-//! Why a resource was refused, in the form the rejection of a deployment has.
+//! Errors for invalid BPMN resources, formatted for a deployment rejection.
 //!
-//! The deployer puts `'<resource>': ` before the text of the error (vectors `grpc/02-deploy`).
+//! The deployer prefixes the message with `'<resource>': ` (vectors `grpc/02-deploy`).
 
 use std::fmt;
 
-/// Most findings reported; a generated file can have one for every element.
+/// Maximum number of findings reported. A generated file can have one for every element.
 const MAX_FINDINGS: usize = 100;
 
-/// Why a BPMN resource was refused.
+/// The reason why a BPMN resource was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BpmnError {
-    /// The text is no XML, or more of it than allowed.
+    /// The resource is not well-formed XML, or is too large.
     #[error("Fatal Error: URI=null Line={line}: {message}")]
     Xml {
         /// The line, from 1.
         line: u32,
-        /// What is wrong.
+        /// The error message.
         message: String,
     },
-    /// The XML is none of BPMN.
+    /// The XML violates the BPMN schema.
     #[error("Error: URI=null Line={line}: {message}")]
     Schema {
         /// The line, from 1.
         line: u32,
-        /// What is wrong.
+        /// The error message.
         message: String,
     },
-    /// The model is invalid, or uses what the engine does not run.
+    /// The model is invalid, or uses a feature that the engine does not support.
     #[error("{0}")]
     Invalid(Findings),
 }
@@ -53,20 +53,20 @@ impl Findings {
         }
         let message = message.into();
         match self.elements.iter_mut().find(|(id, _)| id == element) {
-            // What several events refer to is looked at several times.
+            // A definition that several events reference is checked once for each.
             Some((_, messages)) if messages.contains(&message) => self.count -= 1,
             Some((_, messages)) => messages.push(message),
             None => self.elements.push((element.to_owned(), vec![message])),
         }
     }
 
-    /// Whether there is none.
+    /// Whether there are no findings.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// The findings: element and messages.
+    /// Iterates over the elements and their messages.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &[String])> {
         self.elements.iter().map(|(id, messages)| (id.as_str(), messages.as_slice()))
     }

@@ -1,4 +1,4 @@
-//! Shorthand for looking around in the tree of a file.
+//! Helpers for navigating the XML tree of a BPMN file.
 
 use roxmltree::Node;
 
@@ -7,7 +7,7 @@ pub(super) const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 /// The namespace of Zeebe's extensions.
 const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
 
-/// What readers ask of a node.
+/// BPMN accessors for XML nodes.
 pub(super) trait NodeExt<'a, 'input: 'a> {
     /// The local name, when the node is a BPMN element.
     fn bpmn(&self) -> Option<&'input str>;
@@ -19,9 +19,9 @@ pub(super) trait NodeExt<'a, 'input: 'a> {
     fn extensions(&self) -> impl Iterator<Item = Node<'a, 'input>>;
     /// An attribute that is present and not blank.
     fn filled(&self, name: &str) -> Option<&'a str>;
-    /// The id, or the name of the tag where there is none.
+    /// The id, or the tag name if there is none.
     fn label(&self) -> &'a str;
-    /// The id; without one the way from the nearest element that has an id.
+    /// The id, or else the path from the nearest ancestor that has one.
     fn path(&self) -> String;
 }
 

@@ -1,12 +1,12 @@
-//! Why a resource was refused.
+//! Errors for invalid DMN resources.
 
-/// Why a DMN resource was refused.
+/// The reason why a DMN resource was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DmnError {
-    /// The text is no XML, or more of it than allowed.
+    /// The resource is not well-formed XML, or is too large.
     #[error("Failed to parse DMN: {0}")]
     Xml(String),
-    /// The model cannot be evaluated: all that is wrong, a line for each.
+    /// The model is invalid. The message has one line per error.
     #[error("{0}")]
     Invalid(String),
 }

@@ -1,20 +1,13 @@
-//! DMN 1.1 to 1.5: XML in, decisions that can be evaluated out. Pure; no IO.
+//! Parses and evaluates DMN 1.1 to 1.5. Sans-IO.
 //!
-//! Semantics are those of Camunda 8.6: what it evaluates differently from the standard is done here
-//! as it does. An evaluation tells what each decision on the way saw and which rules matched.
+//! The semantics are those of Camunda 8.6, including its deviations from the standard. An
+//! evaluation reports the inputs and matched rules of every decision that it evaluated.
 
 mod error;
-mod evaluate;
-mod files;
-mod iteration;
-mod knowledge;
-mod logic_read;
+mod eval;
 mod model;
-mod names;
 mod outcome;
-mod read;
-mod table;
-mod types;
+mod parse;
 
 pub use error::DmnError;
 pub use model::{Decision, DecisionRequirements};

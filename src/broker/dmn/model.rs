@@ -1,7 +1,6 @@
-//! The model that is evaluated: decisions, what they require, and their logic.
+//! The executable model: decisions, their requirements and their logic.
 //!
-//! Invariants (kept by the reader, relied on by evaluation): requirements have no cycles, every
-//! expression was parsed.
+//! The parser guarantees that requirements have no cycles and that every expression is valid.
 
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use beegate_feel::{Expression, UnaryTests};
 pub struct DecisionRequirements {
     /// Its id.
     pub id: String,
-    /// Name for people.
+    /// The display name.
     pub name: String,
     /// Its namespace.
     pub namespace: String,
@@ -25,24 +24,24 @@ pub struct DecisionRequirements {
 pub struct Decision {
     /// Its id.
     pub id: String,
-    /// Name for people.
+    /// The display name.
     pub name: String,
     /// `zeebe:versionTag`.
     pub version_tag: Option<String>,
     pub(super) logic: Logic,
-    /// The name under which decisions that require this one see its result.
+    /// The variable in which dependent decisions receive the result.
     pub(super) result_name: String,
     pub(super) result_type: Option<String>,
     pub(super) required: Vec<Required<Decision>>,
     pub(super) knowledge: Vec<Required<Knowledge>>,
 }
 
-/// What an element requires.
+/// A required decision or function.
 #[derive(Debug)]
 pub(super) struct Required<T> {
-    /// The name of the import that it comes by: expressions write it before a dot.
+    /// The name of the import, if it is in another file. Expressions use it as a prefix.
     pub import: Option<String>,
-    pub what: Arc<T>,
+    pub target: Arc<T>,
 }
 
 /// A function that decisions share: a business knowledge model or a decision service.
@@ -53,15 +52,15 @@ pub(super) struct Knowledge {
     pub parameters: Vec<Parameter>,
     pub parameter_names: Vec<String>,
     pub body: Body,
-    /// What it calls.
+    /// The functions that it may call.
     pub required: Vec<Required<Knowledge>>,
 }
 
-/// What a shared function does.
+/// The implementation of a shared function.
 #[derive(Debug)]
 pub(super) enum Body {
     Logic(Logic),
-    /// Evaluates decisions. Others that these require are its parameters.
+    /// Evaluates `outputs`. The results of the input decisions, `given`, are parameters.
     Service {
         outputs: Vec<Arc<Decision>>,
         given: Vec<Arc<Decision>>,
@@ -75,14 +74,14 @@ pub(super) struct Parameter {
     pub type_name: Option<String>,
 }
 
-/// What a decision does.
+/// Decision logic: a boxed expression.
 #[derive(Clone, Debug)]
 pub(super) enum Logic {
     /// A decision table.
     Table(Box<Table>),
     /// A FEEL expression.
     Literal(Expression),
-    /// Entries that see those before them, and what is made of them.
+    /// Named entries, each of which can use the earlier ones, and an optional result.
     Context { entries: Vec<(String, Logic)>, result: Option<Box<Logic>> },
     /// A list of results.
     List(Vec<Logic>),
@@ -94,13 +93,13 @@ pub(super) enum Logic {
     Call { function: Expression, bindings: Vec<(String, Expression)> },
     /// A function, for other entries of a context to call.
     Function { parameters: Vec<Parameter>, body: Box<Logic> },
-    /// One of two results.
+    /// A conditional.
     If { condition: Box<Logic>, then: Box<Logic>, otherwise: Box<Logic> },
-    /// The items of a list for which a condition holds; it sees each as `item`.
+    /// The items of a list that match a condition, which refers to each as `item`.
     Filter { list: Box<Logic>, condition: Box<Logic> },
     /// A result for each item of a list.
     For { name: String, list: Box<Logic>, result: Box<Logic> },
-    /// Whether a condition holds for an item of a list, or for every one.
+    /// `some` or `every`.
     Quantified { every: bool, name: String, list: Box<Logic>, condition: Box<Logic> },
     /// No logic: null.
     Nothing,
@@ -115,7 +114,7 @@ pub(super) struct Table {
     pub hit_policy: HitPolicy,
 }
 
-/// A column that rules test.
+/// An input column.
 #[derive(Clone, Debug)]
 pub(super) struct Input {
     pub id: String,
@@ -123,13 +122,13 @@ pub(super) struct Input {
     pub expression: Expression,
 }
 
-/// A column that rules fill.
+/// An output column.
 #[derive(Clone, Debug)]
 pub(super) struct Output {
     pub id: String,
     pub name: String,
     pub label: String,
-    /// The values it may have, the most important first.
+    /// The allowed values, highest priority first.
     pub values: Vec<String>,
     pub default: Option<Expression>,
 }
@@ -142,7 +141,7 @@ pub(super) struct Rule {
     pub outputs: Vec<Expression>,
 }
 
-/// What becomes of the rules that match.
+/// Determines the result from the matching rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HitPolicy {
     Unique,
@@ -154,7 +153,7 @@ pub(super) enum HitPolicy {
     Collect(Option<Aggregation>),
 }
 
-/// What becomes of collected numbers.
+/// The aggregation of the hit policy `COLLECT`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Aggregation {
     Sum,
@@ -164,7 +163,7 @@ pub(super) enum Aggregation {
 }
 
 impl Logic {
-    /// The type of a decision with this logic, as records name it.
+    /// The decision type's name in records.
     pub fn type_name(&self) -> &'static str {
         match self {
             Logic::Table(_) => "DECISION_TABLE",
@@ -173,7 +172,7 @@ impl Logic {
             Logic::List(_) => "LIST",
             Logic::Relation { .. } => "RELATION",
             Logic::Invocation { .. } | Logic::Call { .. } => "INVOCATION",
-            // Production has no names for the others.
+            // Camunda has no names for the other types.
             _ => "UNKNOWN",
         }
     }

@@ -1,24 +1,24 @@
-//! What an evaluation yields.
+//! The results of evaluating a decision.
 
 use beegate_feel::Value;
 
-/// The outcome of a decision, with that of the decisions it required.
+/// The outcome of a decision and of the decisions that it required.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outcome {
-    /// The result, or why there is none.
+    /// The result or the failure.
     pub result: Result<Value, Failure>,
-    /// What was evaluated, in that order: the decision itself comes last.
+    /// The evaluated decisions, in order. The requested decision comes last.
     pub evaluated: Vec<Evaluated>,
-    /// How many steps it took.
+    /// The number of budget steps used.
     pub steps: usize,
 }
 
-/// Why a decision has no result.
+/// A failed evaluation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// The decision that failed: the one that was asked for or one that it requires.
+    /// The decision that failed: the requested one or one that it requires.
     pub decision_id: String,
-    /// What went wrong.
+    /// The error message.
     pub message: String,
 }
 
@@ -31,7 +31,7 @@ pub struct Evaluated {
     pub name: String,
     /// Its type: `DECISION_TABLE`, `LITERAL_EXPRESSION`, ….
     pub decision_type: &'static str,
-    /// Its result; null when it failed.
+    /// Its result, or null if it failed.
     pub output: Value,
     /// The inputs of a decision table.
     pub inputs: Vec<EvaluatedInput>,
@@ -55,9 +55,9 @@ pub struct EvaluatedInput {
 pub struct MatchedRule {
     /// Its id.
     pub id: String,
-    /// Its place in the table, from 1.
+    /// Its position in the table, from 1.
     pub index: usize,
-    /// What it yields.
+    /// Its outputs.
     pub outputs: Vec<EvaluatedOutput>,
 }
 

@@ -1,18 +1,19 @@
-//! What expressions mark as provided by an agent: `fromAi(toolCall.city, "Where to look")`.
+//! Extraction of the parameters that an AI agent provides: `fromAi(toolCall.city, "Where to
+//! look")`.
 
 use beegate_model::Millis;
 
-use super::Expression;
-use super::ast::{Access, Call, Expr, Test};
-use super::budget::Budget;
-use super::eval::Evaluator;
-use super::value::{Context, Value};
+use crate::eval::evaluator::Evaluator;
+use crate::expression::Expression;
+use crate::model::ast::{Access, Call, Expr, Test};
+use crate::model::budget::Budget;
+use crate::model::value::{Context, Value};
 
-/// What the arguments after the first say of a parameter.
+/// Names of the arguments of `fromAi` after the first.
 const DETAILS: [&str; 4] = ["description", "type", "schema", "options"];
 
 impl Expression {
-    /// The parameters that it marks, each a context with its name and what else is said of it.
+    /// Returns a context for each `fromAi` call, with the parameter's name and details.
     #[must_use]
     pub fn agent_parameters(&self) -> Vec<Value> {
         let mut calls = Vec::new();
@@ -27,7 +28,7 @@ fn parameter(call: &Call) -> Option<Value> {
     let (value, details) = call.arguments.split_first()?;
     let mut entries = Context::from_iter([("name".to_owned(), Value::from(path(value)?))]);
     for (name, detail) in DETAILS.into_iter().zip(details) {
-        // Constants, by the function's own rules.
+        // `fromAi` requires these arguments to be constants.
         let value =
             Evaluator::new(&Context::new(), Millis(0), &mut Budget::default()).eval(detail).ok()?;
         if !value.is_null() {
@@ -37,7 +38,7 @@ fn parameter(call: &Call) -> Option<Value> {
     Some(Value::context(entries))
 }
 
-/// `toolCall.city` as it is written.
+/// Formats a path such as `toolCall.city`.
 fn path(value: &Expr) -> Option<String> {
     match value {
         Expr::Name(name) => Some(name.clone()),
@@ -54,7 +55,7 @@ fn path(value: &Expr) -> Option<String> {
     }
 }
 
-/// Collects the calls in an expression. As deep as the parser lets it be.
+/// Collects the `fromAi` calls in an expression. The parser limits the recursion depth.
 fn find<'a>(expr: &'a Expr, calls: &mut Vec<&'a Call>) {
     let mut all = |exprs: &mut dyn Iterator<Item = &'a Expr>| {
         exprs.for_each(|expr| find(expr, calls));

@@ -1,7 +1,7 @@
-//! What can be wrong with an expression.
+//! Parse and evaluation errors.
 
-/// Why an expression was refused or gave up. Type errors inside an expression are no errors: they
-/// make the value null, as in Camunda's FEEL.
+/// A parse error or a failed evaluation. As in Camunda's FEEL, a type error is not an error: it
+/// makes the value null.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FeelError {
     /// The text is not an expression.
@@ -9,10 +9,10 @@ pub enum FeelError {
     Syntax {
         /// What was expected, and what was found.
         message: String,
-        /// Where, counted in characters from 1.
+        /// The position, in characters from 1.
         column: usize,
     },
-    /// The expression is correct FEEL that this implementation does not cover.
+    /// The expression is valid FEEL that this implementation does not support.
     #[error("{what} is not supported")]
     Unsupported {
         /// The construct.
@@ -23,7 +23,7 @@ pub enum FeelError {
     TooLarge {
         /// The limit.
         limit: usize,
-        /// Of what.
+        /// The limit's unit.
         unit: &'static str,
     },
     /// Evaluation took more steps or more memory than allowed.
@@ -31,13 +31,13 @@ pub enum FeelError {
     Exhausted {
         /// The limit.
         limit: usize,
-        /// Of what.
+        /// The limit's unit.
         unit: &'static str,
     },
-    /// The variables are no valid MsgPack, or nested too deeply.
+    /// A variable is not valid MsgPack, or is nested too deeply.
     #[error("cannot read a variable: {0}")]
     Variable(String),
-    /// A function failed, as on the JVM, instead of yielding null.
+    /// A function failed in a way that aborts the evaluation on the JVM too.
     #[error("{0}")]
     Failed(String),
     /// `assert` failed.

@@ -1,36 +1,37 @@
-//! XML as BPMN and DMN files have it: in any encoding, within limits, without a DTD, and with errors
-//! in the words that clients know. Pure; no IO.
+//! XML parsing for BPMN and DMN files: any encoding, size limits, no DTD, and the JVM parser's
+//! error messages. Sans-IO.
 //!
-//! The tree builder does not recurse, so nesting needs no limit here; the readers limit scopes.
+//! The tree builder does not recurse, so nesting needs no limit here. The model parsers limit
+//! scopes.
 
 use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use roxmltree::{Document, ParsingOptions};
 
-/// Why a text is no XML, or more of it than allowed.
+/// A resource that is not well-formed XML, or is too large.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {message}")]
 pub struct XmlError {
     /// The line, from 1.
     pub line: u32,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
 }
 
-/// Largest resource: what fits a message.
+/// Maximum size of a resource, which is the maximum message size.
 const MAX_BYTES: usize = 4 * 1024 * 1024;
-/// Most XML nodes; a node costs far more memory than the bytes that make it.
+/// Maximum number of XML nodes. A node needs far more memory than its source text.
 const MAX_NODES: u32 = 200_000;
 
 fn fatal(line: u32, message: impl Into<String>) -> XmlError {
     XmlError { line, message: message.into() }
 }
 
-/// The text of a resource, in the encoding that its first bytes or its prolog name.
+/// Decodes a resource, using the encoding of its byte order mark or XML declaration.
 ///
 /// # Errors
-/// When it is too large, or its bytes are none of that encoding.
+/// If it is too large, or not valid in that encoding.
 pub fn decode(xml: &[u8]) -> Result<Cow<'_, str>, XmlError> {
     if xml.len() > MAX_BYTES {
         return Err(fatal(1, format!("The resource exceeds {MAX_BYTES} bytes.")));
@@ -52,7 +53,7 @@ pub fn decode(xml: &[u8]) -> Result<Cow<'_, str>, XmlError> {
     text.ok_or_else(|| fatal(1, format!("Invalid byte in the {} text.", encoding.name())))
 }
 
-/// The encoding of a text without a byte order mark.
+/// Detects the encoding of a resource without a byte order mark.
 fn declared(xml: &[u8]) -> Result<&'static Encoding, XmlError> {
     match xml {
         [b'<', 0, ..] => return Ok(UTF_16LE),
@@ -66,23 +67,23 @@ fn declared(xml: &[u8]) -> Result<&'static Encoding, XmlError> {
     let name = value.split(['"', '\'']).nth(1).unwrap_or_default();
     match Encoding::for_label(name.as_bytes()) {
         Some(encoding) if encoding.is_ascii_compatible() => Ok(encoding),
-        // The prolog was readable as it is.
+        // The declaration was readable as ASCII, so the encoding it names is wrong.
         Some(_) => Ok(UTF_8),
         None => Err(fatal(1, format!("Invalid encoding name \"{name}\"."))),
     }
 }
 
-/// Parses text within the limits.
+/// Parses a document.
 ///
 /// # Errors
-/// When it is no XML, has a DTD or too many nodes.
+/// If it is not well-formed, has a DTD, or has too many nodes.
 pub fn parse(text: &str) -> Result<Document<'_>, XmlError> {
     let options =
         ParsingOptions { allow_dtd: false, nodes_limit: MAX_NODES, ..ParsingOptions::default() };
     Document::parse_with_options(text, options).map_err(|error| describe(text, &error))
 }
 
-/// The error in the words of the JVM's parser where clients may know them.
+/// Converts an error, using the JVM parser's wording where clients may depend on it.
 fn describe(text: &str, error: &roxmltree::Error) -> XmlError {
     use roxmltree::Error;
     if text.trim_matches(|c: char| c.is_whitespace() || c == '\0').is_empty() {
@@ -110,7 +111,8 @@ fn describe(text: &str, error: &roxmltree::Error) -> XmlError {
     fatal(line, message)
 }
 
-/// Where the first tag of the root element starts: comments and instructions may precede it.
+/// Returns the offset of the root element's start tag, skipping comments and processing
+/// instructions.
 fn root(text: &str) -> Option<usize> {
     let mut at = 0;
     loop {
@@ -123,7 +125,7 @@ fn root(text: &str) -> Option<usize> {
     }
 }
 
-/// A root element whose prefix is not declared: reported before anything after it.
+/// Detects an undeclared prefix on the root element, which takes precedence over later errors.
 fn unbound_root(text: &str) -> Option<XmlError> {
     let start = root(text)?;
     let (tag, _) = text.get(start + 1..)?.split_once('>')?;

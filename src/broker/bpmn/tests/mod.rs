@@ -1,4 +1,4 @@
-//! Tests of the reader on whole resources.
+//! Tests that parse complete resources.
 
 use super::*;
 
@@ -10,39 +10,39 @@ const INVALID: &[u8] = include_bytes!("../../../../tests/vectors/resources/cvec-
 const NOEXEC: &[u8] = include_bytes!("../../../../tests/vectors/resources/cvec-noexec.bpmn");
 const USER_TASK: &[u8] = include_bytes!("../../../../tests/vectors/resources/cvec-usertask.bpmn");
 
-fn refusal(xml: &[u8]) -> String {
-    parse(xml).expect_err("must be refused").to_string()
+fn rejection(xml: &[u8]) -> String {
+    parse(xml).expect_err("must be rejected").to_string()
 }
 
 #[test]
-fn rejections_are_those_recorded() {
+fn rejections_match_the_recordings() {
     assert_eq!(
-        refusal(BROKEN),
+        rejection(BROKEN),
         "Fatal Error: URI=null Line=2: The prefix \"bpmn\" for element \"bpmn:definitions\" is not bound."
     );
-    assert_eq!(refusal(b""), "Fatal Error: URI=null Line=1: Premature end of file.");
-    assert_eq!(refusal(&[0; 4096]), "Fatal Error: URI=null Line=1: Premature end of file.");
-    assert_eq!(refusal(b"<!-- x -->"), "Fatal Error: URI=null Line=1: Premature end of file.");
+    assert_eq!(rejection(b""), "Fatal Error: URI=null Line=1: Premature end of file.");
+    assert_eq!(rejection(&[0; 4096]), "Fatal Error: URI=null Line=1: Premature end of file.");
+    assert_eq!(rejection(b"<!-- x -->"), "Fatal Error: URI=null Line=1: Premature end of file.");
     for unclosed in ["<x>", "<x", "<!-- <y> --><x a='1'"] {
         assert_eq!(
-            refusal(unclosed.as_bytes()),
+            rejection(unclosed.as_bytes()),
             "Fatal Error: URI=null Line=1: XML document structures must start and end within the same entity."
         );
     }
     assert_eq!(
-        refusal(NOEXEC),
+        rejection(NOEXEC),
         "- Element: definitions\n    - ERROR: Must contain at least one executable process\n"
     );
     assert_eq!(
-        refusal(INVALID),
+        rejection(INVALID),
         "- Element: task\n    - ERROR: Must have exactly one 'zeebe:taskDefinition' extension element\n"
     );
 }
 
 #[test]
-fn a_job_task_keeps_type_retries_and_headers() {
+fn a_job_task_has_type_retries_and_headers() {
     let process = parse(JOB).expect("valid").remove(0);
-    let index = process.find("task").expect("there");
+    let index = process.find("task").expect("the element exists");
     let ElementKind::JobTask(job) = &process.element(index).kind else { panic!("a job task") };
     assert_eq!(job.job_type.text(), "jobType");
     assert!(!job.job_type.is_static());
@@ -54,7 +54,7 @@ fn a_job_task_keeps_type_retries_and_headers() {
 #[test]
 fn messages_and_boundary_events_are_linked() {
     let process = parse(MESSAGE).expect("valid").remove(0);
-    let wait = process.element(process.find("wait").expect("there"));
+    let wait = process.element(process.find("wait").expect("the element exists"));
     let ElementKind::IntermediateCatchEvent(Trigger::Message(message)) = &wait.kind else {
         panic!("a message catch event")
     };
@@ -62,13 +62,13 @@ fn messages_and_boundary_events_are_linked() {
     assert_eq!(message.correlation_key.as_ref().map(|key| key.text()), Some("key"));
 
     let process = parse(THROW).expect("valid").remove(0);
-    let task = process.find("task").expect("there");
-    let catch = process.find("catch").expect("there");
+    let task = process.find("task").expect("the element exists");
+    let catch = process.find("catch").expect("the element exists");
     assert_eq!(process.element(task).boundary_events, [catch]);
 }
 
 #[test]
-fn what_the_engine_does_not_run_is_named() {
+fn unsupported_elements_are_named() {
     let text = findings(r#"<b:startEvent id="s"/><b:complexGateway id="g"/>"#);
     assert_eq!(
         text,
@@ -77,7 +77,7 @@ fn what_the_engine_does_not_run_is_named() {
 }
 
 #[test]
-fn activities_that_do_not_say_enough_are_refused() {
+fn incomplete_activities_are_rejected() {
     let text = findings(
         r#"<b:startEvent id="s"/><b:scriptTask id="t"/><b:callActivity id="c"/>
         <b:userTask id="u"><b:extensionElements><z:formDefinition formKey="a" formId="b"/></b:extensionElements></b:userTask>
@@ -100,16 +100,16 @@ fn activities_that_do_not_say_enough_are_refused() {
 }
 
 #[test]
-fn a_user_task_keeps_who_may_have_it() {
+fn a_user_task_has_candidate_groups() {
     let process = parse(USER_TASK).expect("valid").remove(0);
-    let index = process.find("ut").expect("there");
+    let index = process.find("ut").expect("the element exists");
     let ElementKind::UserTask(task) = &process.element(index).kind else { panic!("a user task") };
     assert!(task.native);
     let groups = task.candidate_groups.as_ref();
     assert_eq!(groups.and_then(|groups| groups.static_text()), Some("g1"));
 }
 
-/// A process around `inner`, with what it refers to.
+/// Wraps `inner` in a process, with a message and an error to reference.
 fn with(inner: &str) -> Vec<u8> {
     format!(
         r#"<b:definitions xmlns:b="http://www.omg.org/spec/BPMN/20100524/MODEL" xmlns:z="http://camunda.org/schema/zeebe/1.0">
@@ -152,7 +152,7 @@ fn every_finding_is_reported() {
 - Element: c
     - ERROR: Must have exactly one 'zeebe:calledElement' extension element
 - Element: w
-    - ERROR: Invalid timer expression: '10s' is no duration of the form 'PnYnMnDTnHnMnS'
+    - ERROR: Invalid timer expression: '10s' is not a duration of the form 'PnYnMnDTnHnMnS'
 - Element: lost
     - ERROR: Must be attached to an activity
 - Element: end
@@ -174,7 +174,7 @@ fn a_condition_is_an_expression() {
 }
 
 #[test]
-fn a_choice_needs_conditions_or_a_default() {
+fn an_exclusive_gateway_needs_conditions_or_a_default() {
     let gateway = |default: &str| {
         findings(&format!(
             r#"<b:startEvent id="s"/><b:exclusiveGateway id="g" {default}/><b:task id="a"/><b:task id="b"/>
@@ -199,25 +199,28 @@ fn a_sub_process_is_a_scope_with_its_own_start() {
         <b:endEvent id="end"/><b:sequenceFlow id="f2" sourceRef="late" targetRef="end"/>
         <b:sequenceFlow id="f0" sourceRef="s" targetRef="sub"/>"#;
     let process = parse(&with(inner)).expect("valid").remove(0);
-    let sub = process.find("sub").expect("there");
+    let sub = process.find("sub").expect("the element exists");
     assert_eq!(process.none_start(sub), process.find("in"));
     assert_eq!(process.none_start(ElementIndex::PROCESS), process.find("s"));
-    assert_eq!(process.element(sub).boundary_events, [process.find("late").expect("there")]);
+    assert_eq!(
+        process.element(sub).boundary_events,
+        [process.find("late").expect("the element exists")]
+    );
     let crossing =
         inner.replace(r#"sourceRef="s" targetRef="sub""#, r#"sourceRef="s" targetRef="out""#);
-    assert!(findings(&crossing).contains("must not cross the border"));
+    assert!(findings(&crossing).contains("must not cross the boundary"));
 }
 
 #[test]
-fn nesting_is_bounded_and_entities_are_refused() {
+fn nesting_is_bounded_and_entities_are_rejected() {
     let deep = "<b:subProcess>".repeat(50_000) + &"</b:subProcess>".repeat(50_000);
     assert!(findings(&deep).contains("nested more than"));
     let dtd = b"<!DOCTYPE a [<!ENTITY b \"c\">]><a>&b;</a>";
-    assert_eq!(refusal(dtd), "Fatal Error: URI=null Line=1: DOCTYPE is disallowed.");
+    assert_eq!(rejection(dtd), "Fatal Error: URI=null Line=1: DOCTYPE is disallowed.");
 }
 
 #[test]
-fn a_model_is_read_in_the_encoding_it_names() {
+fn the_declared_encoding_is_used() {
     let text = |encoding: &str| {
         let model = with(r#"<b:startEvent id="s" name="Größe"/>"#);
         format!(r#"<?xml version="1.0" encoding="{encoding}"?>"#) + &String::from_utf8_lossy(&model)
@@ -239,12 +242,12 @@ fn a_model_is_read_in_the_encoding_it_names() {
         let process = parse(&model).expect("valid").remove(0);
         assert_eq!(process.element(ElementIndex(1)).name.as_deref(), Some("Größe"));
     }
-    assert!(refusal(&latin("UTF-8")).contains("Invalid byte in the UTF-8 text"));
-    assert!(refusal(&latin("no-such")).contains("Invalid encoding name"));
+    assert!(rejection(&latin("UTF-8")).contains("Invalid byte in the UTF-8 text"));
+    assert!(rejection(&latin("no-such")).contains("Invalid encoding name"));
 }
 
 #[test]
-fn what_the_schema_does_not_allow_is_refused_with_its_line() {
+fn schema_violations_are_rejected_with_their_line() {
     let error = |inner: &str| {
         let text = findings(inner);
         text.split_once("cvc-").map_or(text.clone(), |(_, text)| text.to_owned())
@@ -285,9 +288,9 @@ mod mutations {
     use proptest::prelude::*;
 
     proptest! {
-        /// Cuts, flips and doubles parts of real models: an answer, never a panic.
+        /// Truncates, corrupts and duplicates parts of real models. Parsing must not panic.
         #[test]
-        fn a_damaged_model_is_answered(
+        fn a_corrupt_model_does_not_panic(
             which in 0usize..5,
             edits in prop::collection::vec((any::<prop::sample::Index>(), 0u8..4, any::<u8>()), 1..8),
         ) {

@@ -1,4 +1,4 @@
-//! Models as people draw them, and models that are wrong.
+//! Tests that parse and evaluate valid and invalid models.
 
 use beegate_feel::{Context, Expression, Value};
 use beegate_model::Millis;
@@ -21,9 +21,9 @@ fn parse(inner: &str) -> DecisionRequirements {
     DecisionRequirements::parse(definitions(inner).as_bytes(), &[]).expect("a model")
 }
 
-/// Evaluates the decision `d` among the entries of a FEEL context.
+/// Evaluates the decision `d`, with the entries of a FEEL context as variables.
 fn run(graph: &DecisionRequirements, variables: &str) -> Outcome {
-    let Value::Context(variables) = feel(variables) else { panic!("{variables} is no context") };
+    let Value::Context(variables) = feel(variables) else { panic!("{variables} is not a context") };
     graph.evaluate(graph.decision("d").expect("a decision"), &*variables, Millis(0))
 }
 
@@ -31,7 +31,7 @@ fn result(graph: &DecisionRequirements, variables: &str) -> Result<Value, String
     run(graph, variables).result.map_err(|failure| failure.message)
 }
 
-/// A table of an input `x` and the outputs; each rule is a test and a value for each output.
+/// Builds a table with one input, `x`. Each rule is a test followed by a value for each output.
 fn table(attributes: &str, outputs: &str, rules: &[&[&str]]) -> String {
     let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;");
     let rule = |(at, cells): (usize, &&[&str])| {
@@ -84,17 +84,17 @@ fn hit_policies_choose_among_the_rules_that_match() {
 }
 
 #[test]
-fn violated_hit_policies_are_told_in_the_recorded_words() {
+fn hit_policy_violations_use_the_recorded_messages() {
     let rules: &[&[&str]] = &[&["< 10", "\"low\""], &["< 20", "\"high\""]];
     let found = |policy: &str| result(&parse(&table(policy, ONE, rules)), "{x: 5}");
-    let shown = "'List(Map(a -> \"low\"), Map(a -> \"high\"))'";
+    let rows = "'List(Map(a -> \"low\"), Map(a -> \"high\"))'";
     assert_eq!(
         found(""),
-        Err(format!("multiple values aren't allowed for UNIQUE hit policy. found: {shown}"))
+        Err(format!("multiple values aren't allowed for UNIQUE hit policy. found: {rows}"))
     );
     assert_eq!(
         found("hitPolicy=\"ANY\""),
-        Err(format!("different values aren't allowed for ANY hit policy. found: {shown}"))
+        Err(format!("different values aren't allowed for ANY hit policy. found: {rows}"))
     );
 }
 
@@ -108,7 +108,7 @@ fn several_outputs_make_a_context_and_defaults_fill_in() {
 }
 
 #[test]
-fn an_evaluation_tells_what_it_saw() {
+fn an_evaluation_reports_inputs_and_matched_rules() {
     let graph =
         parse(&table("hitPolicy=\"COLLECT\"", ONE, &[&["1", "2"], &["2", "3"], &["-", "4"]]));
     let outcome = run(&graph, "{x: 2}");
@@ -122,7 +122,7 @@ fn an_evaluation_tells_what_it_saw() {
     assert_eq!(evaluated.matched_rules[0].outputs[0].label, "A");
 }
 
-/// A decision with one piece of logic and what it requires.
+/// Builds a decision from its requirements and logic.
 fn decision(id: &str, requires: &[&str], logic: &str) -> String {
     let requirement = |id: &&str| {
         let (outer, inner) = match id.strip_prefix("bkm") {
@@ -248,7 +248,7 @@ fn decision_services_are_functions() {
 }
 
 #[test]
-fn what_is_imported_goes_by_the_name_of_the_import() {
+fn imported_elements_are_prefixed_with_the_import_name() {
     let file = |namespace: &str, inner: &str| {
         definitions(inner).replace("http://example.org", namespace).into_bytes()
     };
@@ -316,7 +316,7 @@ fn names_may_have_spaces() {
     let logic = literal("if Monthly Salary > 1 then \"Monthly Salary\" else \"no\"");
     let graph = parse(&[data, &decision("d", &[], &logic)].concat());
     assert_eq!(result(&graph, "{\"Monthly Salary\": 2}"), Ok(feel("\"Monthly Salary\"")));
-    // The longest name goes before a difference.
+    // The longest name takes precedence over a subtraction.
     let data = "<inputData id=\"x\" name=\"pre-tax\"/><inputData id=\"y\" name=\"pre\"/>";
     let graph = parse(&[data, &decision("d", &[], &literal("pre-tax + (pre-1)"))].concat());
     assert_eq!(result(&graph, "{\"pre-tax\": 10, pre: 3}"), Ok(feel("12")));
@@ -331,26 +331,26 @@ fn results_have_the_declared_type() {
 }
 
 #[test]
-fn what_is_wrong_with_a_model_is_told() {
-    let refused =
+fn model_errors_are_reported() {
+    let rejection =
         |inner: &str| match DecisionRequirements::parse(definitions(inner).as_bytes(), &[]) {
             Err(DmnError::Invalid(message)) => message,
             other => panic!("{inner}: {other:?}"),
         };
     let cycle = [decision("d", &["e"], &literal("1")), decision("e", &["d"], &literal("1"))];
-    assert!(refused(&cycle.concat()).contains("Cyclic dependencies between decisions"));
+    assert!(rejection(&cycle.concat()).contains("Cyclic dependencies between decisions"));
     let both =
-        refused(&table("hitPolicy=\"COLLECT\" aggregation=\"SUM\"", TWO, &[&["(", "1", "1 +"]]));
+        rejection(&table("hitPolicy=\"COLLECT\" aggregation=\"SUM\"", TWO, &[&["(", "1", "1 +"]]));
     assert_eq!(both.lines().count(), 3, "{both}");
-    assert!(refused(&decision("d", &[], "")).contains("no logic"));
+    assert!(rejection(&decision("d", &[], "")).contains("no logic"));
     let other =
         "<literalExpression expressionLanguage=\"groovy\"><text>1</text></literalExpression>";
-    assert!(refused(&decision("d", &[], other)).contains("'groovy' is not supported"));
+    assert!(rejection(&decision("d", &[], other)).contains("'groovy' is not supported"));
     assert!(matches!(DecisionRequirements::parse(b"<a", &[]), Err(DmnError::Xml(_))));
 }
 
 #[test]
-fn deep_and_wide_graphs_end_with_an_answer() {
+fn deep_and_wide_graphs_fail_at_the_limits() {
     let chain: String = (0..900)
         .map(|n| decision(&format!("n{n}"), &[&format!("n{}", n + 1)], &literal("1")))
         .chain([decision("n900", &[], &literal("1")), decision("d", &["n0"], &literal("1"))])

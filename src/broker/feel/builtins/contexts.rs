@@ -1,10 +1,9 @@
-//! Functions of contexts.
+//! Context functions.
 
 use super::{Builtin, Outcome, builtin, spread, variadic};
-use crate::eval::Evaluator;
-use crate::value::{Context, Value};
+use crate::eval::evaluator::Evaluator;
+use crate::model::value::{Context, Value};
 
-/// The functions.
 pub(super) const TABLE: &[Builtin] = &[
     builtin("get value", &[&["context", "key"], &["m", "key"], &["context", "keys"]], |_, args| {
         let [Value::Context(entries), key] = args else { return Ok(None) };

@@ -1,12 +1,11 @@
-//! Functions of lists.
+//! List functions.
 
 use super::{Builtin, Outcome, builtin, spread, variadic};
 use crate::error::FeelError;
-use crate::eval::Evaluator;
-use crate::number::Number;
-use crate::value::Value;
+use crate::eval::evaluator::Evaluator;
+use crate::model::number::Number;
+use crate::model::value::Value;
 
-/// The functions.
 pub(super) const TABLE: &[Builtin] = &[
     builtin("list contains", &[&["list", "element"]], |this, args| {
         let [Value::List(items), element] = args else { return Ok(None) };
@@ -63,8 +62,8 @@ pub(super) const TABLE: &[Builtin] = &[
         let Some(mut numbers) = numbers(this, args)? else { return Ok(None) };
         numbers.sort();
         let groups: Vec<&[Number]> = numbers.chunk_by(|a, b| a == b).collect();
-        let most = groups.iter().map(|group| group.len()).max().unwrap_or(0);
-        let frequent = groups.iter().filter(|group| group.len() == most);
+        let max_count = groups.iter().map(|group| group.len()).max().unwrap_or(0);
+        let frequent = groups.iter().filter(|group| group.len() == max_count);
         Ok(Some(Value::list(
             frequent.filter_map(|group| group.first()).copied().map(Value::from).collect(),
         )))
@@ -88,7 +87,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("insert before", &[&["list", "position", "newItem"]], |this, args| {
         let [Value::List(items), Value::Number(at), new] = args else { return Ok(None) };
         this.spend(items.len() + 1)?;
-        let Some(at) = place(items.len(), *at) else { return this.refuse(NO_POSITION) };
+        let Some(at) = to_index(items.len(), *at) else { return this.reject(NO_POSITION) };
         let mut items = items.as_ref().clone();
         items.insert(at.clamp(0, items.len() as i64) as usize, new.clone());
         Ok(Some(Value::list(items)))
@@ -96,7 +95,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("remove", &[&["list", "position"]], |this, args| {
         let [Value::List(items), Value::Number(at)] = args else { return Ok(None) };
         this.spend(items.len())?;
-        let Some(at) = place(items.len(), *at) else { return this.refuse(NO_POSITION) };
+        let Some(at) = to_index(items.len(), *at) else { return this.reject(NO_POSITION) };
         let mut items = items.as_ref().clone();
         if (0..items.len() as i64).contains(&at) {
             items.remove(at as usize);
@@ -145,7 +144,7 @@ pub(super) const TABLE: &[Builtin] = &[
     }),
 ];
 
-/// Compares two values and pays for it.
+/// Compares two values, and charges the budget.
 pub(super) fn equal(
     this: &mut Evaluator<'_>,
     item: &Value,
@@ -188,7 +187,7 @@ fn mean(numbers: &[Number]) -> Option<Number> {
     sum(numbers)?.divide(Number::from(numbers.len()))
 }
 
-/// The standard deviation of a sample; none for a single number.
+/// The sample standard deviation. Returns `None` for a single number.
 fn deviation(numbers: &[Number]) -> Option<Number> {
     let mean = mean(numbers)?;
     let squares = numbers.iter().try_fold(Number::ZERO, |sum, number| {
@@ -198,23 +197,23 @@ fn deviation(numbers: &[Number]) -> Option<Number> {
     squares.divide(Number::from(numbers.len() - 1))?.map_f64(f64::sqrt)
 }
 
-/// Three-valued, over a list.
+/// Three-valued `and` or `or` over a list. One `deciding` item determines the result.
 fn logic(args: &[Value], deciding: bool) -> Option<Value> {
-    let mut open = false;
+    let mut unknown = false;
     for item in spread(args) {
         match item {
             Value::Bool(value) if *value == deciding => return Some(Value::Bool(deciding)),
             Value::Bool(_) => {}
-            _ => open = true,
+            _ => unknown = true,
         }
     }
-    Some(if open { Value::Null } else { Value::Bool(!deciding) })
+    Some(if unknown { Value::Null } else { Value::Bool(!deciding) })
 }
 
 const NO_POSITION: &str = "position must be a non-zero number";
 
-/// Where a position that counts from 1, or from -1 at the end, is: maybe outside of the list.
-fn place(len: usize, position: Number) -> Option<i64> {
+/// Converts a position (from 1, or from -1 at the end) to an index, which may be out of bounds.
+fn to_index(len: usize, position: Number) -> Option<i64> {
     let position = position.to_int().unwrap_or(i64::MAX);
     match position {
         0 => None,
@@ -223,8 +222,8 @@ fn place(len: usize, position: Number) -> Option<i64> {
     }
 }
 
-/// Puts another item at a position, or in the place of each for which a function yields true. What
-/// is no list counts as a list of one.
+/// Replaces the item at a position, or every item that a function matches. A single value counts as
+/// a list of one item.
 fn list_replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let [list, wanted, new] = args else { return Ok(None) };
     let mut items = match list {
@@ -235,9 +234,9 @@ fn list_replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     this.spend(items.len())?;
     match wanted {
         Value::Number(at) => {
-            let place = place(items.len(), *at).and_then(|at| usize::try_from(at).ok());
-            let Some(item) = place.and_then(|at| items.get_mut(at)) else {
-                return this.refuse("the list has no such position");
+            let index = to_index(items.len(), *at).and_then(|at| usize::try_from(at).ok());
+            let Some(item) = index.and_then(|at| items.get_mut(at)) else {
+                return this.reject("the list has no such position");
             };
             *item = new.clone();
         }
@@ -248,7 +247,7 @@ fn list_replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
                     Value::Bool(false) => {}
                     other => {
                         return this
-                            .refuse(format!("expected boolean but found '{}'", other.quoted()));
+                            .reject(format!("expected boolean but found '{}'", other.quoted()));
                     }
                 }
             }
@@ -258,11 +257,11 @@ fn list_replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(Some(Value::list(items)))
 }
 
-/// The part of the list that is there.
+/// The requested range is clamped to the list.
 fn sublist(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let [Value::List(items), Value::Number(start), rest @ ..] = args else { return Ok(None) };
     this.spend(items.len())?;
-    let Some(start) = place(items.len(), *start) else { return this.refuse(NO_POSITION) };
+    let Some(start) = to_index(items.len(), *start) else { return this.reject(NO_POSITION) };
     let length = match rest {
         [] => i64::MAX,
         [Value::Number(length)] => length.to_int().unwrap_or(i64::MAX),
@@ -273,7 +272,7 @@ fn sublist(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(Some(Value::list(part.unwrap_or_default().to_vec())))
 }
 
-/// What is no list counts as a list of one.
+/// A single value counts as a list of one item.
 pub(super) fn concatenate(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let mut out = Vec::new();
     for arg in spread(args) {

@@ -8,18 +8,20 @@ mod ranges;
 mod strings;
 mod temporal;
 
-use super::error::FeelError;
-use super::eval::Evaluator;
-use super::value::Value;
+use crate::error::FeelError;
+use crate::eval::evaluator::Evaluator;
+use crate::model::ast::BuiltinId;
+use crate::model::value::Value;
+use crate::parse::parser::Signatures;
 
-/// The body of a function: none where it does not accept its arguments.
+/// The body of a function. It returns `None` if the arguments are invalid.
 type Run = fn(&mut Evaluator<'_>, &[Value]) -> Outcome;
 
-/// What a body yields.
+/// The result of a function body.
 type Outcome = Result<Option<Value>, FeelError>;
 
 /// A built-in function.
-pub(super) struct Builtin {
+pub(crate) struct Builtin {
     /// Its name, with spaces.
     pub name: &'static str,
     /// The names of the parameters, one list for each form.
@@ -46,33 +48,18 @@ const fn variadic(
     Builtin { name, forms, variadic: true, run }
 }
 
-/// The text a function is called with first.
+/// The first argument, if it is a string.
 fn text(args: &[Value]) -> Option<&str> {
     args.first()?.as_str()
 }
 
-/// `f([1, 2])` and `f(1, 2)` are the same.
+/// Treats `f([1, 2])` and `f(1, 2)` alike.
 fn spread(args: &[Value]) -> &[Value] {
     match args {
         [Value::List(items)] => items,
         args => args,
     }
 }
-
-impl std::fmt::Debug for Builtin {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name)
-    }
-}
-
-impl PartialEq for Builtin {
-    fn eq(&self, other: &Builtin) -> bool {
-        self.name == other.name
-    }
-}
-
-/// Most words in a name: `years and months duration`.
-pub(super) const MAX_WORDS: usize = 4;
 
 const TABLES: [&[Builtin]; 7] = [
     strings::TABLE,
@@ -84,37 +71,47 @@ const TABLES: [&[Builtin]; 7] = [
     ranges::TABLE,
 ];
 
-fn named(name: &str) -> impl Iterator<Item = &'static Builtin> {
-    TABLES.iter().flat_map(|table| table.iter()).filter(move |builtin| builtin.name == name)
+/// Returns the function that the parser resolved a call to.
+pub(crate) fn get(id: BuiltinId) -> &'static Builtin {
+    &TABLES[id.table][id.row]
 }
 
-/// Whether there is a function of this name.
-pub(super) fn exists(name: &str) -> bool {
-    named(name).next().is_some()
+fn named(name: &str) -> impl Iterator<Item = BuiltinId> {
+    let rows = |table: usize| (0..TABLES[table].len()).map(move |row| BuiltinId { table, row });
+    (0..TABLES.len()).flat_map(rows).filter(move |id| get(*id).name == name)
 }
 
-/// The function of this name that takes so many arguments.
-pub(super) fn find(name: &str, count: usize) -> Option<&'static Builtin> {
-    named(name).find(|builtin| {
-        let fits = |form: &&[&str]| form.len() == count || builtin.variadic && count > form.len();
-        builtin.forms.iter().any(fits)
-    })
-}
+/// The signatures of all built-in functions, for the parser.
+pub(crate) struct Builtins;
 
-/// The function of this name that has these parameters, and all of its parameters.
-pub(super) fn find_named(
-    name: &str,
-    parameters: &[String],
-) -> Option<(&'static Builtin, &'static [&'static str])> {
-    named(name).find_map(|builtin| {
-        let known = |form: &&&[&str]| parameters.iter().all(|name| form.contains(&name.as_str()));
-        builtin.forms.iter().find(known).map(|form| (builtin, *form))
-    })
+impl Signatures for Builtins {
+    fn exists(&self, name: &str) -> bool {
+        named(name).next().is_some()
+    }
+
+    fn find(&self, name: &str, count: usize) -> Option<BuiltinId> {
+        named(name).find(|id| {
+            let Builtin { forms, variadic, .. } = get(*id);
+            forms.iter().any(|form| form.len() == count || *variadic && count > form.len())
+        })
+    }
+
+    fn find_named(
+        &self,
+        name: &str,
+        parameters: &[String],
+    ) -> Option<(BuiltinId, &'static [&'static str])> {
+        named(name).find_map(|id| {
+            let has_all =
+                |form: &&&[&str]| parameters.iter().all(|name| form.contains(&name.as_str()));
+            get(id).forms.iter().find(has_all).map(|form| (id, *form))
+        })
+    }
 }
 
 impl Evaluator<'_> {
-    /// Says why a function does not accept its arguments.
-    fn refuse(&mut self, reason: impl Into<String>) -> Outcome {
+    /// Rejects a function's arguments with a specific reason.
+    fn reject(&mut self, reason: impl Into<String>) -> Outcome {
         self.reason = Some(reason.into());
         Ok(None)
     }

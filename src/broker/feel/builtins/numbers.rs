@@ -1,12 +1,11 @@
-//! Functions of numbers and booleans, and conversions.
+//! Numeric, boolean and conversion functions.
 
 use super::{Builtin, Outcome, builtin, strings};
 use crate::error::FeelError;
-use crate::eval::Evaluator;
-use crate::number::{Number, Rounding};
-use crate::value::Value;
+use crate::eval::evaluator::Evaluator;
+use crate::model::number::{Number, Rounding};
+use crate::model::value::Value;
 
-/// The functions.
 pub(super) const TABLE: &[Builtin] = &[
     builtin("not", &[&["negand"]], |_, args| {
         Ok(Some(match args {
@@ -17,7 +16,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("is", &[&["value1", "value2"]], |this, args| {
         let [a, b] = args else { return Ok(None) };
         this.budget.weigh(a)?;
-        // Not what is as late, but what is written alike.
+        // Compares representations: the same instant in two time zones is not the same value.
         Ok(Some(Value::Bool(a == b)))
     }),
     builtin("is defined", &[&["value"]], |_, args| {
@@ -30,7 +29,7 @@ pub(super) const TABLE: &[Builtin] = &[
             _ => None,
         })
     }),
-    // What Zeebe adds to mark what an agent provides.
+    // A Zeebe extension that marks a value as provided by an AI agent.
     builtin(
         "fromAi",
         &[
@@ -92,10 +91,10 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("exp", &[&["number"]], |_, args| {
         Ok(one(args).and_then(|number| number.map_f64(f64::exp)).map(Value::from))
     }),
-    builtin("odd", &[&["number"]], |_, args| Ok(rest_of_two(args).map(|rest| (rest == 1).into()))),
-    builtin("even", &[&["number"]], |_, args| Ok(rest_of_two(args).map(|rest| (rest == 0).into()))),
+    builtin("odd", &[&["number"]], |_, args| Ok(parity(args).map(|rest| (rest == 1).into()))),
+    builtin("even", &[&["number"]], |_, args| Ok(parity(args).map(|rest| (rest == 0).into()))),
     builtin("random number", &[&[]], |this, _| {
-        // 53 bits: as many as a double between 0 and 1 has.
+        // A double has 53 significant bits.
         let bits = this.scope.random() >> 11;
         Ok(Number::from_f64(bits as f64 / (1_u64 << 53) as f64).map(Value::from))
     }),
@@ -105,8 +104,8 @@ fn one(args: &[Value]) -> Option<Number> {
     args.first()?.as_number()
 }
 
-/// What is left of a number without its sign after a division by two; 2 for broken numbers.
-fn rest_of_two(args: &[Value]) -> Option<i64> {
+/// The absolute value modulo 2. Returns 2 for a number with a fraction.
+fn parity(args: &[Value]) -> Option<i64> {
     let rest = one(args)?.abs().remainder(Number::from(2_i64))?;
     Some(rest.as_i64().unwrap_or(2))
 }
@@ -136,7 +135,7 @@ fn decimal(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
             let Some(name) = mode.as_str() else { return Ok(None) };
             let known = MODES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
             let Some((_, mode)) = known else {
-                return this.refuse(format!("Illegal argument '{name}' for rounding mode."));
+                return this.reject(format!("Illegal argument '{name}' for rounding mode."));
             };
             *mode
         }
@@ -153,7 +152,7 @@ fn round(this: &mut Evaluator<'_>, args: &[Value], rounding: Rounding) -> Outcom
     };
     match number.set_scale(scale, rounding) {
         Some(rounded) => Ok(Some(rounded.into())),
-        None => this.refuse(format!("A number does not have {scale} digits after the point")),
+        None => this.reject(format!("A number does not have {scale} digits after the point")),
     }
 }
 

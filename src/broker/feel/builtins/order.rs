@@ -1,5 +1,4 @@
-//! Functions that put the items of a list in order or tell equal ones apart. Each of them takes
-//! lists of a hundred thousand items.
+//! Functions that sort or deduplicate lists. Each handles 100,000 items within the budget.
 
 use std::cmp::Ordering;
 use std::collections::HashMap;
@@ -7,13 +6,12 @@ use std::hash::{DefaultHasher, Hasher};
 
 use super::lists::{concatenate, equal};
 use super::{Builtin, Outcome, builtin, spread, variadic};
-use crate::ast::{Access, BinaryOp, Expr, Lambda};
 use crate::error::FeelError;
-use crate::eval::Evaluator;
-use crate::function::{Function, Kind};
-use crate::value::Value;
+use crate::eval::evaluator::Evaluator;
+use crate::model::ast::{Access, BinaryOp, Expr, Lambda};
+use crate::model::function::{Function, Kind};
+use crate::model::value::Value;
 
-/// The functions.
 pub(super) const TABLE: &[Builtin] = &[
     variadic("min", &[&["list"]], |this, args| extreme(this, args, Ordering::Less)),
     variadic("max", &[&["list"]], |this, args| extreme(this, args, Ordering::Greater)),
@@ -49,46 +47,50 @@ fn extreme(this: &mut Evaluator<'_>, args: &[Value], wanted: Ordering) -> Outcom
             Some(_) => {}
             None => {
                 let list = Value::list(items.to_vec());
-                return this.refuse(format!("{} is not comparable", list.quoted()));
+                return this.reject(format!("{} is not comparable", list.quoted()));
             }
         }
     }
     Ok(Some(best.clone()))
 }
 
-/// Each value that occurs at least so often, once, in the order of the first occurrences.
-fn distinct(this: &mut Evaluator<'_>, items: &[Value], least: usize) -> Result<Value, FeelError> {
+/// Returns each value that occurs at least `min_count` times, in order of first occurrence.
+fn distinct(
+    this: &mut Evaluator<'_>,
+    items: &[Value],
+    min_count: usize,
+) -> Result<Value, FeelError> {
     let mut counted: Vec<(&Value, usize)> = Vec::new();
-    // Places in `counted` by hash; equal hashes are compared.
-    let mut known: HashMap<u64, Vec<usize>> = HashMap::new();
+    // Indices into `counted`, by hash. Values with the same hash are compared.
+    let mut by_hash: HashMap<u64, Vec<usize>> = HashMap::new();
     for item in items {
         this.budget.weigh(item)?;
         let mut hasher = DefaultHasher::new();
         item.digest(&mut hasher);
-        let places = known.entry(hasher.finish()).or_default();
+        let indices = by_hash.entry(hasher.finish()).or_default();
         let mut same = None;
-        for place in places.iter() {
-            if let Some((other, _)) = counted.get(*place)
+        for index in indices.iter() {
+            if let Some((other, _)) = counted.get(*index)
                 && equal(this, other, item)?
             {
-                same = Some(*place);
+                same = Some(*index);
                 break;
             }
         }
-        match same.and_then(|place| counted.get_mut(place)) {
+        match same.and_then(|index| counted.get_mut(index)) {
             Some((_, count)) => *count += 1,
             None => {
-                places.push(counted.len());
+                indices.push(counted.len());
                 counted.push((item, 1));
             }
         }
     }
-    let often = counted.into_iter().filter(|(_, count)| *count >= least);
-    Ok(Value::list(often.map(|(item, _)| item.clone()).collect()))
+    let frequent = counted.into_iter().filter(|(_, count)| *count >= min_count);
+    Ok(Value::list(frequent.map(|(item, _)| item.clone()).collect()))
 }
 
-/// `function(a, b) a.x < b.x` compares what one expression yields for two items: that expression,
-/// and how it compares.
+/// Recognizes a comparator such as `function(a, b) a.x < b.x`, and returns its key expression and
+/// operator.
 fn key_of(lambda: &Lambda) -> Option<(&Expr, BinaryOp)> {
     let ([first, second], Expr::Chain(left, rest)) = (lambda.parameters.as_slice(), &lambda.body)
     else {
@@ -103,18 +105,19 @@ fn key_of(lambda: &Lambda) -> Option<(&Expr, BinaryOp)> {
         }
         _ => None,
     };
-    let (own, other) = (path(left, first)?, path(right, second)?);
-    (own == other).then_some((left, *op))
+    let (left_path, other) = (path(left, first)?, path(right, second)?);
+    (left_path == other).then_some((left, *op))
 }
 
 fn sort(this: &mut Evaluator<'_>, items: &[Value], precedes: &Function) -> Outcome {
-    if let Kind::Written { lambda, .. } = &*precedes.0
+    if let Kind::Closure { lambda, .. } = &*precedes.0
         && let Some((key, op)) = key_of(lambda)
         && let Some(parameter) = lambda.parameters.first()
     {
         let mut keys = Vec::with_capacity(items.len());
         for item in items {
-            let local = crate::environment::Local::Bound(parameter.as_str().into(), item.clone());
+            let local =
+                crate::model::environment::Local::Bound(parameter.as_str().into(), item.clone());
             keys.push(this.with(local, |this| this.eval(key))?);
         }
         return sort_by_keys(this, items, &keys, op);
@@ -122,14 +125,14 @@ fn sort(this: &mut Evaluator<'_>, items: &[Value], precedes: &Function) -> Outco
     if precedes.parameters().len() != 2 {
         let count = precedes.parameters().len();
         return this
-            .refuse(format!("expect boolean function with 2 arguments, but found '{count}'"));
+            .reject(format!("expect boolean function with 2 arguments, but found '{count}'"));
     }
     merge_sort(this, items, precedes)
 }
 
 fn not_boolean(this: &mut Evaluator<'_>, found: &Value) -> Outcome {
     let found = found.quoted();
-    this.refuse(format!(
+    this.reject(format!(
         "fail to sort list by given precedes function: expected boolean but found '{found}'"
     ))
 }
@@ -156,7 +159,7 @@ fn sort_by_keys(
     Ok(Some(Value::list(pairs.into_iter().map(|(_, item)| item.clone()).collect())))
 }
 
-/// A stable merge sort, so that even a function that is no order ends with a permutation.
+/// A stable merge sort. It yields a permutation even if `precedes` is not a valid order.
 fn merge_sort(this: &mut Evaluator<'_>, items: &[Value], precedes: &Function) -> Outcome {
     this.spend(items.len())?;
     let mut from = items.to_vec();

@@ -1,20 +1,19 @@
-//! Functions that say how points and ranges lie to each other.
+//! Functions that compare points and ranges.
 
 use std::cmp::Ordering;
 
-use super::{Builtin, Outcome, builtin, text};
-use crate::ast::{Expr, Range};
+use super::{Builtin, Builtins, Outcome, builtin, text};
 use crate::error::FeelError;
-use crate::eval::Evaluator;
-use crate::parser;
-use crate::value::{RangeValue, Value};
+use crate::eval::evaluator::Evaluator;
+use crate::model::ast::{Expr, Range};
+use crate::model::value::{RangeValue, Value};
+use crate::parse::parser;
 
 const POINTS: &[&str] = &["point1", "point2"];
 const POINT_RANGE: &[&str] = &["point", "range"];
 const RANGE_POINT: &[&str] = &["range", "point"];
 const RANGES: &[&str] = &["range1", "range2"];
 
-/// The functions.
 pub(super) const TABLE: &[Builtin] = &[
     builtin("before", &[POINTS, POINT_RANGE, RANGE_POINT, RANGES], |_, args| {
         compare(args, |a, b| a.end < b.start)
@@ -41,15 +40,15 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("range", &[&["from"]], |this, args| {
         let Some(text) = text(args) else { return Ok(None) };
         this.spend(text.len())?;
-        match written(this, text)? {
+        match parse_range(this, text)? {
             Some(range) => Ok(Some(Value::Range(range.into()))),
-            None => this.refuse(format!("Failed to parse a range from '{text}'")),
+            None => this.reject(format!("Failed to parse a range from '{text}'")),
         }
     }),
 ];
 
-/// The range that a text is: between two literals that lie in this order.
-fn written(this: &mut Evaluator<'_>, text: &str) -> Result<Option<RangeValue>, FeelError> {
+/// Parses a range whose endpoints are literals in ascending order.
+fn parse_range(this: &mut Evaluator<'_>, text: &str) -> Result<Option<RangeValue>, FeelError> {
     const TEMPORAL: [&str; 4] = ["date", "time", "date and time", "duration"];
     let constant = |end: &Expr| match end {
         Expr::Literal(_) => true,
@@ -60,7 +59,7 @@ fn written(this: &mut Evaluator<'_>, text: &str) -> Result<Option<RangeValue>, F
         }
         _ => false,
     };
-    let Ok(Expr::Range(range)) = parser::parse(text) else { return Ok(None) };
+    let Ok(Expr::Range(range)) = parser::parse(text, &Builtins) else { return Ok(None) };
     let Range { low, low_closed, high, high_closed } = *range;
     if !constant(&low) || !constant(&high) {
         return Ok(None);
@@ -70,27 +69,26 @@ fn written(this: &mut Evaluator<'_>, text: &str) -> Result<Option<RangeValue>, F
     Ok(in_order.then_some(RangeValue { low, low_closed, high, high_closed }))
 }
 
-/// Where a range begins or ends: at a value, or just before or behind it where the value does not
-/// belong to the range.
-struct Border<'a> {
+/// An endpoint of a range. `side` places an excluded endpoint just before or after its value.
+struct Endpoint<'a> {
     at: &'a Value,
     side: i8,
 }
 
-/// A range; a point is one that begins and ends there.
+/// A range. A point is a range that starts and ends at the same value.
 struct Extent<'a> {
-    start: Border<'a>,
-    end: Border<'a>,
+    start: Endpoint<'a>,
+    end: Endpoint<'a>,
 }
 
-/// Only borders that compare meet here.
-impl PartialOrd for Border<'_> {
+/// Callers first check that the values are comparable.
+impl PartialOrd for Endpoint<'_> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.at.order(other.at)?.then(self.side.cmp(&other.side)))
     }
 }
 
-impl PartialEq for Border<'_> {
+impl PartialEq for Endpoint<'_> {
     fn eq(&self, other: &Self) -> bool {
         self.partial_cmp(other) == Some(Ordering::Equal)
     }
@@ -101,12 +99,12 @@ fn extent(value: &Value) -> Extent<'_> {
         Value::Range(range) => {
             let RangeValue { low, low_closed, high, high_closed } = &**range;
             Extent {
-                start: Border { at: low, side: i8::from(!low_closed) },
-                end: Border { at: high, side: -i8::from(!high_closed) },
+                start: Endpoint { at: low, side: i8::from(!low_closed) },
+                end: Endpoint { at: high, side: -i8::from(!high_closed) },
             }
         }
         point => {
-            Extent { start: Border { at: point, side: 0 }, end: Border { at: point, side: 0 } }
+            Extent { start: Endpoint { at: point, side: 0 }, end: Endpoint { at: point, side: 0 } }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Functions of text.
+//! String functions.
 
 use std::rc::Rc;
 
@@ -9,12 +9,11 @@ use beegate_wire::msgpack::{Reader, Writer};
 
 use super::{Builtin, Outcome, builtin, text};
 use crate::error::FeelError;
-use crate::eval::Evaluator;
-use crate::number::Number;
+use crate::eval::evaluator::Evaluator;
+use crate::model::number::Number;
+use crate::model::value::Value;
 use crate::regex::{Captures, Pattern};
-use crate::value::Value;
 
-/// The functions.
 pub(super) const TABLE: &[Builtin] = &[
     builtin("contains", &[&["string", "match"]], |_, args| {
         Ok(pair(args).map(|(text, part)| Value::Bool(text.contains(part))))
@@ -72,7 +71,7 @@ pub(super) const TABLE: &[Builtin] = &[
         this.spend(text.len())?;
         match STANDARD.decode(text) {
             Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned().into())),
-            Err(_) => this.refuse(format!("Invalid Base64 value '{text}'")),
+            Err(_) => this.reject(format!("Invalid Base64 value '{text}'")),
         }
     }),
     builtin("uuid", &[&[]], |this, _| {
@@ -103,7 +102,7 @@ fn from_json(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
         .and_then(|bytes| Value::from_msgpack(&mut Reader::new(&bytes)).ok());
     match value {
         Some(value) => Ok(Some(value)),
-        None => this.refuse(format!("Failed to parse JSON from '{text}'")),
+        None => this.reject(format!("Failed to parse JSON from '{text}'")),
     }
 }
 
@@ -138,11 +137,12 @@ fn substring(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(Some(text.chars().skip(begin).take(length).collect::<String>().into()))
 }
 
-/// Compiled patterns that are kept during an evaluation.
-const MOST_PATTERNS: usize = 8;
+/// Maximum number of compiled patterns cached during an evaluation.
+const MAX_PATTERNS: usize = 8;
 
 impl Evaluator<'_> {
-    /// The compiled pattern; none, and the reason, when it is invalid.
+    /// Compiles a pattern or takes it from the cache. If it is invalid, records the reason and
+    /// returns `None`.
     fn pattern(
         &mut self,
         pattern: &str,
@@ -150,17 +150,18 @@ impl Evaluator<'_> {
         groups: bool,
     ) -> Result<Option<Rc<Pattern>>, FeelError> {
         let key = (pattern, flags, groups);
-        let known = self.patterns.iter().find(|(known, _)| (&*known.0, &*known.1, known.2) == key);
-        if let Some((_, known)) = known {
-            return Ok(Some(known.clone()));
+        let cached =
+            self.patterns.iter().find(|(cached, _)| (&*cached.0, &*cached.1, cached.2) == key);
+        if let Some((_, cached)) = cached {
+            return Ok(Some(cached.clone()));
         }
-        let Ok(compiled) = Pattern::new(pattern, flags, groups) else {
+        let Some(compiled) = Pattern::new(pattern, flags, groups) else {
             self.reason = Some(format!("Invalid pattern '{pattern}'"));
             return Ok(None);
         };
         self.budget.steps(compiled.size())?;
         let compiled = Rc::new(compiled);
-        if self.patterns.len() == MOST_PATTERNS {
+        if self.patterns.len() == MAX_PATTERNS {
             self.patterns.remove(0);
         }
         let key = (pattern.to_owned(), flags.to_owned(), groups);
@@ -205,7 +206,7 @@ fn replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let mut end = 0;
     let mut valid = true;
     compiled.each(input, this.budget, |budget, found| {
-        let (start, next) = found.whole();
+        let (start, next) = found.span();
         out.push_str(input.get(end..start).unwrap_or(""));
         let before = out.len();
         valid = expand(replacement, input, found, &mut out).is_some();
@@ -214,14 +215,14 @@ fn replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
         Ok(valid)
     })?;
     if !valid {
-        return this.refuse(format!("Invalid replacement '{replacement}'"));
+        return this.reject(format!("Invalid replacement '{replacement}'"));
     }
     out.push_str(input.get(end..).unwrap_or(""));
     Ok(Some(out.into()))
 }
 
-/// Adds a replacement with its groups: `$1`, or a backslash before what stands for itself. None
-/// when it names a group that does not exist.
+/// Appends a replacement, expanding `$1` and backslash escapes. Returns `None` if it refers to a
+/// group that does not exist.
 fn expand(replacement: &str, input: &str, found: &Captures, out: &mut String) -> Option<()> {
     let mut chars = replacement.chars().peekable();
     while let Some(c) = chars.next() {
@@ -232,7 +233,7 @@ fn expand(replacement: &str, input: &str, found: &Captures, out: &mut String) ->
                 if number > found.groups() {
                     return None;
                 }
-                // More digits belong to the number as long as there is such a group.
+                // Further digits belong to the group number as long as such a group exists.
                 while let Some(digit) = chars.peek().and_then(|c| c.to_digit(10)) {
                     let longer = number * 10 + digit as usize;
                     if longer > found.groups() {
@@ -254,14 +255,14 @@ fn expand(replacement: &str, input: &str, found: &Captures, out: &mut String) ->
 fn split(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let [Value::String(input), Value::String(delimiter)] = args else { return Ok(None) };
     let Some(pattern) = this.pattern(delimiter, "", false)? else {
-        return this.refuse(format!("Invalid pattern for delimiter '{delimiter}'"));
+        return this.reject(format!("Invalid pattern for delimiter '{delimiter}'"));
     };
     this.spend(input.len())?;
     let mut parts = Vec::new();
     let mut begin = 0;
     pattern.each(input, this.budget, |budget, found| {
-        let (start, end) = found.whole();
-        // Nothing is split off by an empty match at the beginning.
+        let (start, end) = found.span();
+        // An empty match at the start yields no leading empty part.
         if end > 0 {
             budget.spend(1)?;
             parts.push(Value::string(input.get(begin..start).unwrap_or("")));
@@ -278,7 +279,7 @@ fn extract(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let Some(pattern) = this.pattern(pattern, "", false)? else { return Ok(None) };
     let mut parts = Vec::new();
     pattern.each(input, this.budget, |budget, found| {
-        let (start, end) = found.whole();
+        let (start, end) = found.span();
         budget.spend(1 + end - start)?;
         parts.push(Value::string(input.get(start..end).unwrap_or("")));
         Ok(true)
@@ -286,7 +287,7 @@ fn extract(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(Some(Value::list(parts)))
 }
 
-/// Nulls are left out.
+/// Nulls are skipped.
 fn join(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let Some(Value::List(items)) = args.first() else { return Ok(None) };
     let around = |at: usize| match args.get(at) {
@@ -316,10 +317,10 @@ fn join(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(Some(out.into()))
 }
 
-/// Text as a number, with grouping and decimal separators when they are given.
+/// Parses a number, with optional grouping and decimal separators.
 pub(super) fn number_from(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let Some(from) = text(args) else {
-        // The standard has text only; a number is what it should become.
+        // The standard allows only strings, but a number is returned unchanged.
         return Ok(match args {
             [Value::Number(number)] => Some(Value::from(*number)),
             _ => None,
@@ -331,10 +332,10 @@ pub(super) fn number_from(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     };
     let (grouping, decimal) = (separator(1, &[" ", ",", "."]), separator(2, &[",", "."]));
     let (Some(grouping), Some(decimal)) = (grouping, decimal) else {
-        return this.refuse("illegal arguments for grouping or decimal separator");
+        return this.reject("illegal arguments for grouping or decimal separator");
     };
     if !grouping.is_empty() && grouping == decimal {
-        return this.refuse("illegal arguments for grouping or decimal separator");
+        return this.reject("illegal arguments for grouping or decimal separator");
     }
     let mut plain = from.to_owned();
     if !grouping.is_empty() {
@@ -345,6 +346,6 @@ pub(super) fn number_from(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     }
     match plain.parse::<Number>() {
         Ok(number) => Ok(Some(number.into())),
-        Err(()) => this.refuse(format!("Can't parse '{plain}' as a number")),
+        Err(()) => this.reject(format!("Can't parse '{plain}' as a number")),
     }
 }

@@ -1,17 +1,16 @@
-//! Functions of dates, times and durations.
+//! Date, time and duration functions.
 
 use jiff::Timestamp;
 use jiff::civil;
 use jiff::tz::Offset;
 
 use super::{Builtin, Outcome, builtin, text};
-use crate::eval::Evaluator;
-use crate::number::Number;
-use crate::temporal::{parse_date, parse_date_time, parse_duration, parse_time};
-use crate::value::Value;
-use crate::zone::Zone;
+use crate::eval::evaluator::Evaluator;
+use crate::model::number::Number;
+use crate::model::temporal::{parse_date, parse_date_time, parse_duration, parse_time};
+use crate::model::value::Value;
+use crate::model::zone::Zone;
 
-/// The functions.
 pub(super) const TABLE: &[Builtin] = &[
     builtin("now", &[&[]], |this, _| Ok(now(this).map(|at| Value::DateTime(at, Some(Zone::UTC))))),
     builtin("today", &[&[]], |this, _| Ok(now(this).map(|at| Value::Date(at.date())))),
@@ -28,7 +27,7 @@ pub(super) const TABLE: &[Builtin] = &[
             args => text(args).and_then(parse_duration),
         })
     }),
-    // What Zeebe adds for timers.
+    // A Zeebe extension for timers.
     builtin("cycle", &[&["interval"], &["repetitions", "interval"]], |_, args| {
         let (repetitions, interval) = match args {
             [interval] | [Value::Null, interval] => (String::new(), interval),
@@ -160,7 +159,7 @@ fn time(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     })
 }
 
-/// The seconds may be broken.
+/// The seconds may have a fraction.
 fn clock(hour: &Value, minute: &Value, second: &Value) -> Option<civil::Time> {
     let billion = Number::from(1_000_000_000_i64);
     let nanos = second.as_number()?.multiply(billion)?.remainder(billion)?.to_int()?;

@@ -1,379 +1,215 @@
-//! Patterns with look-around, back-references or atomic groups: one way after another is tried, as
-//! on the JVM. That may take a time exponential in the text, but each step of it is paid for.
+//! Patterns with look-around, back-references or atomic groups, matched by `fancy-regex`.
+//!
+//! Such a search can take exponential time, so it is charged to the budget. The library limits
+//! only backtracking: a loop that succeeds is free, and `(?=.*x)` runs one at every position. So
+//! [`metered`] makes each loop iteration backtrack once, and the limit then bounds all work.
 
-use regex_automata::util::look::LookMatcher;
+use std::cell::OnceCell;
 
-use super::tree::{Node, Parser};
-use super::{Captures, InvalidPattern};
-use crate::budget::Budget;
+use fancy_regex::{Regex, RegexBuilder};
+
+use super::captures::Captures;
+use super::syntax::{MAX_COMPILED, translate};
 use crate::error::FeelError;
+use crate::model::budget::Budget;
 
-/// Most steps of a program.
-const MAX_STEPS: usize = 20_000;
+/// The library does not report how much a search backtracked. So a search is tried with each of
+/// these limits in turn, and every attempt is charged its full limit. The last exceeds any budget.
+const LIMITS: [usize; 10] = [8, 32, 128, 512, 2_048, 8_192, 32_768, 131_072, 524_288, usize::MAX];
+/// Steps charged for compiling one byte of a pattern.
+const STEPS_PER_BYTE: usize = 4;
+/// A case-insensitive back-reference can compare much of the input after every backtrack, so each
+/// backtrack then costs another step per this many bytes of input.
+const FOLDED_BYTES_PER_STEP: usize = 2_048;
+/// Matches the empty string, after backtracking once.
+const TICK: &str = "(?:(?!)|)";
 
-/// A step of a program.
-#[derive(Clone, Debug)]
-enum Step {
-    /// A character of one of the ranges.
-    Class(Vec<(char, char)>),
-    Look(regex_automata::util::look::Look),
-    /// Writes the position down.
-    Save(usize),
-    /// Goes on at the first, and tries the second when that fails.
-    Either(usize, usize),
-    Jump(usize),
-    /// Leaves a loop that took nothing since the position was written down.
-    Progress {
-        since: usize,
-        leave: usize,
-    },
-    /// What a group matched, once more.
-    Same {
-        group: usize,
-        any_case: bool,
-    },
-    /// Runs the steps up to `next` by themselves.
-    Apart {
-        kind: Apart,
-        next: usize,
-    },
-    /// The end of the program, or of steps by themselves.
-    End,
+/// A pattern for the backtracking engine.
+pub(super) struct Backtracker {
+    pattern: String,
+    flags: String,
+    /// Whether the pattern may have a case-insensitive back-reference.
+    folds_references: bool,
+    /// The pattern compiled with each of the [`LIMITS`], on first use.
+    compiled: [OnceCell<Option<Regex>>; LIMITS.len()],
 }
 
-/// What becomes of steps that run by themselves.
-#[derive(Clone, Copy, Debug)]
-enum Apart {
-    /// The search goes on where they ended, and tries no other way through them.
-    Atomic,
-    /// The search goes on where it was, if they match or if they do not.
-    Ahead { negative: bool },
-    /// The same for the text that ends here; it has so many characters.
-    Behind { negative: bool, least: usize, most: usize },
-}
-
-/// A compiled pattern.
-pub(super) struct Program {
-    steps: Vec<Step>,
-    /// Positions that are written down: two for each group, then one for each loop.
-    slots: usize,
-    groups: usize,
-    look: LookMatcher,
-}
-
-impl Program {
-    pub fn new(pattern: &str, flags: &str) -> Result<Program, InvalidPattern> {
-        let mut parser = Parser::new(pattern, flags);
-        let tree = parser.pattern().ok_or(InvalidPattern)?;
-        let groups = parser.groups();
-        let mut program = Program {
-            steps: Vec::new(),
-            slots: (groups + 1) * 2,
-            groups,
-            look: LookMatcher::new(),
-        };
-        program.add(&tree)?;
-        program.push(Step::End)?;
-        Ok(program)
+impl Backtracker {
+    /// Returns `None` if the pattern is invalid.
+    pub fn new(pattern: &str, flags: &str) -> Option<Backtracker> {
+        let pattern = metered(&translate(pattern)?, flags.contains('x'))?;
+        let has_reference = |rest: &str| rest.starts_with(|c| matches!(c, '1'..='9' | 'k'));
+        let ignores_case =
+            |rest: &str| rest.chars().take_while(char::is_ascii_lowercase).any(|c| c == 'i');
+        let folds_references = pattern.split('\\').skip(1).any(has_reference)
+            && (flags.contains('i') || pattern.split("(?").skip(1).any(ignores_case));
+        let (flags, compiled) = (flags.to_owned(), Default::default());
+        let this = Backtracker { pattern, flags, folds_references, compiled };
+        this.regex(0)?;
+        Some(this)
     }
 
+    /// The cost of compiling the pattern, in steps.
     pub fn size(&self) -> usize {
-        self.steps.len()
+        self.pattern.len() * STEPS_PER_BYTE
     }
 
-    fn push(&mut self, step: Step) -> Result<usize, InvalidPattern> {
-        if self.steps.len() == MAX_STEPS {
-            return Err(InvalidPattern);
-        }
-        self.steps.push(step);
-        Ok(self.steps.len() - 1)
+    fn regex(&self, attempt: usize) -> Option<&Regex> {
+        let compile = || {
+            RegexBuilder::new(&self.pattern)
+                .case_insensitive(self.flags.contains('i'))
+                .dot_matches_new_line(self.flags.contains('s'))
+                .multi_line(self.flags.contains('m'))
+                .delegate_size_limit(MAX_COMPILED)
+                .backtrack_limit(LIMITS[attempt])
+                .build()
+        };
+        self.compiled[attempt].get_or_init(|| compile().ok()).as_ref()
     }
 
-    fn set(&mut self, at: usize, step: Step) {
-        if let Some(place) = self.steps.get_mut(at) {
-            *place = step;
-        }
-    }
-
-    fn add(&mut self, node: &Node) -> Result<(), InvalidPattern> {
-        match node {
-            Node::Class(ranges) => {
-                self.push(Step::Class(ranges.clone()))?;
-            }
-            Node::Look(look) => {
-                self.push(Step::Look(*look))?;
-            }
-            Node::Same { group, any_case } => {
-                self.push(Step::Same { group: *group, any_case: *any_case })?;
-            }
-            Node::Group(number, node) => {
-                self.push(Step::Save(number * 2))?;
-                self.add(node)?;
-                self.push(Step::Save(number * 2 + 1))?;
-            }
-            Node::Chain(nodes) => {
-                for node in nodes {
-                    self.add(node)?;
-                }
-            }
-            Node::Choice(nodes) => self.choice(nodes)?,
-            Node::Repeat { node, least, most, greedy } => {
-                for _ in 0..*least {
-                    self.add(node)?;
-                }
-                match most {
-                    None => self.repeat(node, *greedy)?,
-                    Some(most) => self.optional(node, most.saturating_sub(*least), *greedy)?,
-                }
-            }
-            Node::Atomic(node) => self.apart(Apart::Atomic, node)?,
-            Node::Ahead { negative, node } => {
-                self.apart(Apart::Ahead { negative: *negative }, node)?;
-            }
-            Node::Behind { negative, node } => {
-                // As on the JVM, its length must be limited.
-                let (least, most) = node.width();
-                let most = most.ok_or(InvalidPattern)?;
-                self.apart(Apart::Behind { negative: *negative, least, most }, node)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn choice(&mut self, nodes: &[Node]) -> Result<(), InvalidPattern> {
-        let Some((last, others)) = nodes.split_last() else { return Ok(()) };
-        let mut ends = Vec::with_capacity(others.len());
-        for node in others {
-            let either = self.push(Step::End)?;
-            self.add(node)?;
-            ends.push(self.push(Step::End)?);
-            self.set(either, Step::Either(either + 1, self.steps.len()));
-        }
-        self.add(last)?;
-        for end in ends {
-            self.set(end, Step::Jump(self.steps.len()));
-        }
-        Ok(())
-    }
-
-    fn either(enter: usize, leave: usize, greedy: bool) -> Step {
-        if greedy { Step::Either(enter, leave) } else { Step::Either(leave, enter) }
-    }
-
-    fn repeat(&mut self, node: &Node, greedy: bool) -> Result<(), InvalidPattern> {
-        let since = self.slots;
-        self.slots += 1;
-        let either = self.push(Step::End)?;
-        self.push(Step::Save(since))?;
-        self.add(node)?;
-        let leave = self.steps.len() + 2;
-        self.push(Step::Progress { since, leave })?;
-        self.push(Step::Jump(either))?;
-        self.set(either, Program::either(either + 1, leave, greedy));
-        Ok(())
-    }
-
-    fn optional(&mut self, node: &Node, times: u32, greedy: bool) -> Result<(), InvalidPattern> {
-        let mut eithers = Vec::new();
-        for _ in 0..times {
-            eithers.push(self.push(Step::End)?);
-            self.add(node)?;
-        }
-        for either in eithers {
-            self.set(either, Program::either(either + 1, self.steps.len(), greedy));
-        }
-        Ok(())
-    }
-
-    fn apart(&mut self, kind: Apart, node: &Node) -> Result<(), InvalidPattern> {
-        let at = self.push(Step::End)?;
-        self.add(node)?;
-        let end = self.push(Step::End)?;
-        self.set(at, Step::Apart { kind, next: end + 1 });
-        Ok(())
-    }
-
-    /// The first match from `from` on.
+    /// Returns the first match at or after `from`.
     pub fn find(
         &self,
         text: &str,
         from: usize,
         budget: &mut Budget,
     ) -> Result<Option<Captures>, FeelError> {
-        let mut search =
-            Search { program: self, text, budget, slots: vec![None; self.slots], ways: Vec::new() };
-        for start in (from..=text.len()).filter(|at| text.is_char_boundary(*at)) {
-            search.slots.fill(None);
-            search.ways.clear();
-            if let Some(end) = search.run(0, start, None)? {
-                let mut slots = search.slots;
-                slots.truncate((self.groups + 1) * 2);
-                slots.splice(..2, [Some(start), Some(end)]);
-                return Ok(Some(Captures(slots)));
+        let cost = 1 + if self.folds_references { text.len() / FOLDED_BYTES_PER_STEP } else { 0 };
+        for (attempt, limit) in LIMITS.into_iter().enumerate() {
+            budget.steps(limit.saturating_mul(cost))?;
+            if self.compiled[attempt].get().is_none() {
+                budget.steps(self.size())?;
+            }
+            // A search fails only by reaching the limit.
+            if let Some(Ok(found)) = self.regex(attempt).map(|r| r.captures_from_pos(text, from)) {
+                return Ok(found.map(|groups| {
+                    let bounds = |group: Option<fancy_regex::Match<'_>>| {
+                        [group.map(|group| group.start()), group.map(|group| group.end())]
+                    };
+                    Captures(groups.iter().flat_map(bounds).collect())
+                }));
             }
         }
-        Ok(None)
+        Err(FeelError::Failed("The regular expression is too complex".to_owned()))
     }
 }
 
-/// What to do when a way fails.
-enum Back {
-    Try(usize, usize),
-    Restore(usize, Option<usize>),
+/// The state that a group restores when it closes.
+#[derive(Clone, Copy)]
+struct Mode {
+    /// The flag `x`: whitespace and comments are ignored.
+    extended: bool,
+    in_look_behind: bool,
 }
 
-struct Search<'a> {
-    program: &'a Program,
-    text: &'a str,
-    budget: &'a mut Budget,
-    slots: Vec<Option<usize>>,
-    ways: Vec<Back>,
+/// Adds a [`TICK`] to the start of the pattern and to the body of every loop. Returns `None` for
+/// syntax that the library supports and Java does not, such as recursion.
+fn metered(pattern: &str, extended: bool) -> Option<String> {
+    let (mut out, mut rest) = (TICK.to_owned(), pattern);
+    let (mut mode, mut groups) = (Mode { extended, in_look_behind: false }, Vec::new());
+    // Where in `out` the item starts that a quantifier would repeat.
+    let mut atom = None;
+    while !rest.is_empty() {
+        let (token, after) = rest.split_at_checked(token_len(rest, mode.extended)?)?;
+        rest = after;
+        match token.as_bytes() {
+            [b'#' | b' ' | b'\t'..=b'\r', ..] if mode.extended => continue,
+            [b'\\', b'g' | b'K'] => return None,
+            [b'(', ..] => {
+                if !token.ends_with(')') {
+                    groups.push((out.len(), mode));
+                }
+                atom = None;
+                out.push_str(&open_group(token, &mut mode)?);
+                continue;
+            }
+            [b')'] => {
+                let start;
+                (start, mode) = groups.pop()?;
+                atom = Some(start);
+            }
+            [b'*' | b'+' | b'{', ..] => match atom.take() {
+                // As in Java, a look-behind must have a maximum length.
+                Some(_) if mode.in_look_behind && (token.len() == 1 || token.ends_with(",}")) => {
+                    return None;
+                }
+                Some(start) if !mode.in_look_behind => {
+                    out.insert_str(start, &format!("(?:{TICK}"));
+                    out.push(')');
+                }
+                None if token != "+" => return None,
+                _ => {}
+            },
+            [b'?' | b'|'] => atom = None,
+            _ => atom = Some(out.len()),
+        }
+        out.push_str(token);
+    }
+    Some(out)
 }
 
-impl Search<'_> {
-    /// Where a match that begins at `at` ends, by the steps from `step` on up to their end; only
-    /// at `until` where that is given. Nested as deep as the pattern.
-    fn run(
-        &mut self,
-        mut step: usize,
-        mut at: usize,
-        until: Option<usize>,
-    ) -> Result<Option<usize>, FeelError> {
-        let bottom = self.ways.len();
-        loop {
-            // Each step may leave one way open, so their number is bounded, too.
-            self.budget.step()?;
-            let next = match self.program.steps.get(step) {
-                None | Some(Step::End) => {
-                    if until.is_none_or(|until| until == at) {
-                        self.settle(bottom);
-                        return Ok(Some(at));
-                    }
-                    None
-                }
-                Some(Step::Class(ranges)) => self.next_char(at).and_then(|c| {
-                    let within = ranges.iter().any(|(low, high)| (*low..=*high).contains(&c));
-                    within.then_some((step + 1, at + c.len_utf8()))
-                }),
-                Some(Step::Look(look)) => {
-                    let holds = self.program.look.matches(*look, self.text.as_bytes(), at);
-                    holds.then_some((step + 1, at))
-                }
-                Some(Step::Save(slot)) => {
-                    self.save(*slot, Some(at));
-                    Some((step + 1, at))
-                }
-                Some(Step::Either(first, second)) => {
-                    self.ways.push(Back::Try(*second, at));
-                    Some((*first, at))
-                }
-                Some(Step::Jump(to)) => Some((*to, at)),
-                Some(Step::Progress { since, leave }) => {
-                    let stuck = self.slots.get(*since) == Some(&Some(at));
-                    Some((if stuck { *leave } else { step + 1 }, at))
-                }
-                Some(Step::Same { group, any_case }) => {
-                    self.same(*group, *any_case, at)?.map(|end| (step + 1, end))
-                }
-                Some(Step::Apart { kind, next }) => {
-                    self.apart(*kind, step + 1, at)?.map(|end| (*next, end))
-                }
-            };
-            let Some(next) = next.or_else(|| self.back(bottom)) else { return Ok(None) };
-            (step, at) = next;
-        }
-    }
-
-    fn next_char(&self, at: usize) -> Option<char> {
-        self.text.get(at..)?.chars().next()
-    }
-
-    fn save(&mut self, slot: usize, position: Option<usize>) {
-        if let Some(place) = self.slots.get_mut(slot) {
-            self.ways.push(Back::Restore(slot, *place));
-            *place = position;
-        }
-    }
-
-    /// Goes back to the last way that is open, down to `bottom`.
-    fn back(&mut self, bottom: usize) -> Option<(usize, usize)> {
-        while self.ways.len() > bottom {
-            match self.ways.pop()? {
-                Back::Try(step, at) => return Some((step, at)),
-                Back::Restore(slot, before) => {
-                    if let Some(place) = self.slots.get_mut(slot) {
-                        *place = before;
-                    }
-                }
+/// Applies a token such as `(?<=` or `(?i)` to `mode`, and returns it in the library's syntax.
+fn open_group(token: &str, mode: &mut Mode) -> Option<String> {
+    match token {
+        "(?<=" | "(?<!" => mode.in_look_behind = true,
+        "(?=" | "(?!" => mode.in_look_behind = false,
+        _ if token.ends_with([':', ')']) => {
+            let (flags, end) = token[2..].split_at(token.len() - 3);
+            if !flags.chars().all(|flag| "ismxuUd-".contains(flag)) {
+                return None;
             }
-        }
-        None
-    }
-
-    /// Forgets the open ways above `bottom`, but not what they would have to restore.
-    fn settle(&mut self, bottom: usize) {
-        let above = self.ways.split_off(bottom);
-        self.ways.extend(above.into_iter().filter(|way| matches!(way, Back::Restore(..))));
-    }
-
-    /// Where the search goes on after steps by themselves; none when it does not.
-    fn apart(&mut self, kind: Apart, step: usize, at: usize) -> Result<Option<usize>, FeelError> {
-        let bottom = self.ways.len();
-        let (found, negative) = match kind {
-            Apart::Atomic => return self.run(step, at, None),
-            Apart::Ahead { negative } => (self.run(step, at, None)?.is_some(), negative),
-            Apart::Behind { negative, least, most } => {
-                (self.behind(step, at, least, most)?, negative)
+            if let Some(at) = flags.find('x') {
+                mode.extended = !flags[..at].contains('-');
             }
-        };
-        if negative {
-            // Groups keep nothing of it.
-            while self.back(bottom).is_some() {}
+            // Java's flags `u`, `U` and `d` have no effect here.
+            let flags = flags.replace(['x', 'u', 'U', 'd'], "");
+            return Some(match (flags.trim_end_matches('-'), end) {
+                ("", ")") => String::new(),
+                (flags, end) => format!("(?{flags}{end}"),
+            });
         }
-        Ok((found != negative).then_some(at))
+        _ if token.starts_with("(?") && !token.starts_with("(?<") && token != "(?>" => return None,
+        _ => {}
     }
+    Some(token.to_owned())
+}
 
-    fn behind(
-        &mut self,
-        step: usize,
-        at: usize,
-        least: usize,
-        most: usize,
-    ) -> Result<bool, FeelError> {
-        let before = self.text.get(..at).unwrap_or_default();
-        let starts = before.char_indices().rev().map(|(start, _)| start);
-        for start in std::iter::once(at).chain(starts).skip(least).take(most - least + 1) {
-            self.budget.step()?;
-            if self.run(step, start, Some(at))?.is_some() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+/// Returns the length of the first token of `pattern`, in bytes.
+fn token_len(pattern: &str, extended: bool) -> Option<usize> {
+    let through = |ends: &[char]| pattern.find(ends).map(|at| at + 1);
+    let digits = |rest: &[u8]| rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    match pattern.as_bytes() {
+        [b'\\', b'p' | b'P' | b'x' | b'u', b'{', ..] | [b'{', ..] => through(&['}']),
+        [b'\\', b'k', ..] => through(&['>']),
+        [b'\\', b'p' | b'P', ..] => Some(3),
+        [b'\\', b'x', ..] => Some(4),
+        [b'\\', b'u', ..] => Some(6),
+        [b'\\', rest @ ..] if digits(rest) > 0 => Some(1 + digits(rest)),
+        [b'\\', ..] => Some(1 + pattern[1..].chars().next()?.len_utf8()),
+        [b'(', b'?', ..] => through(&['=', '!', '>', ':', ')']),
+        [b'[', ..] => class_len(pattern),
+        [b'#', ..] if extended => through(&['\n']).or(Some(pattern.len())),
+        _ => pattern.chars().next().map(char::len_utf8),
     }
+}
 
-    fn same(
-        &mut self,
-        group: usize,
-        any_case: bool,
-        at: usize,
-    ) -> Result<Option<usize>, FeelError> {
-        let slot = |slot: usize| self.slots.get(slot).copied().flatten();
-        let (Some(start), Some(end)) = (slot(group * 2), slot(group * 2 + 1)) else {
-            return Ok(None);
-        };
-        let wanted = self.text.get(start..end).unwrap_or_default();
-        self.budget.steps(wanted.len())?;
-        let rest = self.text.get(at..).unwrap_or_default();
-        if !any_case {
-            return Ok(rest.starts_with(wanted).then_some(at + wanted.len()));
-        }
-        let mut found = rest.chars();
-        for c in wanted.chars() {
-            let other = found.next();
-            if !other.is_some_and(|other| other.to_lowercase().eq(c.to_lowercase())) {
-                return Ok(None);
+/// Returns the length of the character class at the start of `pattern`, in bytes.
+fn class_len(pattern: &str) -> Option<usize> {
+    let mut depth = 0;
+    let mut chars = pattern.char_indices().peekable();
+    while let Some((at, c)) = chars.next() {
+        match c {
+            '\\' => drop(chars.next()),
+            '[' => {
+                depth += 1;
+                chars.next_if(|(_, c)| *c == '^');
+                // A leading `]` is a literal.
+                chars.next_if(|(_, c)| *c == ']');
             }
+            ']' if depth == 1 => return Some(at + 1),
+            ']' => depth -= 1,
+            _ => {}
         }
-        Ok(Some(self.text.len() - found.as_str().len()))
     }
+    None
 }

@@ -1,108 +1,85 @@
-//! Regular expressions: patterns as the JVM reads them.
+//! Regular expressions with Java's syntax.
 //!
-//! Most are searched in time linear in the text. Look-around and back-references have no such
-//! search, so patterns with them are tried way by way. Either way every step is paid for: no pattern
-//! on no text stops a partition.
+//! Most patterns are searched in linear time. Look-around and back-references need backtracking.
+//! Both engines charge their work to the budget, so that no pattern can stall a partition.
 
 mod backtrack;
+mod captures;
 mod search;
 mod syntax;
-mod tree;
 
-use crate::budget::Budget;
 use crate::error::FeelError;
+use crate::model::budget::Budget;
 
-/// Why there is no pattern, in words.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct InvalidPattern;
+pub(super) use captures::Captures;
 
-/// Bytes of text that are searched for a plain text for one step of the budget.
+/// Bytes searched for a literal per step of the budget.
 const BYTES_PER_STEP: usize = 64;
 
 /// A compiled pattern.
 pub(super) struct Pattern {
-    /// What it stands for, when that is one text.
-    plain: Option<String>,
+    /// The string to search for, if the pattern is a literal.
+    literal: Option<String>,
     compiled: Compiled,
 }
 
 enum Compiled {
     Automaton(search::Automaton),
-    Program(backtrack::Program),
-}
-
-/// Where a match and its groups begin and end, in bytes: two positions for each.
-pub(super) struct Captures(Vec<Option<usize>>);
-
-impl Captures {
-    /// Where a group begins and ends; 0 is the whole match.
-    pub fn group(&self, number: usize) -> Option<(usize, usize)> {
-        Some(((*self.0.get(number * 2)?)?, (*self.0.get(number * 2 + 1)?)?))
-    }
-
-    /// How many groups there are, besides the whole match.
-    pub fn groups(&self) -> usize {
-        self.0.len() / 2 - 1
-    }
-
-    /// The whole match.
-    pub fn whole(&self) -> (usize, usize) {
-        self.group(0).unwrap_or_default()
-    }
+    Backtracker(Box<backtrack::Backtracker>),
 }
 
 impl Pattern {
-    /// Compiles a pattern with the flags `i`, `s`, `m` and `x`. With `groups`, matches tell where
-    /// their groups are.
-    pub fn new(pattern: &str, flags: &str, groups: bool) -> Result<Pattern, InvalidPattern> {
-        // To the library `a*+` is a repetition of a repetition.
+    /// Compiles a pattern with the flags `i`, `s`, `m` and `x`. With `groups`, matches include the
+    /// positions of their groups. Returns `None` if the pattern is invalid.
+    pub fn new(pattern: &str, flags: &str, groups: bool) -> Option<Pattern> {
+        // `regex-automata` would parse `a*+` as a repetition of a repetition.
         let possessive = ["*+", "++", "?+", "}+"].iter().any(|sign| pattern.contains(sign));
         let compiled = match search::Automaton::new(pattern, flags, groups) {
-            Ok(automaton) if !possessive => Compiled::Automaton(automaton),
-            _ => Compiled::Program(backtrack::Program::new(pattern, flags)?),
+            Some(automaton) if !possessive => Compiled::Automaton(automaton),
+            _ => Compiled::Backtracker(Box::new(backtrack::Backtracker::new(pattern, flags)?)),
         };
-        let plain = plain_text(pattern).filter(|_| flags.is_empty());
-        Ok(Pattern { plain, compiled })
+        let literal = as_literal(pattern).filter(|_| flags.is_empty());
+        Some(Pattern { literal, compiled })
     }
 
-    /// How large it is: what compiling it costs.
+    /// The cost of compiling the pattern, in steps.
     pub fn size(&self) -> usize {
         match &self.compiled {
             Compiled::Automaton(automaton) => automaton.size(),
-            Compiled::Program(program) => program.size(),
+            Compiled::Backtracker(backtracker) => backtracker.size(),
         }
     }
 
-    /// All matches that do not overlap, until `visit` says that it has enough.
+    /// Visits all non-overlapping matches, until `visit` returns `false`.
     pub fn each(
         &self,
         text: &str,
         budget: &mut Budget,
         mut visit: impl FnMut(&mut Budget, &Captures) -> Result<bool, FeelError>,
     ) -> Result<(), FeelError> {
-        match (&self.plain, &self.compiled) {
-            (Some(plain), _) => each_plain(plain, text, budget, visit),
+        match (&self.literal, &self.compiled) {
+            (Some(literal), _) => each_literal(literal, text, budget, visit),
             (None, Compiled::Automaton(automaton)) => {
                 let mut search = automaton.search(text);
                 each(text, budget, |from, budget| search.find(from, budget), &mut visit)
             }
-            (None, Compiled::Program(program)) => {
-                each(text, budget, |from, budget| program.find(text, from, budget), &mut visit)
+            (None, Compiled::Backtracker(backtracker)) => {
+                each(text, budget, |from, budget| backtracker.find(text, from, budget), &mut visit)
             }
         }
     }
 }
 
-fn each_plain(
-    plain: &str,
+fn each_literal(
+    literal: &str,
     text: &str,
     budget: &mut Budget,
     mut visit: impl FnMut(&mut Budget, &Captures) -> Result<bool, FeelError>,
 ) -> Result<(), FeelError> {
     let mut from = 0;
-    while let Some(at) = text.get(from..).and_then(|rest| rest.find(plain)) {
+    while let Some(at) = text.get(from..).and_then(|rest| rest.find(literal)) {
         budget.steps(1 + at / BYTES_PER_STEP)?;
-        let (start, end) = (from + at, from + at + plain.len());
+        let (start, end) = (from + at, from + at + literal.len());
         if !visit(budget, &Captures(vec![Some(start), Some(end)]))? {
             return Ok(());
         }
@@ -122,8 +99,8 @@ fn each(
         if !visit(budget, &found)? {
             break;
         }
-        let (start, end) = found.whole();
-        // After an empty match the search goes on behind the next character.
+        let (start, end) = found.span();
+        // After an empty match, the search resumes after the next character.
         from = match text.get(end..).and_then(|rest| rest.chars().next()) {
             _ if end > start => end,
             Some(c) => end + c.len_utf8(),
@@ -133,8 +110,8 @@ fn each(
     Ok(())
 }
 
-/// The text that a pattern without any operator stands for.
-fn plain_text(pattern: &str) -> Option<String> {
+/// Returns the string that `pattern` matches, if it contains no operators.
+fn as_literal(pattern: &str) -> Option<String> {
     let mut out = String::new();
     let mut chars = pattern.chars();
     while let Some(c) = chars.next() {

@@ -1,31 +1,30 @@
-//! The search: all ways through the pattern at once, one character of the text after another.
+//! A linear-time search (a Pike VM) over the NFA of `regex-automata`. Unlike that library's
+//! searches, it charges every visited state to the budget.
 
 use regex_automata::nfa::thompson::{Config, NFA, State, WhichCaptures};
 use regex_automata::util::look::LookMatcher;
 use regex_automata::util::primitives::StateID;
 use regex_automata::util::syntax;
 
-use super::syntax::translate;
-use super::{Captures, InvalidPattern};
-use crate::budget::Budget;
+use super::captures::Captures;
+use super::syntax::{MAX_COMPILED, translate};
 use crate::error::FeelError;
+use crate::model::budget::Budget;
 
-/// Largest compiled pattern, in bytes.
-const MAX_COMPILED: usize = 256 * 1024;
-/// Most positions kept during a search: one per state and border of a group.
+/// Maximum number of positions stored during a search: one per state and group boundary.
 const MAX_POSITIONS: usize = 1 << 18;
-/// States that are visited for one step of the budget; a visit takes some nanoseconds.
+/// States visited per step of the budget. A visit takes a few nanoseconds.
 const VISITS_PER_STEP: usize = 4;
 
-/// A pattern as an automaton.
+/// A pattern compiled to an NFA.
 pub(super) struct Automaton {
     nfa: NFA,
     look: LookMatcher,
-    /// Borders of groups that are remembered: 2 for the whole match alone.
+    /// Number of group boundaries recorded: 2 if only the entire match is needed.
     slots: usize,
 }
 
-/// The states that are alive at one position of the text, the preferred ones first.
+/// The active states at one position of the input, in priority order.
 struct Threads {
     order: Vec<StateID>,
     present: Vec<bool>,
@@ -48,17 +47,17 @@ impl Threads {
     }
 }
 
-/// What is still to do when following the ways that take no character.
+/// Pending work while following epsilon transitions.
 enum Follow {
     State(StateID),
     Restore(usize, Option<usize>),
 }
 
 impl Automaton {
-    /// Compiles a pattern with the flags `i`, `s`, `m` and `x`. With `groups`, matches tell where
-    /// their groups are.
-    pub fn new(pattern: &str, flags: &str, groups: bool) -> Result<Automaton, InvalidPattern> {
-        let text = translate(pattern).ok_or(InvalidPattern)?;
+    /// Compiles a pattern. Returns `None` if it is invalid, too
+    /// large or needs backtracking.
+    pub fn new(pattern: &str, flags: &str, groups: bool) -> Option<Automaton> {
+        let text = translate(pattern)?;
         let syntax = syntax::Config::new()
             .case_insensitive(flags.contains('i'))
             .dot_matches_new_line(flags.contains('s'))
@@ -67,20 +66,20 @@ impl Automaton {
         let captures = if groups { WhichCaptures::All } else { WhichCaptures::Implicit };
         let config = Config::new().nfa_size_limit(Some(MAX_COMPILED)).which_captures(captures);
         let compiled = NFA::compiler().configure(config).syntax(syntax).build(&text);
-        let nfa = compiled.map_err(|_| InvalidPattern)?;
+        let nfa = compiled.ok()?;
         let slots = nfa.group_info().slot_len().max(2);
         if nfa.states().len().saturating_mul(slots) > MAX_POSITIONS {
-            return Err(InvalidPattern);
+            return None;
         }
-        Ok(Automaton { nfa, look: LookMatcher::new(), slots })
+        Some(Automaton { nfa, look: LookMatcher::new(), slots })
     }
 
-    /// How large it is, in states.
+    /// The number of states.
     pub fn size(&self) -> usize {
         self.nfa.states().len()
     }
 
-    /// A search of a text.
+    /// Starts a search of `text`.
     pub fn search<'a>(&'a self, text: &'a str) -> Search<'a> {
         Search {
             pattern: self,
@@ -89,12 +88,12 @@ impl Automaton {
             now: Threads::new(self.nfa.states().len(), self.slots),
             next: Threads::new(self.nfa.states().len(), self.slots),
             todo: Vec::new(),
-            way: Vec::new(),
+            path: Vec::new(),
         }
     }
 }
 
-/// A search under way.
+/// A search in progress.
 pub(super) struct Search<'a> {
     pattern: &'a Automaton,
     text: &'a str,
@@ -102,12 +101,12 @@ pub(super) struct Search<'a> {
     now: Threads,
     next: Threads,
     todo: Vec<Follow>,
-    /// The positions of the way that is followed.
-    way: Vec<Option<usize>>,
+    /// The group boundaries of the path being followed.
+    path: Vec<Option<usize>>,
 }
 
 impl Search<'_> {
-    /// The first match from `from` on; of those that begin there the preferred one.
+    /// Returns the leftmost match at or after `from`, with Perl's preference among alternatives.
     pub fn find(
         &mut self,
         from: usize,
@@ -118,8 +117,8 @@ impl Search<'_> {
         self.now.clear();
         for at in from..=bytes.len() {
             if found.is_none() && self.text.is_char_boundary(at) {
-                self.way.clear();
-                self.way.resize(self.pattern.slots, None);
+                self.path.clear();
+                self.path.resize(self.pattern.slots, None);
                 self.follow(self.pattern.nfa.start_anchored(), at, false);
             }
             if self.now.order.is_empty() && found.is_some() {
@@ -131,7 +130,7 @@ impl Search<'_> {
                 let positions = &self.now.positions[first..first + self.pattern.slots];
                 let target = match self.pattern.nfa.state(state) {
                     State::Match { .. } => {
-                        // The ways after this one are less preferred.
+                        // The remaining threads have lower priority.
                         found = Some(positions.to_vec());
                         break;
                     }
@@ -143,8 +142,8 @@ impl Search<'_> {
                     _ => None,
                 };
                 if let Some(target) = target {
-                    self.way.clear();
-                    self.way.extend_from_slice(positions);
+                    self.path.clear();
+                    self.path.extend_from_slice(positions);
                     self.follow(target, at + 1, true);
                 }
             }
@@ -158,9 +157,9 @@ impl Search<'_> {
         Ok(found.map(Captures))
     }
 
-    /// Adds a state and those that it leads to without a character.
+    /// Adds a state and all states reachable from it by epsilon transitions.
     fn follow(&mut self, state: StateID, at: usize, to_next: bool) {
-        let Search { pattern, text, visits, now, next, todo, way: positions } = self;
+        let Search { pattern, text, visits, now, next, todo, path: positions } = self;
         let threads = if to_next { next } else { now };
         todo.push(Follow::State(state));
         while let Some(follow) = todo.pop() {

@@ -1,9 +1,11 @@
-//! Patterns of the JVM in the words of the library that compiles them.
+//! Translation of Java's regular expression syntax to that of the Rust libraries.
 
-/// Longest pattern, in bytes: compiling costs far more than its text.
+/// Maximum length of a pattern, in bytes. Compiling costs far more than the length suggests.
 const MAX_PATTERN: usize = 1_000;
+/// Maximum size of a compiled pattern, in bytes.
+pub(super) const MAX_COMPILED: usize = 256 * 1024;
 
-/// Classes that are named otherwise; those of `\p{…}` hold ASCII only, as on the JVM.
+/// Java's POSIX classes `\p{…}`, which match only ASCII.
 const CLASSES: [(&str, &str); 13] = [
     ("Lower", "[a-z]"),
     ("Upper", "[A-Z]"),
@@ -20,7 +22,7 @@ const CLASSES: [(&str, &str); 13] = [
     ("Space", "[ \\t\\n\\x0B\\f\\r]"),
 ];
 
-/// The pattern for the library; none when it is too long.
+/// Translates a pattern. Returns `None` if it is too long or has an incomplete escape.
 pub(super) fn translate(pattern: &str) -> Option<String> {
     if pattern.len() > MAX_PATTERN {
         return None;
@@ -36,12 +38,12 @@ pub(super) fn translate(pattern: &str) -> Option<String> {
     Some(out)
 }
 
-/// Translates what follows a backslash, and answers what is left.
+/// Translates the escape after a backslash, and returns the rest of the pattern.
 fn translate_escape<'a>(escape: &'a str, out: &mut String) -> Option<&'a str> {
     let mut chars = escape.chars();
     let letter = chars.next()?;
     let rest = chars.as_str();
-    // Letters, digits and white space of the short classes are those of ASCII.
+    // In Java, `\d`, `\w` and `\s` match only ASCII.
     let class = match letter {
         'd' => "[0-9]",
         'D' => "[^0-9]",

@@ -1,4 +1,4 @@
-//! Hostile expressions: they end with an error, soon, and without a panic.
+//! Hostile expressions must fail quickly and without a panic.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ use crate::{Context, Cycle, Expression, FeelError, Interval, Value};
 use beegate_model::Millis;
 use beegate_wire::msgpack::{Reader, Writer};
 
-/// Runs on a stack smaller than any thread of the broker has.
+/// Runs a test on a stack smaller than that of any broker thread.
 fn on_small_stack(test: impl FnOnce() + Send + 'static) {
     let thread = std::thread::Builder::new().stack_size(1024 * 1024).spawn(test);
     thread.expect("a thread starts").join().expect("no overflow");
@@ -77,7 +77,7 @@ fn evaluation_is_bounded() {
     assert!(matches!(result, Err(FeelError::Exhausted { .. })));
 }
 
-/// A long text, a long list of numbers and one of contexts.
+/// A long string, a long list of numbers and a long list of contexts.
 fn large() -> Context {
     let numbers: Vec<Value> = (0..100_000_i64).map(|n| Value::from(n * 7_919 % 100_003)).collect();
     let entry = |n: &Value| Value::context(std::iter::once(("n".to_owned(), n.clone())).collect());
@@ -90,7 +90,7 @@ fn large() -> Context {
 }
 
 #[test]
-fn a_pattern_costs_what_it_searches() {
+fn pattern_searches_are_bounded() {
     let large = large();
     let hostile = [
         ("matches(text, \"(a*)*b\")", false),
@@ -108,7 +108,7 @@ fn a_pattern_costs_what_it_searches() {
             Err(error) => assert!(matches!(error, FeelError::Exhausted { .. }), "{text}: {error}"),
         }
     }
-    // What people write is far from the limit.
+    // Typical patterns stay far below the limit.
     assert_eq!(run("matches(text, \"^(?=.*a$)a+$\")", &large), Ok(Value::Bool(true)));
     assert_eq!(run("matches(text, \"^a+$\")", &large), Ok(Value::Bool(true)));
     assert_eq!(run("count(extract(text, \"a{3}\"))", &large), Ok(Value::from(10_000_i64)));
@@ -116,7 +116,33 @@ fn a_pattern_costs_what_it_searches() {
 }
 
 #[test]
-fn lists_of_a_hundred_thousand_items_are_sorted_and_told_apart() {
+fn work_without_backtracking_is_charged_too() {
+    // Unmetered, these take quadratic or cubic time but stay below the backtrack limit.
+    for pattern in ["(?=.*x)", "(?:(?=(?:(?=a*$)a)*$)a)*", r"(?i)(a*)\\1b"] {
+        let result = run(&format!("matches(text, \"{pattern}\")"), &large());
+        assert!(matches!(result, Err(FeelError::Exhausted { .. })), "{pattern}: {result:?}");
+    }
+    let often = r#"count(for i in 1..1000 return matches(text, "(?<!x)b"))"#;
+    assert!(matches!(run(often, &large()), Err(FeelError::Exhausted { .. })));
+}
+
+#[test]
+fn huge_exponents_are_not_expanded() {
+    for (text, expected) in [
+        ("string(7e6000 + 3e-6000)", "\"7E+6000\""),
+        ("10 ** 4000000000", "null"),
+        ("0.1 ** 4000000000", "null"),
+        ("1 ** 4000000000", "1"),
+        ("number(\"1e999999999999\")", "null"),
+        ("decimal(1, -9223372036854775808)", "0"),
+        ("decimal(1, 9223372036854775807)", "null"),
+    ] {
+        assert_eq!(run(text, &Context::new()), run(expected, &Context::new()), "{text}");
+    }
+}
+
+#[test]
+fn lists_of_100_000_items_can_be_sorted_and_deduplicated() {
     let large = large();
     for (text, expected) in [
         ("sort(numbers, function(a, b) a < b)[1]", 0_i64),
@@ -133,7 +159,7 @@ fn lists_of_a_hundred_thousand_items_are_sorted_and_told_apart() {
 }
 
 #[test]
-fn functions_neither_recur_nor_pile_up_without_end() {
+fn recursion_and_closure_capture_are_bounded() {
     on_small_stack(|| {
         for text in [
             "{f: function(c, n) c.f(c, n + 1), r: f({f: f}, 0)}.r",
@@ -186,7 +212,7 @@ fn timers_read_iso_durations() {
     assert!(Cycle::parse("3/PT1S").is_err());
 }
 
-/// Text made of the pieces of the language, valid or not.
+/// Random sequences of FEEL tokens, valid or not.
 fn pieces() -> impl Strategy<Value = String> {
     let table = include_str!("conformance.txt");
     let words: Vec<String> = table
@@ -293,19 +319,19 @@ fn msgpack_round_trip(value: &Value) -> Value {
     let mut writer = Writer::default();
     value.to_msgpack(&mut writer);
     let bytes: Bytes = writer.finish();
-    Value::from_msgpack(&mut Reader::new(&bytes)).expect("what was written reads back")
+    Value::from_msgpack(&mut Reader::new(&bytes)).expect("the encoding is valid")
 }
 
 proptest! {
     #[test]
-    fn any_text_is_answered(text in ".{0,200}") {
+    fn arbitrary_input_does_not_panic(text in ".{0,200}") {
         let _ = run(&text, &variables());
         let _ = Interval::parse(&text);
         let _ = Cycle::parse(&text);
     }
 
     #[test]
-    fn any_words_are_answered(text in pieces()) {
+    fn arbitrary_tokens_do_not_panic(text in pieces()) {
         let _ = run(&text, &variables());
     }
 
@@ -327,7 +353,7 @@ proptest! {
 }
 
 #[test]
-fn reading_long_texts_again_and_again_is_bounded() {
+fn repeated_reads_of_long_strings_are_bounded() {
     let mut variables = Context::new();
     variables.insert("s".to_owned(), "a".repeat(1_000_000).into());
     for test in ["contains(s, \"ab\")", "string length(s)", "ends with(s, s)"] {

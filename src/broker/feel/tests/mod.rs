@@ -1,4 +1,4 @@
-//! Tests of the language as a whole.
+//! Conformance tests and tests of the public API.
 
 mod bounds;
 
@@ -15,7 +15,7 @@ fn eval(text: &str) -> Value {
     run(text, &variables()).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// Made of FEEL itself: a context literal.
+/// The test variables, built from a context literal.
 fn variables() -> Context {
     let text = r#"{
         x: 5, order: {id: 7, customer: {name: "Ann"}}, "with space": 9,
@@ -111,7 +111,7 @@ fn a_missing_variable_is_null_and_explained() {
 }
 
 #[test]
-fn expressions_tell_what_an_agent_provides() {
+fn agent_parameters_are_extracted() {
     let text =
         "={a: fromAi(toolCall.city, \"Where\"), b: [fromAi(toolCall.day, type: \"string\")]}";
     let text = text.replace("toolCall.day, type:", "value: toolCall.day, type:");
@@ -122,19 +122,19 @@ fn expressions_tell_what_an_agent_provides() {
 }
 
 #[test]
-fn text_without_an_equals_sign_stands_for_itself() {
+fn a_value_without_an_equals_sign_is_static() {
     let expression = Expression::parse("payment").expect("static");
     assert!(expression.is_static());
     assert_eq!(expression.evaluate(&Context::new(), Millis(0)), Ok(Value::string("payment")));
 }
 
 #[test]
-fn errors_say_what_and_where() {
-    let shown = |text: &str| Expression::parse(text).expect_err("must be refused").to_string();
+fn syntax_errors_have_a_message_and_a_column() {
+    let message = |text: &str| Expression::parse(text).expect_err("must be rejected").to_string();
     insta::assert_snapshot!(
         ["=", "=1 +", "=(1", "=[1, 2", "=\"a", "=if a then b", "=a b", "=f(a: 1, 2)",
          "=function(x) external {}", "=1 ; 2", "={a 1}", "={: 1}", "=x in", "=1 + if a then 1 else 2"]
-            .map(|text| format!("{text}  |  {}", shown(text)))
+            .map(|text| format!("{text}  |  {}", message(text)))
             .join("\n"),
         @r#"
 =  |  expected an expression, found the end of the expression at column 1

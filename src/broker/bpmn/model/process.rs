@@ -1,0 +1,93 @@
+//! A process and its sequence flows.
+
+use beegate_feel::Expression;
+
+use super::element::{Element, ElementKind};
+use super::event::Trigger;
+use super::index::{ElementIndex, FlowIndex};
+
+/// An executable process.
+#[derive(Clone, Debug)]
+pub struct Process {
+    /// The BPMN process id.
+    pub id: String,
+    /// The display name.
+    pub name: Option<String>,
+    /// `zeebe:versionTag`.
+    pub version_tag: Option<String>,
+    /// All elements; the first is the process itself.
+    pub elements: Vec<Element>,
+    /// All sequence flows.
+    pub flows: Vec<SequenceFlow>,
+}
+
+impl Process {
+    /// The element at `index`.
+    ///
+    /// # Panics
+    /// If `index` belongs to another process.
+    #[must_use]
+    pub fn element(&self, index: ElementIndex) -> &Element {
+        &self.elements[index.0 as usize]
+    }
+
+    /// The flow at `index`.
+    ///
+    /// # Panics
+    /// If `index` belongs to another process.
+    #[must_use]
+    pub fn flow(&self, index: FlowIndex) -> &SequenceFlow {
+        &self.flows[index.0 as usize]
+    }
+
+    /// The element with this id.
+    #[must_use]
+    pub fn find(&self, id: &str) -> Option<ElementIndex> {
+        self.indices().find(|index| self.element(*index).id == id)
+    }
+
+    /// The index of a call activity among those of the process, sorted by id. Records use it in the
+    /// path to a called process.
+    #[must_use]
+    pub fn call_number(&self, call: ElementIndex) -> i32 {
+        let id = &self.element(call).id;
+        let is_before = |element: &&Element| {
+            matches!(element.kind, ElementKind::CallActivity(_)) && element.id < *id
+        };
+        self.elements.iter().filter(is_before).count() as i32
+    }
+
+    /// The indices of all elements, the process itself first.
+    pub fn indices(&self) -> impl Iterator<Item = ElementIndex> + use<> {
+        (0..self.elements.len() as u32).map(ElementIndex)
+    }
+
+    /// The none start event of the process (`PROCESS`) or of an embedded sub-process.
+    #[must_use]
+    pub fn none_start(&self, scope: ElementIndex) -> Option<ElementIndex> {
+        let of_kind_none = |index: &&ElementIndex| matches!(&self.element(**index).kind, ElementKind::StartEvent(start) if start.trigger.is_none());
+        self.element(scope).starts.iter().find(of_kind_none).copied()
+    }
+
+    /// The start events of the process that have a trigger.
+    pub fn triggered_starts(&self) -> impl Iterator<Item = (ElementIndex, &Trigger)> + '_ {
+        let starts = self.element(ElementIndex::PROCESS).starts.iter();
+        starts.filter_map(|index| match &self.element(*index).kind {
+            ElementKind::StartEvent(start) => Some((*index, start.trigger.as_ref()?)),
+            _ => None,
+        })
+    }
+}
+
+/// A sequence flow.
+#[derive(Clone, Debug)]
+pub struct SequenceFlow {
+    /// The BPMN id.
+    pub id: String,
+    /// The source element.
+    pub source: ElementIndex,
+    /// The target element.
+    pub target: ElementIndex,
+    /// The condition under which a gateway takes it.
+    pub condition: Option<Expression>,
+}

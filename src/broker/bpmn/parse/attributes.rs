@@ -1,0 +1,43 @@
+//! Helpers for reading extension elements and their attributes.
+
+use beegate_feel::Expression;
+use roxmltree::Node;
+
+use super::reader::Reader;
+use crate::xml::NodeExt;
+
+/// Returns the first extension element with this name.
+pub(super) fn extension<'a, 'i>(node: Node<'a, 'i>, name: &str) -> Option<Node<'a, 'i>> {
+    node.extensions().find(|extension| extension.tag_name().name() == name)
+}
+
+/// Parses an optional attribute as an expression.
+pub(super) fn attribute(
+    reader: &mut Reader<'_, '_, '_>,
+    node: Node<'_, '_>,
+    holder: Option<Node<'_, '_>>,
+    name: &str,
+) -> Option<Expression> {
+    reader.expression(node.label(), holder?.filled(name)?)
+}
+
+/// Returns an attribute that must be present and not empty.
+pub(super) fn required<'a>(
+    reader: &mut Reader<'_, '_, '_>,
+    node: Node<'_, '_>,
+    holder: Node<'a, '_>,
+    name: &str,
+) -> Option<&'a str> {
+    let value = holder.filled(name);
+    if value.is_none() {
+        let path = format!("{} > extensionElements > {}", node.label(), holder.tag_name().name());
+        let message = format!("Attribute '{name}' must be present and not empty");
+        reader.findings.add(&path, message);
+    }
+    value
+}
+
+/// Returns a boolean attribute that defaults to true.
+pub(super) fn flag(holder: Node<'_, '_>, name: &str) -> bool {
+    holder.attribute(name).is_none_or(|value| value.trim() != "false")
+}

@@ -1,0 +1,152 @@
+//! Parsing of the Zeebe extension elements that many element types share.
+
+use beegate_feel::Expression;
+use roxmltree::Node;
+
+use super::reader::Reader;
+use crate::error::Findings;
+use crate::model::{IoMapping, JobTask, JobTaskKind, Mapping};
+use crate::xml::NodeExt;
+
+/// Default number of job retries.
+pub(super) const DEFAULT_RETRIES: &str = "3";
+
+/// Maximum number of segments in a mapping's target path.
+const MAX_TARGET_PARTS: usize = 100;
+
+/// `zeebe:versionTag` of a process.
+pub(super) fn version_tag(process: Node<'_, '_>) -> Option<String> {
+    let mut tags = process.extensions().filter(|e| e.tag_name().name() == "versionTag");
+    tags.next()?.attribute("value").map(str::to_owned)
+}
+
+/// Embedded forms must not be empty.
+pub(super) fn check_forms(findings: &mut Findings, process: Node<'_, '_>) {
+    for form in process.extensions().filter(|e| e.tag_name().name() == "userTaskForm") {
+        if form.text().is_none_or(|text| text.trim().is_empty()) {
+            let message = "User task form text content has to be present and not empty";
+            findings.add(form.label(), message);
+        }
+    }
+}
+
+/// `zeebe:taskDefinition` and `zeebe:taskHeaders`.
+pub(super) fn job_task(
+    reader: &mut Reader<'_, '_, '_>,
+    node: Node<'_, '_>,
+    task: JobTaskKind,
+) -> Option<JobTask> {
+    let id = node.label();
+    let mut definitions = node.extensions().filter(|e| e.tag_name().name() == "taskDefinition");
+    let (Some(definition), None) = (definitions.next(), definitions.next()) else {
+        let message = "Must have exactly one 'zeebe:taskDefinition' extension element";
+        reader.findings.add(id, message);
+        return None;
+    };
+    let path = format!("{id} > extensionElements > taskDefinition");
+    let job_type = match definition.filled("type") {
+        Some(text) => reader.expression(&path, text),
+        None => {
+            reader.findings.add(&path, "Attribute 'type' must be present and not empty");
+            None
+        }
+    };
+    let retries = definition.filled("retries").unwrap_or(DEFAULT_RETRIES);
+    let retries = reader.expression(&path, retries)?;
+    if retries.static_text().is_some_and(|text| text.trim().parse::<i32>().is_err()) {
+        let message = format!("Expected the retries to be a number but found '{}'", retries.text());
+        reader.findings.add(&path, message);
+    }
+    let priority = priority(reader, node);
+    Some(JobTask { task, job_type: job_type?, retries, priority, headers: headers(node) })
+}
+
+/// Parses `zeebe:jobPriorityDefinition` of an element, falling back to that of its process.
+fn priority(reader: &mut Reader<'_, '_, '_>, node: Node<'_, '_>) -> Option<Expression> {
+    let process = node.ancestors().find(|ancestor| ancestor.bpmn() == Some("process"));
+    let holders = [Some(node), process].into_iter().flatten();
+    let mut found = holders.filter_map(|holder| {
+        let mut all = holder.extensions();
+        Some((holder, all.find(|e| e.tag_name().name() == "jobPriorityDefinition")?))
+    });
+    let (holder, definition) = found.next()?;
+    let path = format!("{} > extensionElements > jobPriorityDefinition", holder.label());
+    let Some(text) = definition.filled("priority") else {
+        reader.findings.add(&path, "Attribute 'priority' must be present and not empty");
+        return None;
+    };
+    let priority = reader.expression(&path, text)?;
+    if priority.static_text().is_some_and(|text| text.trim().parse::<i32>().is_err()) {
+        let message =
+            format!("Expected the priority to be a number but found '{}'", priority.text());
+        reader.findings.add(&path, message);
+    }
+    Some(priority)
+}
+
+/// `zeebe:taskHeaders` of an element.
+pub(super) fn headers(node: Node<'_, '_>) -> Vec<(String, String)> {
+    read_headers(node.extensions().filter(|e| e.tag_name().name() == "taskHeaders"))
+}
+
+/// Parses the headers in `holders`. The last of several with the same key wins.
+pub(super) fn read_headers<'a, 'i: 'a>(
+    holders: impl Iterator<Item = Node<'a, 'i>>,
+) -> Vec<(String, String)> {
+    let mut out: Vec<(String, String)> = Vec::new();
+    for headers in holders {
+        for header in headers.zeebe_children("header") {
+            let (Some(key), Some(value)) = (header.filled("key"), header.filled("value")) else {
+                continue;
+            };
+            match out.iter_mut().find(|(existing, _)| existing == key) {
+                Some((_, existing)) => value.clone_into(existing),
+                None => out.push((key.to_owned(), value.to_owned())),
+            }
+        }
+    }
+    out
+}
+
+/// `zeebe:ioMapping`.
+pub(super) fn io_mapping(reader: &mut Reader<'_, '_, '_>, node: Node<'_, '_>) -> IoMapping {
+    let mut mapping = IoMapping::default();
+    for io in node.extensions().filter(|e| e.tag_name().name() == "ioMapping") {
+        for input in io.zeebe_children("input") {
+            mapping.inputs.extend(one_mapping(reader, node, input));
+        }
+        for output in io.zeebe_children("output") {
+            mapping.outputs.extend(one_mapping(reader, node, output));
+        }
+    }
+    mapping
+}
+
+fn one_mapping(
+    reader: &mut Reader<'_, '_, '_>,
+    node: Node<'_, '_>,
+    mapping: Node<'_, '_>,
+) -> Option<Mapping> {
+    let path = format!("{} > extensionElements > ioMapping > {}", node.label(), mapping.label());
+    let Some(target) = mapping.filled("target") else {
+        reader.findings.add(&path, "Attribute 'target' must be present and not empty");
+        return None;
+    };
+    let target: Vec<String> = target.split('.').map(|part| part.trim().to_owned()).collect();
+    if target.iter().any(|part| part.is_empty() || part.contains(char::is_whitespace)) {
+        let message =
+            format!("Expected path expression '{}' but it is not a path", target.join("."));
+        reader.findings.add(&path, message);
+        return None;
+    }
+    if target.len() > MAX_TARGET_PARTS {
+        let message = format!("The target has more than {MAX_TARGET_PARTS} parts");
+        reader.findings.add(&path, message);
+        return None;
+    }
+    let source = match mapping.attribute("source") {
+        Some(source) => reader.expression(&path, source)?,
+        None => Expression::parse("=null").ok()?,
+    };
+    Some(Mapping { source, target })
+}

@@ -1,0 +1,56 @@
+//! Parsing of a BPMN resource into the executable model.
+
+mod activities;
+mod ad_hoc;
+mod attributes;
+mod events;
+mod extensions;
+mod kinds;
+mod links;
+mod listeners;
+mod process;
+mod reader;
+
+use crate::error::{BpmnError, Findings};
+use crate::model::Process;
+use crate::validate;
+use crate::xml::NodeExt;
+use reader::{Definitions, Reader};
+
+/// Parses and validates the executable processes of a resource.
+///
+/// # Errors
+/// If the resource is not XML, the model is invalid, or it uses an unsupported feature. The
+/// deployment rejection contains the error's message after `'<resource>': `.
+pub fn parse(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
+    let text = beegate_xml::decode(xml)?;
+    let document = beegate_xml::parse(&text)?;
+    validate::document(&document)?;
+    let root = document.root_element();
+    let mut findings = Findings::default();
+    if root.bpmn() != Some("definitions") {
+        findings.add(root.tag_name().name(), "The root element must be bpmn:definitions");
+        return Err(BpmnError::Invalid(findings));
+    }
+    let definitions = Definitions::of(root, &mut findings);
+    let mut processes = Vec::new();
+    let mut ids = Vec::new();
+    for node in root.bpmn_children("process") {
+        if node.attribute("isExecutable") != Some("true") {
+            continue;
+        }
+        let id = node.label();
+        if ids.contains(&id) {
+            findings.add(id, "Duplicated process id in the resource");
+        }
+        ids.push(id);
+        let reader = Reader { definitions: &definitions, findings: &mut findings };
+        let process = reader.process(node);
+        validate::process(&process, &mut findings);
+        processes.push(process);
+    }
+    if ids.is_empty() {
+        findings.add("definitions", "Must contain at least one executable process");
+    }
+    if findings.is_empty() { Ok(processes) } else { Err(BpmnError::Invalid(findings)) }
+}

@@ -1,0 +1,90 @@
+//! State shared by the element parsers: referenced definitions, lookup tables and findings.
+
+use std::collections::HashMap;
+
+use beegate_feel::Expression;
+use roxmltree::Node;
+
+use crate::error::Findings;
+use crate::model::{ElementIndex, FlowIndex};
+use crate::xml::NodeExt;
+
+/// The root elements that events reference (messages, signals, errors, escalations), by tag and id.
+#[derive(Default)]
+pub(super) struct Definitions<'a, 'input>(HashMap<(&'a str, &'a str), Node<'a, 'input>>);
+
+impl<'a, 'input> Definitions<'a, 'input> {
+    pub fn of(root: Node<'a, 'input>, findings: &mut Findings) -> Self {
+        let mut definitions = HashMap::new();
+        for node in root.children() {
+            let Some(tag @ ("message" | "signal" | "error" | "escalation")) = node.bpmn() else {
+                continue;
+            };
+            if definitions.insert((tag, node.label()), node).is_some() {
+                findings.add(node.label(), "The id is used more than once");
+            }
+        }
+        Self(definitions)
+    }
+
+    /// The definition with this tag and id.
+    pub fn get(&self, tag: &str, id: &str) -> Option<Node<'a, 'input>> {
+        self.0.get(&(tag, id)).copied()
+    }
+}
+
+/// A flow node found in the XML.
+pub(super) struct Found<'a, 'input> {
+    pub node: Node<'a, 'input>,
+    pub scope: ElementIndex,
+}
+
+/// Strips the namespace prefix from a reference.
+pub(super) fn local(reference: &str) -> &str {
+    reference.rsplit(':').next().unwrap_or(reference).trim()
+}
+
+pub(super) struct Reader<'r, 'a, 'input> {
+    pub definitions: &'r Definitions<'a, 'input>,
+    pub findings: &'r mut Findings,
+}
+
+/// Lookup tables for resolving references within a process.
+#[derive(Default)]
+pub(super) struct Graph<'a> {
+    /// All elements by id.
+    pub elements: HashMap<&'a str, ElementIndex>,
+    /// All flows by id.
+    pub flows: HashMap<&'a str, FlowIndex>,
+    /// Compensation handlers, by the id of their boundary event.
+    pub handlers: HashMap<&'a str, ElementIndex>,
+}
+
+impl Reader<'_, '_, '_> {
+    /// Parses an attribute value that must be an expression, not a static string.
+    pub fn dynamic(&mut self, element: &str, text: &str) -> Option<Expression> {
+        let expression = self.expression(element, text)?;
+        if expression.is_static() {
+            let message = format!(
+                "Expected expression but found static value '{text}'. An expression must start with '=' (e.g. '={text}')."
+            );
+            self.findings.add(element, message);
+            return None;
+        }
+        Some(expression)
+    }
+
+    /// Parses an attribute value that is an expression or a static string.
+    pub fn expression(&mut self, element: &str, text: &str) -> Option<Expression> {
+        match Expression::parse(text) {
+            Ok(expression) => Some(expression),
+            Err(error) => {
+                let excerpt = text.trim().trim_start_matches('=').trim();
+                let excerpt: String = excerpt.chars().take(200).collect();
+                self.findings
+                    .add(element, format!("Failed to parse expression '{excerpt}': {error}"));
+                None
+            }
+        }
+    }
+}

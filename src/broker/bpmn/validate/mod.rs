@@ -1,0 +1,9 @@
+//! Validation of the XML document before parsing, and of each process after it.
+//!
+//! Rules that concern a single element are checked while that element is parsed.
+
+mod process;
+mod schema;
+
+pub(crate) use process::process;
+pub(crate) use schema::document;

@@ -1,0 +1,7 @@
+//! Evaluation of decisions.
+
+mod decision;
+mod iteration;
+mod knowledge;
+mod table;
+mod types;

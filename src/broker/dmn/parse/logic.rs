@@ -1,0 +1,285 @@
+//! Parsing of decision logic: decision tables and other boxed expressions.
+
+use beegate_feel::{Expression, FeelError, UnaryTests};
+use roxmltree::Node;
+
+use super::reader::Reader;
+use super::xml::{attribute, child, children, text};
+use crate::model::{Aggregation, HitPolicy, Input, Logic, Output, Parameter, Rule, Table};
+
+/// Maximum nesting of boxed expressions.
+const MAX_NESTING: usize = 32;
+/// Path segments of the OMG namespaces that identify FEEL as the expression language.
+const FEEL_NAMESPACES: [&str; 2] = ["/feel/", "/dmn/"];
+
+impl<'a, 'input: 'a> Reader<'a, 'input> {
+    /// Parses a boxed expression.
+    pub fn logic(&mut self, node: Node<'a, 'input>) -> Logic {
+        if self.nesting == MAX_NESTING {
+            self.error(format!("Logic is nested more than {MAX_NESTING} levels deep."));
+            return Logic::Nothing;
+        }
+        self.nesting += 1;
+        let logic = match node.tag_name().name() {
+            "decisionTable" => Logic::Table(Box::new(self.table(node))),
+            "literalExpression" => Logic::Literal(self.literal(node)),
+            "context" => self.context(node),
+            "list" => Logic::List(logics(node).map(|item| self.logic(item)).collect()),
+            "relation" => self.relation(node),
+            "invocation" => self.invocation(node),
+            "conditional" => Logic::If {
+                condition: self.part(node, "if"),
+                then: self.part(node, "then"),
+                otherwise: self.part(node, "else"),
+            },
+            "filter" => {
+                Logic::Filter { list: self.part(node, "in"), condition: self.part(node, "match") }
+            }
+            "for" => Logic::For {
+                name: attribute(node, "iteratorVariable"),
+                list: self.part(node, "in"),
+                result: self.part(node, "return"),
+            },
+            quantifier @ ("some" | "every") => Logic::Quantified {
+                every: quantifier == "every",
+                name: attribute(node, "iteratorVariable"),
+                list: self.part(node, "in"),
+                condition: self.part(node, "satisfies"),
+            },
+            "functionDefinition" => {
+                let body = logic_of(node).map_or(Logic::Nothing, |body| self.logic(body));
+                Logic::Function { parameters: parameters(node), body: Box::new(body) }
+            }
+            other => {
+                self.error(format!("unsupported decision expression '{other}'"));
+                Logic::Nothing
+            }
+        };
+        self.nesting -= 1;
+        logic
+    }
+
+    /// Parses the boxed expression in the child element `name`.
+    fn part(&mut self, node: Node<'a, 'input>, name: &'static str) -> Box<Logic> {
+        let logic = child(node, name).and_then(logic_of);
+        Box::new(match logic {
+            Some(logic) => self.logic(logic),
+            None => {
+                let target = node.tag_name().name();
+                self.error(format!("The '{name}' of a boxed '{target}' has no logic."));
+                Logic::Nothing
+            }
+        })
+    }
+
+    fn language(&mut self, node: Node<'_, '_>) {
+        let Some(language) = node.attribute("expressionLanguage") else { return };
+        let lower = language.to_lowercase();
+        let is_feel = lower == "feel"
+            || lower.contains("omg.org/spec") && FEEL_NAMESPACES.iter().any(|n| lower.contains(n));
+        if !is_feel {
+            self.error(format!("Expression language '{language}' is not supported"));
+        }
+    }
+
+    fn parsed<T>(
+        &mut self,
+        target: &str,
+        text: &str,
+        parse: impl Fn(&str) -> Result<T, FeelError>,
+        otherwise: impl FnOnce() -> T,
+    ) -> T {
+        let parsed = match self.names().and_then(|names| names.quote(text)) {
+            Some((quoted, true)) => parse(&quoted).or_else(|_| parse(text)),
+            Some((quoted, false)) => parse(text).or_else(|error| parse(&quoted).map_err(|_| error)),
+            None => parse(text),
+        };
+        parsed.unwrap_or_else(|error| {
+            self.error(format!("{target}: failed to parse expression '{text}': {error}"));
+            otherwise()
+        })
+    }
+
+    /// A FEEL expression.
+    fn literal(&mut self, node: Node<'_, '_>) -> Expression {
+        self.language(node);
+        let Some(text) = text(node) else {
+            let id = node.attribute("id").unwrap_or("null");
+            self.error(format!("The expression '{id}' must not be empty."));
+            return Expression::fixed("");
+        };
+        self.parsed("FEEL expression", &text, Expression::parse_feel, || Expression::fixed(""))
+    }
+
+    fn context(&mut self, node: Node<'a, 'input>) -> Logic {
+        let mut entries = Vec::new();
+        let mut result = None;
+        for entry in children(node, "contextEntry") {
+            let name = child(entry, "variable").and_then(|variable| variable.attribute("name"));
+            let logic = logic_of(entry).map_or(Logic::Nothing, |logic| self.logic(logic));
+            match name {
+                Some(name) => entries.push((name.to_owned(), logic)),
+                None if result.is_none() => result = Some(Box::new(logic)),
+                None => self.error("Only the last entry of a context may have no name."),
+            }
+        }
+        Logic::Context { entries, result }
+    }
+
+    fn relation(&mut self, node: Node<'a, 'input>) -> Logic {
+        let columns: Vec<String> =
+            children(node, "column").map(|column| attribute(column, "name")).collect();
+        let mut rows = Vec::new();
+        for row in children(node, "row") {
+            let cells: Vec<Logic> = logics(row).map(|cell| self.logic(cell)).collect();
+            if cells.len() != columns.len() {
+                let (expected, found) = (columns.len(), cells.len());
+                self.error(format!("expected row with '{expected}' elements but found '{found}'"));
+            }
+            rows.push(cells);
+        }
+        Logic::Relation { columns, rows }
+    }
+
+    fn invocation(&mut self, node: Node<'a, 'input>) -> Logic {
+        let called = child(node, "literalExpression");
+        let name = called.and_then(text).unwrap_or_default();
+        let knowledge = self.called(name.trim());
+        let mut bindings = Vec::new();
+        for binding in children(node, "binding") {
+            let parameter = child(binding, "parameter").map(|node| attribute(node, "name"));
+            match (parameter, child(binding, "literalExpression")) {
+                (Some(name), Some(literal)) => bindings.push((name, self.literal(literal))),
+                _ => self.error("expected binding with literal expression"),
+            }
+        }
+        match (knowledge, called) {
+            (Some(knowledge), _) => Logic::Invocation { knowledge, bindings },
+            // A function from a context, a decision service or an import.
+            (None, Some(called))
+                if self.names().is_some_and(|names| names.contains(name.trim())) =>
+            {
+                Logic::Call { function: self.literal(called), bindings }
+            }
+            _ => {
+                self.error(format!("no BKM found with name '{name}'"));
+                Logic::Nothing
+            }
+        }
+    }
+
+    fn table(&mut self, node: Node<'a, 'input>) -> Table {
+        let outputs: Vec<Output> =
+            children(node, "output").map(|output| self.output(output)).collect();
+        let hit_policy = self.hit_policy(node);
+        if outputs.len() > 1 {
+            if matches!(hit_policy, HitPolicy::Collect(Some(_))) {
+                self.error(
+                    "hit policy 'COLLECT' with aggregator is not defined for compound output",
+                );
+            }
+            for output in outputs.iter().filter(|output| output.name.is_empty()) {
+                self.error(format!("no output name defined for `{}`", output.label));
+            }
+        }
+        let inputs = children(node, "input").map(|input| self.input(input)).collect();
+        let rules = children(node, "rule").map(|rule| self.rule(rule)).collect();
+        Table { inputs, outputs, rules, hit_policy }
+    }
+
+    fn hit_policy(&mut self, node: Node<'_, '_>) -> HitPolicy {
+        let aggregation = match node.attribute("aggregation") {
+            Some("SUM") => Some(Aggregation::Sum),
+            Some("MIN") => Some(Aggregation::Min),
+            Some("MAX") => Some(Aggregation::Max),
+            Some("COUNT") => Some(Aggregation::Count),
+            _ => None,
+        };
+        match node.attribute("hitPolicy").unwrap_or("UNIQUE") {
+            "UNIQUE" => HitPolicy::Unique,
+            "FIRST" => HitPolicy::First,
+            "ANY" => HitPolicy::Any,
+            "PRIORITY" => HitPolicy::Priority,
+            "RULE ORDER" => HitPolicy::RuleOrder,
+            "OUTPUT ORDER" => HitPolicy::OutputOrder,
+            "COLLECT" => HitPolicy::Collect(aggregation),
+            other => {
+                self.error(format!("unknown hit policy '{other}'"));
+                HitPolicy::Unique
+            }
+        }
+    }
+
+    fn input(&mut self, node: Node<'_, '_>) -> Input {
+        let expression = child(node, "inputExpression").map(|expression| self.literal(expression));
+        Input {
+            id: attribute(node, "id"),
+            label: attribute(node, "label"),
+            expression: expression.unwrap_or_else(|| {
+                self.error(format!("The input '{}' has no expression.", attribute(node, "id")));
+                Expression::fixed("")
+            }),
+        }
+    }
+
+    fn output(&mut self, node: Node<'_, '_>) -> Output {
+        // A comma-separated list of quoted values.
+        let values = child(node, "outputValues").and_then(text).unwrap_or_default();
+        let unquoted = |value: &str| value.trim().replace(['"', '\''], "");
+        Output {
+            id: attribute(node, "id"),
+            name: attribute(node, "name"),
+            label: attribute(node, "label"),
+            values: values.split(',').map(unquoted).filter(|value| !value.is_empty()).collect(),
+            default: child(node, "defaultOutputEntry").map(|default| self.literal(default)),
+        }
+    }
+
+    fn rule(&mut self, node: Node<'_, '_>) -> Rule {
+        let mut tests = Vec::new();
+        for entry in children(node, "inputEntry") {
+            self.language(entry);
+            let text = text(entry).unwrap_or_default();
+            tests.push(self.parsed("FEEL unary-tests", &text, UnaryTests::parse, UnaryTests::any));
+        }
+        let outputs = children(node, "outputEntry").map(|entry| self.literal(entry)).collect();
+        Rule { id: attribute(node, "id"), tests, outputs }
+    }
+}
+
+const LOGIC: [&str; 12] = [
+    "decisionTable",
+    "literalExpression",
+    "context",
+    "list",
+    "relation",
+    "invocation",
+    "functionDefinition",
+    "conditional",
+    "filter",
+    "for",
+    "some",
+    "every",
+];
+
+/// The children that are boxed expressions.
+fn logics<'a, 'input: 'a>(node: Node<'a, 'input>) -> impl Iterator<Item = Node<'a, 'input>> {
+    let namespace = node.tag_name().namespace();
+    node.children().filter(move |child| {
+        child.tag_name().namespace() == namespace && LOGIC.contains(&child.tag_name().name())
+    })
+}
+
+/// The first child that is a boxed expression.
+pub(super) fn logic_of<'a, 'input: 'a>(node: Node<'a, 'input>) -> Option<Node<'a, 'input>> {
+    logics(node).next()
+}
+
+/// The parameters of a function.
+pub(super) fn parameters(node: Node<'_, '_>) -> Vec<Parameter> {
+    let parameter = |node: Node<'_, '_>| Parameter {
+        name: attribute(node, "name"),
+        type_name: node.attribute("typeRef").map(str::to_owned),
+    };
+    children(node, "formalParameter").map(parameter).collect()
+}

@@ -1,0 +1,64 @@
+//! Parsing of a DMN resource into the executable model. All errors are reported together.
+
+mod elements;
+mod files;
+mod logic;
+mod names;
+mod reader;
+mod xml;
+
+use roxmltree::{Document, Node};
+
+use crate::error::DmnError;
+use crate::model::DecisionRequirements;
+use files::{Elements, File};
+use reader::Reader;
+use xml::attribute;
+
+/// Maximum number of decisions, business knowledge models and services in a resource and its
+/// imports.
+const MAX_ELEMENTS: usize = 2_000;
+
+impl DecisionRequirements {
+    /// Parses the decisions of a file. `library` contains its direct and transitive imports.
+    ///
+    /// # Errors
+    /// If a file is not XML or the model is invalid. The deployment rejection contains the error's
+    /// message after `'<resource>': `.
+    pub fn parse(file: &[u8], library: &[&[u8]]) -> Result<DecisionRequirements, DmnError> {
+        let texts = std::iter::once(&file).chain(library).map(|file| beegate_xml::decode(file));
+        let texts = texts.collect::<Result<Vec<_>, _>>()?;
+        let documents = texts.iter().map(|text| beegate_xml::parse(text));
+        let documents = documents.collect::<Result<Vec<Document<'_>>, _>>()?;
+        let roots: Vec<Node<'_, '_>> = documents.iter().map(Document::root_element).collect();
+        if roots.iter().any(|root| root.tag_name().name() != "definitions") {
+            return Err(DmnError::Xml("the root element must be definitions".to_owned()));
+        }
+        let files = File::all(&roots);
+        let elements = Elements::of(&files);
+        if elements.all.len() > MAX_ELEMENTS {
+            let message = format!("The model has more than {MAX_ELEMENTS} decisions.");
+            return Err(DmnError::Invalid(message));
+        }
+        let mut reader = Reader::new(&files, &elements);
+        let decisions = reader.decisions();
+        if !reader.errors.is_empty() {
+            return Err(DmnError::Invalid(reader.errors.join("\n")));
+        }
+        let text = |name| roots.first().map(|root| attribute(*root, name)).unwrap_or_default();
+        let (id, name, namespace) = (text("id"), text("name"), text("namespace"));
+        Ok(DecisionRequirements { id, name, namespace, decisions })
+    }
+
+    /// Returns the namespace of a file, and those of the files that it imports.
+    ///
+    /// # Errors
+    /// If the file is not XML.
+    pub fn namespaces(file: &[u8]) -> Result<(String, Vec<String>), DmnError> {
+        let text = beegate_xml::decode(file)?;
+        let document = beegate_xml::parse(&text)?;
+        let root = document.root_element();
+        let imports = files::imports(root).map(|(_, namespace)| namespace.to_owned());
+        Ok((files::namespace_of(root).to_owned(), imports.collect()))
+    }
+}

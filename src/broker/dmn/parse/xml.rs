@@ -1,0 +1,35 @@
+//! Helpers for navigating the XML tree of a DMN file.
+
+use roxmltree::Node;
+
+/// The children of a node that have this name and the node's namespace.
+pub(super) fn children<'a, 'input: 'a>(
+    node: Node<'a, 'input>,
+    name: &'static str,
+) -> impl Iterator<Item = Node<'a, 'input>> {
+    let namespace = node.tag_name().namespace();
+    node.children().filter(move |child| {
+        child.is_element()
+            && child.tag_name().name() == name
+            && child.tag_name().namespace() == namespace
+    })
+}
+
+/// The first of the [`children`].
+pub(super) fn child<'a, 'input: 'a>(
+    node: Node<'a, 'input>,
+    name: &'static str,
+) -> Option<Node<'a, 'input>> {
+    children(node, name).next()
+}
+
+/// An attribute's value, or the empty string.
+pub(super) fn attribute(node: Node<'_, '_>, name: &str) -> String {
+    node.attribute(name).unwrap_or_default().to_owned()
+}
+
+/// The content of `<text>`, even if comments or CDATA sections split it.
+pub(super) fn text(node: Node<'_, '_>) -> Option<String> {
+    let text = child(node, "text")?;
+    Some(text.children().filter_map(|part| part.text()).collect())
+}

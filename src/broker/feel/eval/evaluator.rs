@@ -1,0 +1,451 @@
+//! The evaluator, which walks the syntax tree. Loops are in [`super::iteration`], and function
+//! calls in [`super::invocation`].
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use beegate_model::Millis;
+
+use super::operators;
+use crate::error::FeelError;
+use crate::model::ast::{Access, BinaryOp, Expr, Range, Test, Tests};
+use crate::model::budget::Budget;
+use crate::model::environment::{Environment, Local};
+use crate::model::outcome::{MAX_WARNINGS, Warning, WarningKind};
+use crate::model::scope::Scope;
+use crate::model::types::Type;
+use crate::model::value::{Context, RangeValue, Value};
+use crate::regex::Pattern;
+
+pub(crate) type Result<T> = std::result::Result<T, FeelError>;
+
+/// State of one evaluation.
+pub(crate) struct Evaluator<'a> {
+    pub scope: &'a dyn Scope,
+    /// The time of the evaluation.
+    pub now: Millis,
+    /// The remaining budget.
+    pub budget: &'a mut Budget,
+    /// The local bindings.
+    pub environment: Environment,
+    /// The reasons why parts of the expression evaluated to null.
+    pub warnings: Vec<Warning>,
+    /// The specific reason why a built-in function rejected its arguments, if it gave one.
+    pub reason: Option<String>,
+    /// Cache of compiled patterns, by source, flags and whether groups are captured.
+    pub patterns: Vec<((String, String, bool), Rc<Pattern>)>,
+    /// Cache of variables, so that a loop decodes each only once.
+    variables: BTreeMap<String, Option<Value>>,
+    /// Whether the current test has read `?`.
+    input_read: bool,
+}
+
+impl<'a> Evaluator<'a> {
+    pub fn new(scope: &'a dyn Scope, now: Millis, budget: &'a mut Budget) -> Self {
+        Self {
+            scope,
+            now,
+            budget,
+            environment: Environment::default(),
+            warnings: Vec::new(),
+            reason: None,
+            patterns: Vec::new(),
+            variables: BTreeMap::new(),
+            input_read: false,
+        }
+    }
+
+    /// Records why a value is null, and returns null.
+    pub fn warn(&mut self, kind: WarningKind, message: impl FnOnce() -> String) -> Value {
+        if self.warnings.len() < MAX_WARNINGS {
+            self.warnings.push(Warning { kind, message: message() });
+        }
+        Value::Null
+    }
+
+    pub fn expected(&mut self, kind: &str, found: &Value) -> Value {
+        self.warn(WarningKind::InvalidType, || {
+            format!("Expected {kind} but found '{}'", found.quoted())
+        })
+    }
+
+    /// Returns the items of a list, or records a warning.
+    pub fn list_or_warn(&mut self, value: Value) -> Option<Arc<Vec<Value>>> {
+        match value {
+            Value::List(items) => Some(items),
+            other => {
+                self.expected("list", &other);
+                None
+            }
+        }
+    }
+
+    /// Charges one step.
+    pub fn step(&mut self) -> Result<()> {
+        self.budget.step()
+    }
+
+    /// Charges for `units` list items or string bytes.
+    pub fn spend(&mut self, units: usize) -> Result<()> {
+        self.budget.spend(units)
+    }
+
+    /// Charges for a value if it is a container.
+    pub fn admit(&mut self, value: Value) -> Result<Value> {
+        if value.is_container() {
+            self.budget.weigh(&value)?;
+        }
+        Ok(value)
+    }
+
+    /// Evaluates a node.
+    pub fn eval(&mut self, expr: &Expr) -> Result<Value> {
+        self.budget.step()?;
+        self.budget.enter()?;
+        let value = self.node(expr);
+        self.budget.leave();
+        value
+    }
+
+    /// Each arm is a call, so that the frame of this function stays small.
+    fn node(&mut self, expr: &Expr) -> Result<Value> {
+        match expr {
+            Expr::Literal(value) => Ok(value.clone()),
+            Expr::Name(name) => self.name(name),
+            Expr::Postfix(base, steps) => self.postfix(base, steps),
+            Expr::List(items) => self.list(items),
+            Expr::Context(entries) => self.context(entries),
+            Expr::Range(range) => self.range(range),
+            Expr::Negate(inner) => self.negate(inner),
+            Expr::Chain(first, rest) => self.chain(first, rest),
+            Expr::And(terms) => self.junction(terms, false),
+            Expr::Or(terms) => self.junction(terms, true),
+            Expr::Between(value, low, high) => self.between(value, low, high),
+            Expr::In(value, tests) => self.is_in(value, tests),
+            Expr::InstanceOf(value, kind) => self.instance_of(value, kind),
+            Expr::If(condition, then, otherwise) => self.conditional(condition, then, otherwise),
+            Expr::For(bindings, body) => self.iterate(bindings, body),
+            Expr::Quantified(quantifier, bindings, body) => {
+                self.quantified(*quantifier, bindings, body)
+            }
+            Expr::Call(call) => self.call(call),
+            Expr::Function(lambda) => self.define(lambda),
+        }
+    }
+
+    fn lookup(&mut self, name: &str) -> Result<Option<Value>> {
+        if name == "?" {
+            self.input_read = true;
+        }
+        if let Some(value) = self.environment.get(name) {
+            return Ok(Some(value.clone()));
+        }
+        if let Some(cached) = self.variables.get(name) {
+            return Ok(cached.clone());
+        }
+        let value = self.scope.variable(name)?;
+        self.variables.insert(name.to_owned(), value.clone());
+        Ok(value)
+    }
+
+    fn not_found(&mut self, name: &str) -> Value {
+        self.warn(WarningKind::NoVariableFound, || match name {
+            "?" => "No input value found.".to_owned(),
+            name => format!("No variable found with name '{name}'"),
+        })
+    }
+
+    fn name(&mut self, name: &str) -> Result<Value> {
+        Ok(match self.lookup(name)? {
+            Some(value) => value,
+            None => self.not_found(name),
+        })
+    }
+
+    fn postfix(&mut self, base: &Expr, steps: &[Access]) -> Result<Value> {
+        let mut steps = steps.iter().peekable();
+        let mut value = match base {
+            Expr::Name(name) => match self.lookup(name)? {
+                Some(value) => value,
+                None => {
+                    // An unknown variable yields one warning, not one per path segment.
+                    while steps.next_if(|step| matches!(step, Access::Property(_))).is_some() {}
+                    self.not_found(name)
+                }
+            },
+            base => self.eval(base)?,
+        };
+        for step in steps {
+            self.step()?;
+            value = match step {
+                Access::Property(name) => self.property(&value, name)?,
+                Access::Filter(filter) => self.filter(value, filter)?,
+                Access::Call(call) => self.call_on(value, call)?,
+            };
+        }
+        Ok(value)
+    }
+
+    fn property(&mut self, value: &Value, name: &str) -> Result<Value> {
+        match value {
+            Value::Context(entries) => Ok(entries.get(name).cloned().unwrap_or_else(|| {
+                self.warn(WarningKind::NoContextEntryFound, || no_entry(entries, name))
+            })),
+            // The property of each item.
+            Value::List(items) => {
+                self.spend(items.len())?;
+                let mut out = Vec::with_capacity(items.len());
+                for item in items.iter() {
+                    self.budget.step()?;
+                    self.budget.enter()?;
+                    out.push(self.property(item, name)?);
+                    self.budget.leave();
+                }
+                Ok(Value::list(out))
+            }
+            Value::Null => Ok(self.warn(WarningKind::NoContextEntryFound, || {
+                format!("No context entry found with key '{name}'. The context is null")
+            })),
+            other => Ok(operators::property(other, name).unwrap_or_else(|| {
+                self.warn(WarningKind::NoPropertyFound, || {
+                    format!("No property found with name '{name}' of value '{}'", other.quoted())
+                })
+            })),
+        }
+    }
+
+    /// Evaluates with an additional level of bindings.
+    pub fn with<T>(&mut self, local: Local, run: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let inner = self.environment.with(local);
+        self.within(inner, run)
+    }
+
+    /// Evaluates in another environment.
+    pub fn within<T>(
+        &mut self,
+        environment: Environment,
+        run: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        let outer = std::mem::replace(&mut self.environment, environment);
+        let result = run(self);
+        self.environment = outer;
+        result
+    }
+
+    fn list(&mut self, items: &[Expr]) -> Result<Value> {
+        self.spend(items.len())?;
+        let mut out = Vec::with_capacity(items.len());
+        for item in items {
+            out.push(self.eval(item)?);
+        }
+        self.admit(Value::list(out))
+    }
+
+    /// Later entries see the earlier ones.
+    fn context(&mut self, entries: &[(String, Expr)]) -> Result<Value> {
+        self.spend(entries.len())?;
+        let mut done: Arc<Context> = Arc::default();
+        for (key, expr) in entries {
+            let value = self.with(Local::Entries(done.clone()), |this| this.eval(expr))?;
+            self.budget.weigh(&value)?;
+            if Arc::strong_count(&done) > 1 {
+                // A closure captured the earlier entries, so inserting will copy them.
+                self.budget.weigh(&Value::Context(done.clone()))?;
+            }
+            Arc::make_mut(&mut done).insert(key.clone(), value);
+        }
+        self.admit(Value::Context(done))
+    }
+
+    fn range(&mut self, range: &Range) -> Result<Value> {
+        let low = self.eval(&range.low)?;
+        let high = self.eval(&range.high)?;
+        let (low_closed, high_closed) = (range.low_closed, range.high_closed);
+        let range = RangeValue { low, low_closed, high, high_closed };
+        self.admit(Value::Range(Arc::new(range)))
+    }
+
+    fn negate(&mut self, inner: &Expr) -> Result<Value> {
+        let value = self.eval(inner)?;
+        Ok(operators::negate(&value).unwrap_or_else(|| self.expected("number", &value)))
+    }
+
+    fn chain(&mut self, first: &Expr, rest: &[(BinaryOp, Expr)]) -> Result<Value> {
+        let mut left = self.eval(first)?;
+        for (op, right) in rest {
+            let right = self.eval(right)?;
+            left = self.binary(*op, &left, &right)?;
+        }
+        Ok(left)
+    }
+
+    /// Applies an operator to two values.
+    pub fn binary(&mut self, op: BinaryOp, left: &Value, right: &Value) -> Result<Value> {
+        if let (BinaryOp::Add, Value::String(a), Value::String(b)) = (op, left, right) {
+            self.spend(a.len() + b.len())?;
+        }
+        if op.compares() && left.is_container() {
+            self.budget.weigh(left)?;
+        }
+        if let Some(value) = operators::apply(op, left, right) {
+            return Ok(value);
+        }
+        let kind =
+            if op.compares() { WarningKind::NotComparable } else { WarningKind::InvalidType };
+        Ok(self.warn(kind, || {
+            let (left, right) = (left.quoted(), right.quoted());
+            match op {
+                BinaryOp::Add => format!("Can't add '{right}' to '{left}'"),
+                BinaryOp::Subtract => format!("Can't subtract '{right}' from '{left}'"),
+                BinaryOp::Multiply => format!("Can't multiply '{left}' by '{right}'"),
+                BinaryOp::Divide => format!("Can't divide '{left}' by '{right}'"),
+                BinaryOp::Power => format!("Can't raise '{left}' to the power of '{right}'"),
+                _ => format!("Can't compare '{left}' with '{right}'"),
+            }
+        }))
+    }
+
+    /// Three-valued `and` or `or`: a `deciding` term determines the result, and a non-boolean term
+    /// makes it unknown.
+    fn junction(&mut self, terms: &[Expr], deciding: bool) -> Result<Value> {
+        let mut unknown = false;
+        for term in terms {
+            let mut value = self.eval(term)?;
+            if let (Value::Range(range), Some(input)) = (&value, self.environment.get("?")) {
+                // `[1..5] or [7..9]` in a test.
+                value = Value::from(range.contains(input));
+            }
+            match value {
+                Value::Bool(value) if value == deciding => return Ok(Value::Bool(deciding)),
+                Value::Bool(_) => {}
+                other => {
+                    if !unknown {
+                        self.expected("boolean", &other);
+                    }
+                    unknown = true;
+                }
+            }
+        }
+        Ok(if unknown { Value::Null } else { Value::Bool(!deciding) })
+    }
+
+    fn between(&mut self, value: &Expr, low: &Expr, high: &Expr) -> Result<Value> {
+        let (value, low, high) = (self.eval(value)?, self.eval(low)?, self.eval(high)?);
+        let above = self.binary(BinaryOp::GreaterOrEqual, &value, &low)?;
+        let below = self.binary(BinaryOp::LessOrEqual, &value, &high)?;
+        Ok(match (above, below) {
+            (Value::Bool(false), _) | (_, Value::Bool(false)) => Value::Bool(false),
+            (Value::Bool(true), Value::Bool(true)) => Value::Bool(true),
+            _ => Value::Null,
+        })
+    }
+
+    fn is_in(&mut self, value: &Expr, tests: &[Test]) -> Result<Value> {
+        let value = self.eval(value)?;
+        self.one_of(&value, tests)
+    }
+
+    /// Applies unary tests to a value. The result is true, false or null.
+    pub fn tests(&mut self, value: &Value, tests: &Tests) -> Result<Value> {
+        match tests {
+            Tests::Any => Ok(Value::Bool(true)),
+            Tests::OneOf(tests) => self.one_of(value, tests),
+            Tests::Not(tests) => Ok(match self.one_of(value, tests)? {
+                Value::Bool(holds) => Value::Bool(!holds),
+                _ => Value::Null,
+            }),
+        }
+    }
+
+    fn one_of(&mut self, value: &Value, tests: &[Test]) -> Result<Value> {
+        let mut unknown = false;
+        for test in tests {
+            let input = Local::Input(value.clone());
+            match self.with(input, |this| this.test(value, test))? {
+                Value::Bool(true) => return Ok(Value::Bool(true)),
+                Value::Bool(false) => {}
+                _ => unknown = true,
+            }
+        }
+        Ok(if unknown { Value::Null } else { Value::Bool(false) })
+    }
+
+    fn test(&mut self, value: &Value, test: &Test) -> Result<Value> {
+        let expr = match test {
+            Test::Compare(op, right) => {
+                let right = self.eval(right)?;
+                return self.binary(*op, value, &right);
+            }
+            Test::Equal(expr) => {
+                let expected = self.eval(expr)?;
+                return self.binary(BinaryOp::Equal, value, &expected);
+            }
+            Test::Value(expr) => expr,
+        };
+        let before = std::mem::take(&mut self.input_read);
+        let expected = self.eval(expr)?;
+        let input_read = std::mem::replace(&mut self.input_read, before);
+        Ok(match expected {
+            // A condition on `?` is the result of the test.
+            Value::Bool(holds) if input_read || holds => Value::Bool(holds),
+            _ if input_read => Value::Null,
+            Value::Range(range) if !matches!(value, Value::Range(_)) => {
+                range.contains(value).map_or_else(|| self.not_in_range(value, &range), Value::Bool)
+            }
+            Value::List(items) => {
+                self.spend(items.len())?;
+                let within = |item: &Value| match item {
+                    Value::Range(range) => range.contains(value) == Some(true),
+                    item => item.same(value),
+                };
+                Value::Bool(items.iter().any(within) || Value::List(items.clone()).same(value))
+            }
+            Value::Bool(false) => Value::Bool(value.same(&Value::Bool(false))),
+            expected => self.binary(BinaryOp::Equal, value, &expected)?,
+        })
+    }
+
+    fn not_in_range(&mut self, value: &Value, range: &RangeValue) -> Value {
+        self.warn(WarningKind::NotComparable, || {
+            let (low, high) = (range.low.quoted(), range.high.quoted());
+            format!("Can't compare '{}' with '{low}' and '{high}'", value.quoted())
+        })
+    }
+
+    fn instance_of(&mut self, value: &Expr, kind: &Type) -> Result<Value> {
+        let value = self.eval(value)?;
+        self.spend(1)?;
+        Ok(Value::Bool(kind.fits(&value)))
+    }
+
+    fn conditional(&mut self, condition: &Expr, then: &Expr, otherwise: &Expr) -> Result<Value> {
+        match self.eval(condition)? {
+            Value::Bool(true) => self.eval(then),
+            Value::Bool(false) => self.eval(otherwise),
+            other => {
+                self.expected("boolean", &other);
+                self.eval(otherwise)
+            }
+        }
+    }
+}
+
+fn no_entry(entries: &Context, name: &str) -> String {
+    /// Keeps the message short for a large variable.
+    const MAX_KEYS: usize = 20;
+    let mut message = format!("No context entry found with key '{name}'. ");
+    if entries.is_empty() {
+        return message + "The context is empty";
+    }
+    message.push_str("Available keys: ");
+    for (at, key) in entries.keys().take(MAX_KEYS).enumerate() {
+        message.push_str(if at == 0 { "'" } else { ", '" });
+        message.push_str(key);
+        message.push('\'');
+    }
+    if entries.len() > MAX_KEYS {
+        message.push_str(", …");
+    }
+    message
+}

@@ -1,0 +1,173 @@
+//! Evaluation of function definitions and calls.
+
+use std::sync::Arc;
+
+use beegate_model::Millis;
+
+use super::evaluator::{Evaluator, Result};
+use crate::builtins;
+use crate::error::FeelError;
+use crate::model::ast::{Call, Expr, Lambda};
+use crate::model::budget::{Budget, MAX_VALUE_DEPTH};
+use crate::model::environment::{Local, is_function};
+use crate::model::function::{Function, Kind};
+use crate::model::outcome::WarningKind;
+use crate::model::scope::Scope;
+use crate::model::types::Type;
+use crate::model::value::Value;
+
+impl Evaluator<'_> {
+    /// Creates a closure. The captured bindings are charged to the budget.
+    pub fn define(&mut self, lambda: &Arc<Lambda>) -> Result<Value> {
+        let mut depth = 0;
+        for value in self.environment.values() {
+            depth = depth.max(self.budget.weigh(&value)?);
+        }
+        if depth >= MAX_VALUE_DEPTH {
+            return Err(FeelError::Exhausted { limit: MAX_VALUE_DEPTH, unit: "levels of nesting" });
+        }
+        let environment = self.environment.clone();
+        let kind = Kind::Closure { lambda: lambda.clone(), environment, depth: depth + 1 };
+        Ok(Value::Function(Function(Arc::new(kind))))
+    }
+
+    /// `f(a)`. A user-defined function takes precedence over a built-in one.
+    pub fn call(&mut self, call: &Call) -> Result<Value> {
+        let local = self.environment.function(&call.name, call.arguments.len()).cloned();
+        if let Some(Value::Function(function)) = local {
+            return self.call_defined(&function, call);
+        }
+        if let Some(function) = self.scope.function(&call.name)
+            && function.parameters().len() == call.arguments.len()
+        {
+            return self.call_defined(&function, call);
+        }
+        let Some(builtin) = call.builtin else { return Ok(self.no_function(call)) };
+        let arguments = self.arguments(&call.arguments)?;
+        for argument in &arguments {
+            if let Value::String(text) = argument {
+                self.budget.read(text.len())?;
+            }
+        }
+        self.reason = None;
+        if let Some(value) = (builtins::get(builtin).run)(self, &arguments)? {
+            return self.admit(value);
+        }
+        let reason = self.reason.take();
+        Ok(self.warn(WarningKind::FunctionInvocationFailure, || {
+            let reason = reason.unwrap_or_else(|| {
+                let arguments: Vec<String> =
+                    arguments.iter().map(|value| format!("'{}'", value.quoted())).collect();
+                format!("Illegal arguments: {}", arguments.join(", "))
+            });
+            format!("Failed to invoke function '{}': {reason}", call.name)
+        }))
+    }
+
+    /// `context.f(a)`. The evaluation fails if there is no such function.
+    pub fn call_on(&mut self, context: Value, call: &Call) -> Result<Value> {
+        if let (true, Value::Function(function)) = (call.name.is_empty(), &context) {
+            return match is_function(&context, call.arguments.len()) {
+                true => self.call_defined(function, call),
+                false => Ok(self.no_function(call)),
+            };
+        }
+        let Value::Context(entries) = &context else {
+            let message = format!("Expected context but found '{}'", context.quoted());
+            return Err(FeelError::Failed(message));
+        };
+        let function = entries.get(&call.name);
+        match function.filter(|value| is_function(value, call.arguments.len())) {
+            Some(Value::Function(function)) => self.call_defined(function, call),
+            _ => Err(FeelError::Failed(not_found(call))),
+        }
+    }
+
+    fn no_function(&mut self, call: &Call) -> Value {
+        self.warn(WarningKind::NoFunctionFound, || not_found(call))
+    }
+
+    fn arguments(&mut self, written: &[Expr]) -> Result<Vec<Value>> {
+        let mut values = Vec::with_capacity(written.len());
+        for argument in written {
+            values.push(self.eval(argument)?);
+        }
+        Ok(values)
+    }
+
+    fn call_defined(&mut self, function: &Function, call: &Call) -> Result<Value> {
+        let mut arguments = self.arguments(&call.arguments)?;
+        if !call.names.is_empty() {
+            let position = |name: &String| call.names.iter().position(|given| given == name);
+            let positions: Option<Vec<usize>> =
+                function.parameters().iter().map(position).collect();
+            let Some(positions) = positions else { return Ok(self.no_function(call)) };
+            arguments = positions.iter().filter_map(|at| arguments.get(*at).cloned()).collect();
+        }
+        match self.invoke(function, arguments) {
+            Err(FeelError::Failed(reason)) if matches!(&*function.0, Kind::Native(_)) => Ok(self
+                .warn(WarningKind::FunctionInvocationFailure, || {
+                    format!("Failed to invoke function '{}': {reason}", call.name)
+                })),
+            result => result,
+        }
+    }
+
+    /// Calls a function with one argument per parameter.
+    pub fn invoke(&mut self, function: &Function, arguments: Vec<Value>) -> Result<Value> {
+        self.budget.step()?;
+        self.budget.enter_call()?;
+        let result = self.run(function, arguments);
+        self.budget.leave_call();
+        result
+    }
+
+    fn run(&mut self, function: &Function, arguments: Vec<Value>) -> Result<Value> {
+        match &*function.0 {
+            Kind::Closure { lambda, environment, .. } => {
+                let mut declared = lambda.types.iter().zip(&arguments);
+                let wrong = |(kind, value): &(&Option<Type>, &Value)| {
+                    kind.as_ref().is_some_and(|kind| !value.is_null() && !kind.fits(value))
+                };
+                if let Some((_, value)) = declared.find(wrong) {
+                    return Ok(self.warn(WarningKind::InvalidType, || {
+                        format!("'{}' does not have the type of the parameter", value.quoted())
+                    }));
+                }
+                let mut inner = environment.clone();
+                for (name, value) in lambda.parameters.iter().zip(arguments) {
+                    inner = inner.with(Local::Bound(name.as_str().into(), value));
+                }
+                self.within(inner, |this| this.eval(&lambda.body))
+            }
+            Kind::Native(callable) => callable.call(arguments, self.scope, self.now, self.budget),
+        }
+    }
+}
+
+fn not_found(call: &Call) -> String {
+    let (name, count) = (&call.name, call.arguments.len());
+    match call.names.as_slice() {
+        [] => format!("No function found with name '{name}' and {count} parameters"),
+        names => {
+            let names = names.join(",");
+            format!("No function found with name '{name}' and parameters: {names}")
+        }
+    }
+}
+
+impl Function {
+    /// Calls the function with one argument per parameter.
+    ///
+    /// # Errors
+    /// As for evaluating an expression.
+    pub fn call(
+        &self,
+        arguments: Vec<Value>,
+        scope: &dyn Scope,
+        now: Millis,
+        budget: &mut Budget,
+    ) -> Result<Value> {
+        Evaluator::new(scope, now, budget).invoke(self, arguments)
+    }
+}

@@ -1,0 +1,141 @@
+//! Evaluation of filters, `for`, `some` and `every`.
+//!
+//! Each visited item costs a step, and each retained item a unit of memory.
+
+use std::sync::Arc;
+
+use super::evaluator::{Evaluator, Result};
+use super::operators;
+use crate::model::ast::{Binding, Expr, Quantifier};
+use crate::model::environment::Local;
+use crate::model::outcome::WarningKind;
+use crate::model::value::Value;
+
+/// Whether a filter expression could be an index that does not depend on the item.
+fn may_be_index(filter: &Expr) -> bool {
+    match filter {
+        Expr::Literal(_) | Expr::Name(_) | Expr::Postfix(..) | Expr::Negate(_) | Expr::If(..) => {
+            true
+        }
+        Expr::Chain(_, rest) => !rest.iter().any(|(op, _)| op.compares()),
+        _ => false,
+    }
+}
+
+impl Evaluator<'_> {
+    /// Returns the items that match `filter`, or the item at the index that it evaluates to.
+    pub fn filter(&mut self, value: Value, filter: &Expr) -> Result<Value> {
+        let Some(items) = self.list_or_warn(value) else { return Ok(Value::Null) };
+        if may_be_index(filter) {
+            // Outer names take precedence: `list[index]`, where the items also have an `index`.
+            let warnings = self.warnings.len();
+            if let Value::Number(index) = self.eval(filter)? {
+                return Ok(operators::at(&items, index).unwrap_or(Value::Null));
+            }
+            self.warnings.truncate(warnings);
+        }
+        let mut out = Vec::new();
+        for (at, item) in items.iter().enumerate() {
+            match self.with(Local::Item(item.clone()), |this| this.eval(filter))? {
+                Value::Number(index) if at == 0 => {
+                    return Ok(operators::at(&items, index).unwrap_or(Value::Null));
+                }
+                Value::Bool(true) => {
+                    self.spend(1)?;
+                    out.push(item.clone());
+                }
+                _ => {}
+            }
+        }
+        Ok(Value::list(out))
+    }
+
+    /// `for … return`. The body can read the results so far as `partial`.
+    pub fn iterate(&mut self, bindings: &[Binding], body: &Expr) -> Result<Value> {
+        let partial: Arc<str> = "partial".into();
+        let mut out = Arc::new(Vec::new());
+        let complete = self.each(bindings, &mut |this| {
+            let so_far = Local::Bound(partial.clone(), Value::List(out.clone()));
+            let value = this.with(so_far, |this| this.eval(body))?;
+            this.budget.weigh(&value)?;
+            if Arc::strong_count(&out) > 1 {
+                // A closure captured `partial`, so pushing will copy it.
+                this.budget.weigh(&Value::List(out.clone()))?;
+            }
+            Arc::make_mut(&mut out).push(value);
+            Ok(true)
+        })?;
+        Ok(if complete { Value::List(out) } else { Value::Null })
+    }
+
+    /// `some … satisfies` and `every … satisfies`, three-valued.
+    pub fn quantified(
+        &mut self,
+        quantifier: Quantifier,
+        bindings: &[Binding],
+        body: &Expr,
+    ) -> Result<Value> {
+        let deciding = quantifier == Quantifier::Some;
+        let mut decided = false;
+        let mut unknown = false;
+        let complete = self.each(bindings, &mut |this| {
+            match this.eval(body)? {
+                Value::Bool(value) if value == deciding => decided = true,
+                Value::Bool(_) => {}
+                other => {
+                    if !unknown {
+                        this.expected("boolean", &other);
+                    }
+                    unknown = true;
+                }
+            }
+            Ok(!decided)
+        })?;
+        Ok(match (complete, decided, unknown) {
+            (_, true, _) => Value::Bool(deciding),
+            (true, false, false) => Value::Bool(!deciding),
+            _ => Value::Null,
+        })
+    }
+
+    /// Calls `visit` for every combination of the bindings, until it returns `false`. Returns
+    /// `false` if a binding's value cannot be iterated.
+    fn each(
+        &mut self,
+        bindings: &[Binding],
+        visit: &mut dyn FnMut(&mut Self) -> Result<bool>,
+    ) -> Result<bool> {
+        let mut stop = false;
+        self.each_from(bindings, visit, &mut stop)
+    }
+
+    fn each_from(
+        &mut self,
+        bindings: &[Binding],
+        visit: &mut dyn FnMut(&mut Self) -> Result<bool>,
+        stop: &mut bool,
+    ) -> Result<bool> {
+        let Some((binding, inner)) = bindings.split_first() else {
+            *stop = !visit(self)?;
+            return Ok(true);
+        };
+        let over = self.eval(&binding.over)?;
+        let Some(items) = operators::items(&over) else {
+            self.warn(WarningKind::InvalidType, || {
+                format!("Expected list but found '{}'", over.quoted())
+            });
+            return Ok(false);
+        };
+        for item in items {
+            self.step()?;
+            let local = Local::Bound(binding.name.clone(), item);
+            if !self.with(local, |this| this.each_from(inner, visit, stop))? {
+                return Ok(false);
+            }
+            if *stop {
+                break;
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,148 @@
+//! Time zones: a fixed offset from UTC, or a region with its rules.
+//!
+//! The rules are compiled in, so a name means the same on every machine.
+
+use std::cmp::Ordering;
+
+use jiff::SignedDuration;
+use jiff::civil;
+use jiff::tz::{Offset, TimeZone};
+
+/// An offset from UTC, and the region that it was derived from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Zone {
+    offset: Offset,
+    region: Option<TimeZone>,
+}
+
+/// Looks up a region such as `Europe/Berlin`.
+fn region(name: &str) -> Option<TimeZone> {
+    // The JVM's lookup is case-sensitive.
+    TimeZone::get(name).ok().filter(|region| region.iana_name() == Some(name))
+}
+
+impl Zone {
+    /// UTC itself.
+    pub const UTC: Zone = Zone { offset: Offset::UTC, region: None };
+
+    /// A fixed offset.
+    #[must_use]
+    pub fn fixed(offset: Offset) -> Zone {
+        Zone { offset, region: None }
+    }
+
+    /// Resolves `name` for a local date and time. A time in a daylight saving gap moves forward.
+    pub(crate) fn named(name: &str, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
+        if let Some(offset) = parse_offset(name) {
+            return Some((at, Zone::fixed(offset)));
+        }
+        Zone::in_region(region(name)?, at)
+    }
+
+    fn in_region(region: TimeZone, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
+        let zoned = region.to_ambiguous_zoned(at).compatible().ok()?;
+        Some((zoned.datetime(), Zone { offset: zoned.offset(), region: Some(region) }))
+    }
+
+    /// Resolves `name` for a time of day, using the region's standard offset.
+    pub(crate) fn of_day(name: &str) -> Option<Zone> {
+        if let Some(offset) = parse_offset(name) {
+            return Some(Zone::fixed(offset));
+        }
+        let region = region(name)?;
+        let offset = |month| {
+            let day = civil::date(2024, month, 1).at(12, 0, 0, 0);
+            let at = Offset::UTC.to_timestamp(day).ok()?;
+            let info = region.to_offset_info(at);
+            Some((info.dst().is_dst(), info.offset()))
+        };
+        let (winter, summer) = (offset(1)?, offset(7)?);
+        let offset = if winter.0 { summer.1 } else { winter.1 };
+        Some(Zone { offset, region: Some(region) })
+    }
+
+    /// The offset from UTC.
+    #[must_use]
+    pub fn offset(&self) -> Offset {
+        self.offset
+    }
+
+    /// The name of the region.
+    #[must_use]
+    pub fn name(&self) -> Option<&str> {
+        self.region.as_ref()?.iana_name()
+    }
+
+    /// The same instant in the zone called `name`.
+    pub(crate) fn moved(&self, at: civil::DateTime, name: &str) -> Option<(civil::DateTime, Zone)> {
+        let instant = self.offset.to_timestamp(at).ok()?;
+        if let Some(offset) = parse_offset(name) {
+            return Some((offset.to_datetime(instant), Zone::fixed(offset)));
+        }
+        let zoned = instant.to_zoned(region(name)?);
+        Some((zoned.datetime(), Zone { offset: zoned.offset(), region: Some(region(name)?) }))
+    }
+
+    /// The local date and time `duration` after `at`.
+    pub(crate) fn after(
+        &self,
+        at: civil::DateTime,
+        duration: SignedDuration,
+    ) -> Option<(civil::DateTime, Zone)> {
+        let instant = self.offset.to_timestamp(at).ok()?.checked_add(duration).ok()?;
+        let offset = self.region.as_ref().map_or(self.offset, |region| region.to_offset(instant));
+        Some((offset.to_datetime(instant), Zone { offset, region: self.region.clone() }))
+    }
+
+    /// Resolves this zone for another local date and time.
+    pub(crate) fn at(&self, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
+        match &self.region {
+            Some(region) => Zone::in_region(region.clone(), at),
+            None => Some((at, self.clone())),
+        }
+    }
+
+    /// Compares two zoned date-times by instant, and then by local time, as the JVM does.
+    pub(crate) fn order(&self, a: civil::DateTime, other: &Zone, b: civil::DateTime) -> Ordering {
+        let instant = |zone: &Zone, at: civil::DateTime| {
+            at.duration_since(civil::DateTime::ZERO)
+                - SignedDuration::from_secs(i64::from(zone.offset.seconds()))
+        };
+        let instants = instant(self, a).cmp(&instant(other, b));
+        instants.then(a.cmp(&b)).then_with(|| self.name().cmp(&other.name()))
+    }
+
+    /// Compares two zoned times of day as if they were on the same day.
+    pub(crate) fn order_times(&self, a: civil::Time, other: &Zone, b: civil::Time) -> Ordering {
+        self.since_midnight(a).cmp(&other.since_midnight(b))
+    }
+
+    /// The time since midnight UTC.
+    pub(crate) fn since_midnight(&self, time: civil::Time) -> SignedDuration {
+        time.duration_since(civil::Time::midnight())
+            - SignedDuration::from_secs(i64::from(self.offset.seconds()))
+    }
+}
+
+/// `Z` or `+02:00`.
+pub(crate) fn parse_offset(text: &str) -> Option<Offset> {
+    const MAX_HOURS: i32 = 18;
+    if text == "Z" {
+        return Some(Offset::UTC);
+    }
+    let (sign, rest) = match text.strip_prefix('+') {
+        Some(rest) => (1, rest),
+        None => (-1, text.strip_prefix('-')?),
+    };
+    let mut parts = rest.split(':');
+    let mut part = || {
+        let part = parts.next().filter(|part| part.len() == 2)?;
+        part.bytes().all(|b| b.is_ascii_digit()).then(|| part.parse::<i32>().ok())?
+    };
+    let (hours, minutes) = (part()?, part()?);
+    let seconds = if rest.len() > 5 { part()? } else { 0 };
+    if parts.next().is_some() || minutes > 59 || seconds > 59 || hours > MAX_HOURS {
+        return None;
+    }
+    Offset::from_seconds(sign * (hours * 3_600 + minutes * 60 + seconds)).ok()
+}

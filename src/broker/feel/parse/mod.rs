@@ -1,0 +1,7 @@
+//! Parsing of expressions and unary tests into a syntax tree.
+
+mod lexer;
+mod operands;
+pub(crate) mod parser;
+mod types;
+pub(crate) mod unary_tests;

@@ -1,0 +1,145 @@
+//! Timers: ISO 8601 durations, repetitions and dates.
+
+use serde::{Deserialize, Serialize};
+
+use jiff::civil;
+use jiff::tz::{Offset, TimeZone};
+use jiff::{SignedDuration, Span, Timestamp};
+
+use beegate_model::Millis;
+
+use crate::model::temporal;
+use crate::model::value::Value;
+use crate::model::zone::Zone;
+
+/// An invalid timer definition.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum IntervalError {
+    /// The string is not a duration.
+    #[error("'{0}' is not a duration of the form 'PnYnMnDTnHnMnS'")]
+    NotADuration(String),
+    /// The string is not a repeating interval.
+    #[error("'{0}' is not a repeating interval of the form 'Rn/PnYnMnDTnHnMnS'")]
+    NotACycle(String),
+    /// The string is not a date and time.
+    #[error("'{0}' is not a date and time of the form 'YYYY-MM-DDThh:mm:ss+hh:mm'")]
+    NotADate(String),
+    /// The value has the wrong type.
+    #[error("expected {expected}, found {found}")]
+    WrongType {
+        /// The type that this kind of timer requires.
+        expected: &'static str,
+        /// The type of the value.
+        found: &'static str,
+    },
+}
+
+/// A span of time: calendar months, and an exact part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Interval {
+    months: i64,
+    exact: SignedDuration,
+}
+
+impl Interval {
+    /// Parses `PT10S`, `P1DT2H`, `P1M`, or a mix such as `P1Y2DT1H`.
+    ///
+    /// # Errors
+    /// If the string is not such a duration.
+    pub fn parse(text: &str) -> Result<Interval, IntervalError> {
+        temporal::parse_parts(text)
+            .map(|parts| Interval { months: parts.months, exact: parts.exact })
+            .ok_or_else(|| IntervalError::NotADuration(text.to_owned()))
+    }
+
+    /// Converts a string or a duration to a timer interval.
+    ///
+    /// # Errors
+    /// If the value has another type, or the string is not a duration.
+    pub fn from_value(value: &Value) -> Result<Interval, IntervalError> {
+        match value {
+            Value::String(text) => Interval::parse(text),
+            Value::Duration(exact) => Ok(Interval { months: 0, exact: *exact }),
+            Value::Months(months) => Ok(Interval { months: *months, exact: SignedDuration::ZERO }),
+            other => {
+                let found = other.type_name();
+                Err(IntervalError::WrongType { expected: "a duration", found })
+            }
+        }
+    }
+
+    /// Adds the interval to `start`, using the UTC calendar. Returns `None` if the result is out of
+    /// range.
+    #[must_use]
+    pub fn after(&self, start: Millis) -> Option<Millis> {
+        let start = Timestamp::from_millisecond(start.0).ok()?.to_zoned(TimeZone::UTC);
+        let months = Span::new().try_months(self.months).ok()?;
+        let end = start.checked_add(months).ok()?.checked_add(self.exact).ok()?;
+        Some(Millis(end.timestamp().as_millisecond()))
+    }
+}
+
+/// A repeating interval.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cycle {
+    /// The number of repetitions. `None` means unlimited.
+    pub repetitions: Option<u32>,
+    /// The start of the first interval, if specified.
+    pub start: Option<Millis>,
+    /// The time between two repetitions.
+    pub interval: Interval,
+}
+
+impl Cycle {
+    /// Parses `R3/PT10S`, `R/PT1M` or `R2/2024-01-01T00:00:00Z/P1D`.
+    ///
+    /// # Errors
+    /// If the string is not such a repeating interval.
+    pub fn parse(text: &str) -> Result<Cycle, IntervalError> {
+        let error = || IntervalError::NotACycle(text.to_owned());
+        let (count, rest) = text.split_once('/').ok_or_else(error)?;
+        let count = count.strip_prefix('R').ok_or_else(error)?;
+        let repetitions = match count {
+            "" | "-1" => None,
+            count => Some(count.parse().map_err(|_| error())?),
+        };
+        // A time zone name may contain a slash too.
+        let (start, interval) = match rest.rsplit_once('/') {
+            None => (None, rest),
+            Some(("", interval)) => (None, interval),
+            // Only the ISO 8601 form is allowed here, not FEEL's `@zone`.
+            Some((start, _)) if start.contains('@') => return Err(error()),
+            Some((start, interval)) => (Some(parse_date(start)?), interval),
+        };
+        Ok(Cycle { repetitions, start, interval: Interval::parse(interval)? })
+    }
+}
+
+fn parse_date(text: &str) -> Result<Millis, IntervalError> {
+    let error = || IntervalError::NotADate(text.to_owned());
+    let (at, zone) = temporal::parse_date_time(text).ok_or_else(error)?;
+    instant(at, zone.as_ref()).ok_or_else(error)
+}
+
+/// A local time is interpreted as UTC, the broker's time zone.
+fn instant(at: civil::DateTime, zone: Option<&Zone>) -> Option<Millis> {
+    let timestamp = zone.map_or(Offset::UTC, Zone::offset).to_timestamp(at).ok()?;
+    Some(Millis(timestamp.as_millisecond()))
+}
+
+/// Converts a string or a date and time to the due date of a timer.
+///
+/// # Errors
+/// If the value has another type, or the string is not a date and time.
+pub fn parse_due_date(value: &Value) -> Result<Millis, IntervalError> {
+    match value {
+        Value::String(text) => parse_date(text),
+        Value::DateTime(at, zone) => {
+            instant(*at, zone.as_ref()).ok_or_else(|| IntervalError::NotADate(value.to_string()))
+        }
+        other => {
+            let found = other.type_name();
+            Err(IntervalError::WrongType { expected: "a date and time", found })
+        }
+    }
+}
