@@ -7,11 +7,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{BrokerDirectory, Change, Configuration, Event};
+use super::Event;
+use super::broker_directory::{BrokerDirectory, Change, Configuration};
 use beegate_model::Millis;
 use beegate_wire::broker_info::{self, PropertyError};
-use beegate_wire::configuration::groups::{self, Routing};
-use beegate_wire::configuration::{ConfigurationError, RoutingState};
+use beegate_wire::configuration::{
+    ConfigurationError, GroupRouting, RoutingState, decode_group_routing,
+};
 
 /// A broker that starts tells of its groups one after the other.
 const PATIENCE: Millis = Millis(5_000);
@@ -44,7 +46,7 @@ pub type Changed = (Arc<str>, Result<Vec<Change>, PropertyError>);
 pub struct Groups {
     by_name: BTreeMap<Arc<str>, Group>,
     /// How commands find their partition, as far as brokers tell it.
-    routing: Arc<Routing>,
+    routing: Arc<GroupRouting>,
 }
 
 impl Groups {
@@ -86,19 +88,19 @@ impl Groups {
         &mut self,
         payload: &[u8],
     ) -> Result<Vec<Arc<str>>, ConfigurationError> {
-        let mut told = groups::decode(payload)?;
+        let mut told = decode_group_routing(payload)?;
         let known = &self.routing;
         told.retain(|name, told| known.get(name).is_none_or(|known| known.version < told.version));
         if told.is_empty() {
             return Ok(Vec::new());
         }
-        let mut routing = Routing::clone(known);
+        let mut routing = GroupRouting::clone(known);
         routing.extend(told.into_iter().take(GROUPS_MAX));
         Ok(self.configure(Arc::new(routing)))
     }
 
     /// Takes it as it is.
-    pub fn configure(&mut self, routing: Arc<Routing>) -> Vec<Arc<str>> {
+    pub fn configure(&mut self, routing: Arc<GroupRouting>) -> Vec<Arc<str>> {
         let known = std::mem::replace(&mut self.routing, routing);
         let mut changed = Vec::new();
         for (name, group) in &mut self.by_name {
@@ -113,7 +115,7 @@ impl Groups {
 
     /// What was learned so.
     #[must_use]
-    pub fn routing(&self) -> &Arc<Routing> {
+    pub fn routing(&self) -> &Arc<GroupRouting> {
         &self.routing
     }
 
@@ -144,7 +146,7 @@ impl Groups {
     }
 
     /// Forgets groups that are gone and gives them back. `any_broker`: whether the cluster has one.
-    pub fn forget(&mut self, now: Millis, any_broker: bool) -> Vec<Arc<str>> {
+    pub fn prune(&mut self, now: Millis, any_broker: bool) -> Vec<Arc<str>> {
         let mut gone = Vec::new();
         self.by_name.retain(|name, group| {
             if !any_broker || group.directory.has_replicas() {
@@ -232,7 +234,7 @@ mod tests {
     #[test]
     fn the_cluster_configuration_says_which_partitions_get_what() {
         use configuration::{AllPartitions, GossipState, HashMod, MessageCorrelation};
-        use configuration::{GroupConfiguration, GroupEntry, RequestHandling};
+        use configuration::{GroupConfiguration, GroupedConfiguration, RequestHandling};
 
         let told = |version, partition_count| {
             let all = AllPartitions { partition_count };
@@ -241,13 +243,14 @@ mod tests {
             let correlation = Some(configuration::message_correlation::Correlation::HashMod(hash));
             let routing_state = Some(RoutingState {
                 version,
-                request_handling: RequestHandling { strategy }.encode_to_vec(),
+                active_partitions: Vec::new(),
+                request_handling: Some(RequestHandling { strategy }),
                 message_correlation: Some(MessageCorrelation { correlation }),
             });
-            let group = Some(GroupConfiguration { routing_state });
-            let entry = GroupEntry { name: "billing".to_owned(), group }.encode_to_vec();
-            let groups = [&[0x12, u8::try_from(entry.len()).unwrap()], &entry[..]].concat();
-            GossipState { cluster_topology: None, groups }.encode_to_vec()
+            let group = GroupConfiguration { routing_state, ..Default::default() };
+            let groups = [("billing".to_owned(), group)].into();
+            let grouped = GroupedConfiguration { global: None, groups }.encode_to_vec();
+            GossipState { cluster_topology: None, grouped }.encode_to_vec()
         };
         let mut groups = Groups::default();
         assert!(groups.learn_configuration(&told(1, 1)).unwrap().is_empty(), "nobody has it yet");
@@ -279,18 +282,18 @@ mod tests {
         groups.apply(NOW, &Event::MemberAdded(member.clone()));
         groups.apply(NOW, &Event::MemberRemoved(member.clone()));
         let late = NOW + PATIENCE + PATIENCE;
-        assert!(groups.forget(late, false).is_empty(), "no broker is left to tell of it");
-        assert!(groups.forget(late, true).is_empty());
-        assert!(groups.forget(late + PATIENCE - Millis(1), true).is_empty());
+        assert!(groups.prune(late, false).is_empty(), "no broker is left to tell of it");
+        assert!(groups.prune(late, true).is_empty());
+        assert!(groups.prune(late + PATIENCE - Millis(1), true).is_empty());
         assert_eq!(names(&groups), ["billing"]);
-        assert_eq!(groups.forget(late + PATIENCE, true), ["billing".into()]);
+        assert_eq!(groups.prune(late + PATIENCE, true), ["billing".into()]);
         assert!(names(&groups).is_empty());
 
         groups.apply(NOW, &Event::MemberAdded(member.clone()));
         groups.apply(NOW, &Event::MemberRemoved(member.clone()));
-        assert!(groups.forget(late, true).is_empty());
+        assert!(groups.prune(late, true).is_empty());
         groups.apply(NOW, &Event::MemberAdded(member));
-        assert!(groups.forget(late + PATIENCE, true).is_empty(), "it came back in time");
+        assert!(groups.prune(late + PATIENCE, true).is_empty(), "it came back in time");
     }
 
     #[test]

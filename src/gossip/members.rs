@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::{Event, Limits};
+use super::Event;
+use super::config::Limits;
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Properties};
 
@@ -109,11 +110,13 @@ impl Members {
     /// Takes news about another member. News without state are placeholders and say nothing.
     pub(super) fn apply(&mut self, now: Millis, update: Member, source: Source) {
         let Some(state) = update.state else { return };
-        if !self.fits(&update.properties) {
+        let extra = update.original.as_ref().map_or(0, |original| original.extra_bytes());
+        if !self.fits(&update.properties) || extra > self.limits.property_bytes_max {
             self.counters.refused += 1;
             return;
         }
         let id = update.id.clone();
+        self.adopt_original(&update, source);
         match self.known.get(&id) {
             None => self.apply_unknown(now, update, state, source),
             Some(known) if is_replacement(&known.member, &update, state) => {
@@ -132,6 +135,17 @@ impl Members {
         }
         if source == Source::FirstHand {
             self.heard(now, &id);
+        }
+    }
+
+    /// Keeps the most reliable encoding of a member. Relays of older versions drop fields and newer
+    /// ones add defaults, so the member's own wins, and until then the one with extra fields.
+    fn adopt_original(&mut self, update: &Member, source: Source) {
+        let Some(known) = self.known.get_mut(&update.id) else { return };
+        let is_better = source == Source::FirstHand
+            || (known.last_heard.is_none() && known.member.original.is_none());
+        if is_better && update.timestamp == known.member.timestamp {
+            known.member.original.clone_from(&update.original);
         }
     }
 

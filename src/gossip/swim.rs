@@ -6,10 +6,11 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 
+use super::config::SwimConfig;
 use super::detector::{Outstanding, Purpose, Round};
 use super::members::{Counters, KnownMember, Members, Source};
 use super::targets::Targets;
-use super::{Event, Input, Output, ReplyToken, RequestToken, SwimConfig, SwimIdentity};
+use super::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Request, Response};
 
@@ -63,6 +64,7 @@ impl Swim {
             incarnation: now.0,
             state: Some(MemberState::Alive),
             properties: identity.properties,
+            original: None,
         };
         Self {
             members: Members::new(config.limits.clone()),
@@ -192,8 +194,11 @@ impl Swim {
         self.outputs.push_back(Output::Reply { token, response });
     }
 
+    /// The members for a sync response. It is one list, so it leaves out members with another
+    /// layout than ours; the requester learns of those from gossip and from brokers.
     fn everybody(&self) -> Vec<Member> {
-        let others = self.members.iter().map(|known| known.member.clone());
+        let others = self.members.iter().map(|known| &known.member);
+        let others = others.filter(|member| member.has_layout_of(&self.own)).cloned();
         std::iter::once(self.own.clone()).chain(others).collect()
     }
 
@@ -413,8 +418,7 @@ impl Swim {
             if self.config.broadcast_updates {
                 self.broadcast(suspect);
             } else if self.config.notify_suspect {
-                let to = suspect.address.clone();
-                self.outputs.push_back(Output::Datagram { to, updates: vec![suspect] });
+                self.send_update(suspect.address.clone(), suspect);
             }
         }
         self.end_round(now);
@@ -486,6 +490,7 @@ impl Swim {
         let chosen = self.members.iter().sample(&mut self.rng, fanout);
         let peers: Vec<_> = chosen.into_iter().map(|known| known.member.address.clone()).collect();
         let updates = std::mem::take(&mut self.members.queue).into_values();
+        let updates = updates.filter(Member::is_relayable);
         for batch in batches(updates, self.config.limits.datagram_bytes_max) {
             for to in &peers {
                 let (to, updates) = (to.clone(), batch.clone());
@@ -495,9 +500,15 @@ impl Swim {
     }
 
     fn broadcast(&mut self, update: Member) {
-        for known in self.members.iter() {
-            let to = known.member.address.clone();
-            self.outputs.push_back(Output::Datagram { to, updates: vec![update.clone()] });
+        let all: Vec<_> = self.members.iter().map(|known| known.member.address.clone()).collect();
+        for to in all {
+            self.send_update(to, update.clone());
+        }
+    }
+
+    fn send_update(&mut self, to: Address, update: Member) {
+        if update.is_relayable() {
+            self.outputs.push_back(Output::Datagram { to, updates: vec![update] });
         }
     }
 
@@ -516,7 +527,7 @@ impl Swim {
     }
 }
 
-/// Cuts updates into batches of about `bytes_max`; each has at least one.
+/// Splits updates into batches of one layout and about `bytes_max` bytes. No batch is empty.
 fn batches(updates: impl Iterator<Item = Member>, bytes_max: usize) -> Vec<Vec<Member>> {
     /// A member without host, id and properties, with the field names of its class.
     const MEMBER_BYTES: usize = 200;
@@ -524,10 +535,13 @@ fn batches(updates: impl Iterator<Item = Member>, bytes_max: usize) -> Vec<Vec<M
     for update in updates {
         let properties = update.properties.iter();
         let property_bytes: usize = properties.map(|(name, value)| name.len() + value.len()).sum();
-        let bytes = MEMBER_BYTES + property_bytes;
+        let extra_bytes = update.original.as_ref().map_or(0, |original| original.extra_bytes());
+        let bytes = MEMBER_BYTES + property_bytes + extra_bytes;
         used += bytes;
         match batches.last_mut() {
-            Some(batch) if used <= bytes_max => batch.push(update),
+            Some(batch) if used <= bytes_max && batch[0].has_layout_of(&update) => {
+                batch.push(update)
+            }
             _ => {
                 batches.push(vec![update]);
                 used = bytes;

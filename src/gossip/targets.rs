@@ -9,7 +9,7 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 
-use super::SwimConfig;
+use super::config::SwimConfig;
 use super::members::{KnownMember, Members};
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member};

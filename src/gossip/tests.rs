@@ -29,6 +29,7 @@ fn other(id: &str, port: u16, incarnation: i64) -> Member {
         incarnation,
         state: Some(MemberState::Alive),
         properties: Properties::new(),
+        original: None,
     }
 }
 

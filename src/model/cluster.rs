@@ -27,6 +27,9 @@ pub struct ClusterView {
     pub active_partitions: Option<Vec<PartitionId>>,
     /// The id of the cluster, when the cluster configuration has one.
     pub cluster_id: Option<Arc<str>>,
+    /// Whether the cluster configuration has yet to arrive. Until then, messages may be hashed over
+    /// the wrong number of partitions, so the gateway is not ready.
+    pub awaits_configuration: bool,
     /// Brokers of the cluster configuration, by the order of their ids as text; empty until known.
     pub configured_members: Vec<MemberId>,
     /// How far the cluster configuration is; none until one was seen.
@@ -68,6 +71,7 @@ impl Default for ClusterView {
             correlation_partitions: None,
             active_partitions: None,
             cluster_id: None,
+            awaits_configuration: false,
             configured_members: Vec::new(),
             configuration: None,
             partitions: Vec::new(),

@@ -3,13 +3,13 @@
 //! Messages are generated from `proto/cluster.proto`. Two rules are here because every receiver must
 //! apply them alike: which payloads are refused, and how two configurations merge.
 
+use std::collections::BTreeMap;
+
 use prost::Message as _;
 
-use beegate_model::{MemberId, PartitionId, Release};
+use beegate_model::{DEFAULT_GROUP, MemberId, PartitionId};
 
 use super::varint::read_u64;
-
-pub mod groups;
 
 #[allow(missing_docs, reason = "generated; documented in proto/cluster.proto")]
 mod generated {
@@ -77,7 +77,7 @@ pub enum ConfigurationError {
 /// Which partitions take commands without a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Requests {
-    /// These: so tell it brokers before 8.7.
+    /// An explicit list, as brokers up to 8.7 send it.
     Listed(Vec<i32>),
     /// All up to a number, or some while that number changes.
     Described(request_handling::Strategy),
@@ -103,18 +103,20 @@ impl Requests {
 }
 
 impl RoutingState {
-    /// Which partitions take commands without a key, as a member of `release` says it; `None` where
-    /// it does not say.
+    /// The partitions that accept commands without a key, or `None` if the state names none.
     ///
     /// # Errors
-    /// [`ConfigurationError::Malformed`].
-    pub fn requests(&self, release: Release) -> Result<Option<Requests>, ConfigurationError> {
-        if release < Release::V8_7 {
-            let listed = partition_list(&self.request_handling)?;
-            return Ok((!listed.is_empty()).then_some(Requests::Listed(listed)));
+    /// [`ConfigurationError::PartitionList`].
+    pub fn requests(&self) -> Result<Option<Requests>, ConfigurationError> {
+        let bytes = &*self.active_partitions;
+        let pre_release =
+            || RequestHandling::decode(bytes).ok().filter(|h| h.encode_to_vec() == bytes);
+        let handling = self.request_handling.clone().or_else(pre_release);
+        if let Some(strategy) = handling.and_then(|handling| handling.strategy) {
+            return Ok(Some(Requests::Described(strategy)));
         }
-        let handling = RequestHandling::decode(&*self.request_handling)?;
-        Ok(handling.strategy.map(Requests::Described))
+        let listed = partition_list(bytes)?;
+        Ok((!listed.is_empty()).then_some(Requests::Listed(listed)))
     }
 }
 
@@ -136,10 +138,44 @@ pub fn encode(topology: Option<&ClusterTopology>) -> Vec<u8> {
     GossipState { cluster_topology: topology.cloned(), ..Default::default() }.encode_to_vec()
 }
 
-/// Reads a payload that tells a configuration; `None` when the sender has none. What a newer version
-/// added is passed over.
+/// Decodes the configuration of the default partition group, or `None` if the sender has none.
+/// Unknown fields are skipped.
 pub fn decode(payload: &[u8]) -> Result<Option<ClusterTopology>, ConfigurationError> {
-    Ok(GossipState::decode(payload)?.cluster_topology)
+    let state = GossipState::decode(payload)?;
+    match state.cluster_topology {
+        Some(topology) => Ok(Some(topology)),
+        None => Ok(default_group(GroupedConfiguration::decode(&*state.grouped)?)),
+    }
+}
+
+/// The routing state of each partition group, by name.
+pub type GroupRouting = BTreeMap<String, RoutingState>;
+
+/// Decodes the routing state of all partition groups. It is empty for brokers before 8.10.
+pub fn decode_group_routing(payload: &[u8]) -> Result<GroupRouting, ConfigurationError> {
+    let grouped = GroupedConfiguration::decode(&*GossipState::decode(payload)?.grouped)?;
+    let groups = grouped.groups.into_iter();
+    Ok(groups.filter_map(|(name, group)| Some((name, group.routing_state?))).collect())
+}
+
+/// The default group in the format of 8.9, for brokers that no longer write that format. Versions
+/// are added up, so that they increase when either part changes.
+fn default_group(mut grouped: GroupedConfiguration) -> Option<ClusterTopology> {
+    let (global, group) = (grouped.global?, grouped.groups.remove(DEFAULT_GROUP)?);
+    let mut members = global.members;
+    for (id, replicas) in group.members {
+        if let Some(member) = members.get_mut(&id) {
+            member.version = member.version.saturating_add(replicas.version);
+            member.partitions = replicas.partitions;
+        }
+    }
+    Some(ClusterTopology {
+        version: global.version.saturating_add(group.version),
+        members,
+        routing_state: group.routing_state,
+        cluster_id: global.cluster_id,
+        ..ClusterTopology::default()
+    })
 }
 
 impl ClusterTopology {
@@ -171,6 +207,9 @@ impl ClusterTopology {
         if routing_version(&other.routing_state) > routing_version(&self.routing_state) {
             merged.routing_state.clone_from(&other.routing_state);
         }
+        if merged.cluster_id.is_empty() {
+            merged.cluster_id.clone_from(&other.cluster_id);
+        }
         Ok(merged)
     }
 
@@ -182,8 +221,8 @@ impl ClusterTopology {
     }
 
     /// Number of replicas of each partition, by partition id.
-    fn replicas(&self) -> std::collections::BTreeMap<i32, usize> {
-        let mut replicas = std::collections::BTreeMap::new();
+    fn replicas(&self) -> BTreeMap<i32, usize> {
+        let mut replicas = BTreeMap::new();
         for id in self.members.values().flat_map(|member| member.partitions.keys()) {
             *replicas.entry(*id).or_insert(0) += 1;
         }

@@ -40,7 +40,8 @@ pub async fn beside(config: &Config, broker: &BrokerHandle) -> (Gateway, Shutdow
 pub async fn leaders(config: &Config, gateway: &Gateway) {
     eventually("leaders", || {
         let view = gateway.view();
-        (1..=config.broker.partitions).all(|partition| view.has_leader(PartitionId(partition)))
+        let has_leader = |partition| view.has_leader(PartitionId(partition));
+        !view.awaits_configuration && (1..=config.broker.partitions).all(has_leader)
     })
     .await;
 }

@@ -147,7 +147,9 @@ impl Process {
             let roles = brokers.iter().flat_map(|broker| &broker.partitions);
             roles.filter(|partition| partition.role == 0).count()
         });
-        leaders == 3
+        // Some tests put the monitoring port behind TLS or a base path, so only a 503 counts.
+        let ready = reqwest::get(format!("{}/ready", self.monitoring)).await;
+        leaders == 3 && !ready.is_ok_and(|response| response.status() == 503)
     }
 
     /// Waits for a line of the log with this text.

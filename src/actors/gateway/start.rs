@@ -123,7 +123,7 @@ async fn start_on(
     }
     let ours = Some(membership.clone());
     let paths = Paths::default();
-    let topology = topology::start(&shared, membership.clone(), paths.clone());
+    let topology = topology::start(&shared, membership.clone(), messenger.clone(), paths.clone());
     let hints = topology.clone();
     let leader_hint = Arc::new(move |hint: LeaderHint| hints.send(hint));
     let connector = Connector { endpoint: endpoint.clone(), leader_hint };

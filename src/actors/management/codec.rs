@@ -64,12 +64,11 @@ pub(super) fn request(
 pub(super) fn answer(
     operation: &ManagementOperation,
     target: &Target,
-    to: &Destination,
     payload: &Bytes,
 ) -> Result<BrokerResponse, ManagementError> {
     match operation {
         ManagementOperation::Configuration(_) => {
-            configuration::response(payload, to.release).map(Box::new).map(BrokerResponse::Outcome)
+            configuration::response(payload).map(Box::new).map(BrokerResponse::Outcome)
         }
         ManagementOperation::FlowControl => {
             let AdminResponse { payload } = read(payload)?;

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message as _;
 
+use beegate_model::MemberId;
 use beegate_model::management::{
     ChangeStep, ClusterConfiguration, ConfigurationRequest, ConfiguredBroker, ConfiguredPartition,
     Exporter, Exporting, FinishedChange, ManagementOutcome, MessageCorrelation,
     PartitionConfiguration, PendingChange, PlannedChange, RequestHandling, Routing,
 };
-use beegate_model::{MemberId, Release};
 use beegate_routing::management::{ManagementError, Refusal};
 use beegate_wire::configuration::{
     self as wire, ChangeStatus, ClusterTopology, ExporterStatus, MemberState, Operation,
@@ -85,17 +85,14 @@ pub(super) fn request(request: &ConfigurationRequest) -> (String, Bytes) {
     (subject.to_owned(), payload.into())
 }
 
-/// What the coordinator, a broker of `release`, answered.
-pub(super) fn response(
-    payload: &Bytes,
-    release: Release,
-) -> Result<ManagementOutcome, ManagementError> {
+/// Decodes the coordinator's response.
+pub(super) fn response(payload: &Bytes) -> Result<ManagementOutcome, ManagementError> {
     let unreadable = |cause: String| ManagementError::Unreadable(cause);
     let answer =
         wire::Response::decode(payload.clone()).map_err(|error| unreadable(error.to_string()))?;
     match answer.response {
         Some(response::Response::ClusterTopology(topology)) => {
-            configuration(&topology, release).map(ManagementOutcome::Configuration)
+            configuration(&topology).map(ManagementOutcome::Configuration)
         }
         Some(response::Response::TopologyChangeResponse(change)) => {
             planned(&change).map(ManagementOutcome::Change)
@@ -136,10 +133,7 @@ fn planned(change: &TopologyChangeResponse) -> Result<PlannedChange, ManagementE
     })
 }
 
-fn configuration(
-    topology: &ClusterTopology,
-    release: Release,
-) -> Result<ClusterConfiguration, ManagementError> {
+fn configuration(topology: &ClusterTopology) -> Result<ClusterConfiguration, ManagementError> {
     let last_change = topology.last_change.as_ref().map(|change| FinishedChange {
         id: change.id,
         status: status(change.status()),
@@ -148,7 +142,7 @@ fn configuration(
     });
     let pending_change = topology.current_change.as_ref().map(pending).transpose()?;
     let routing = topology.routing_state.as_ref();
-    let routing = routing.map(|state| routing_of(state, release)).transpose()?.map(Box::new);
+    let routing = routing.map(routing_of).transpose()?.map(Box::new);
     Ok(ClusterConfiguration {
         version: topology.version,
         brokers: brokers(&topology.members)?,
@@ -158,10 +152,10 @@ fn configuration(
     })
 }
 
-fn routing_of(routing: &wire::RoutingState, release: Release) -> Result<Routing, ManagementError> {
+fn routing_of(routing: &wire::RoutingState) -> Result<Routing, ManagementError> {
     use wire::request_handling::Strategy;
 
-    let requests = routing.requests(release);
+    let requests = routing.requests();
     let requests = requests.map_err(|error| ManagementError::Unreadable(error.to_string()))?;
     let (active_partitions, request_handling) = match requests {
         Some(Requests::Listed(partitions)) => (Some(partitions), None),

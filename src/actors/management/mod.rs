@@ -241,7 +241,7 @@ impl ManagementParts {
         self.count_sent();
         let reply = self.messenger.request(&address, &subject, payload, remaining).await;
         let reply = reply.map_err(|error| codec::failed(target, &error))?;
-        codec::answer(operation, target, &destination, &reply)
+        codec::answer(operation, target, &reply)
     }
 
     fn count_sent(&self) {

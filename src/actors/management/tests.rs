@@ -100,8 +100,7 @@ fn to(broker: Option<BrokerId>) -> Destination {
 
 #[test]
 fn answers_of_the_coordinator_are_read_as_recorded() {
-    let answer =
-        |file| configuration::response(&vector(&format!("cluster/{file}.hex")), Release::V8_6);
+    let answer = |file| configuration::response(&vector(&format!("cluster/{file}.hex")));
     let refused =
         ManagementError::Refused { refusal: Refusal::NotAllowed, message: "no".to_owned() };
     assert_eq!(answer("topology-resp-error"), Err(refused));
@@ -193,19 +192,19 @@ fn requests_to_partitions_are_as_recorded() {
 fn errors_of_partitions_keep_code_and_text() {
     let leader = Target::Leader(PartitionId(1));
     let payload = vector("command/raw/backup-list.rsp.hex");
-    let error = codec::answer(&ManagementOperation::ListBackups, &leader, &to(None), &payload);
+    let error = codec::answer(&ManagementOperation::ListBackups, &leader, &payload);
     let Err(ManagementError::Broker { code, message }) = error else { panic!("{error:?}") };
     assert_eq!(code, beegate_model::ErrorCode::UnsupportedMessage);
     assert!(message.contains("No backup store is configured"), "{message}");
 
     let limits = vector("command/raw/admin-get-flow-control.rsp.hex");
-    let answer = codec::answer(&ManagementOperation::FlowControl, &leader, &to(None), &limits);
+    let answer = codec::answer(&ManagementOperation::FlowControl, &leader, &limits);
     let Ok(BrokerResponse::FlowControl(json)) = answer else { panic!("{answer:?}") };
     assert!(json.contains("requestLimiter"), "{json}");
 
     let garbage = Bytes::from_static(b"garbage");
     for operation in [ManagementOperation::FlowControl, ManagementOperation::TakeBackup(1)] {
-        let answer = codec::answer(&operation, &leader, &to(None), &garbage);
+        let answer = codec::answer(&operation, &leader, &garbage);
         assert!(matches!(answer, Err(ManagementError::Unreadable(_))), "{answer:?}");
     }
 }

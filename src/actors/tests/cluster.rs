@@ -21,6 +21,7 @@ use beegate_net::{
     ServeOptions,
 };
 use beegate_wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
+use beegate_wire::configuration::{self, ClusterTopology};
 use beegate_wire::swim::Version;
 
 /// Gossips that this broker leads partition 1; gives back the contact point.
@@ -217,4 +218,86 @@ async fn brokers_are_asked_to_forget_earlier_streams_when_they_know_the_gateway(
     assert!(all.values().all(|knows| *knows), "{all:?}");
     stop.cancel();
     assert_eq!(shutdown.stop(PATIENCE).await, 0);
+}
+
+/// A configuration with one broker, and a field that this gateway does not know.
+fn configuration_payload(version: i64) -> Bytes {
+    let topology = ClusterTopology { version, ..ClusterTopology::default() };
+    [configuration::encode(Some(&topology)), vec![0x98, 0x06, 0x07]].concat().into()
+}
+
+/// Starts a gateway and one broker with these additional handlers, and waits for the leader.
+async fn join_broker(
+    stop: &CancellationToken,
+    handlers: impl FnOnce(&mut Handlers),
+) -> (Gateway, Shutdown, FakeBroker) {
+    let (mut config, broker) = (config(), FakeBroker::start(&[1]).await);
+    config.cluster.name = broker::CLUSTER.to_owned();
+    let more = |all: &mut Handlers, _| handlers(all);
+    let contact = announce_one(&config, &broker.address, stop.clone(), (0, None), more).await;
+    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
+    let member = MemberOptions::beside(&contact);
+    let (gateway, shutdown) =
+        Gateway::start(config, member, metrics::Registry::default(), fatal).await.unwrap();
+    eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
+    (gateway, shutdown, broker)
+}
+
+#[tokio::test]
+async fn the_configuration_is_requested_until_it_arrives() {
+    let stop = CancellationToken::new();
+    let (requests, mut requested) = tokio::sync::mpsc::unbounded_channel();
+    let (gateway, shutdown, _broker) = join_broker(&stop, |handlers| {
+        handlers.on(configuration::SYNC_SUBJECT, move |message: Message, responder: Responder| {
+            requests.send((message.payload, responder)).unwrap();
+        });
+    })
+    .await;
+
+    let (payload, responder) = requested.recv().await.unwrap();
+    assert!(payload.is_empty(), "a gateway sends no configuration of its own");
+    responder.error("not a known cluster member".to_owned());
+    let (_, responder) = requested.recv().await.unwrap();
+    responder.reply(Bytes::new());
+    let (_, responder) = requested.recv().await.unwrap();
+    assert!(gateway.view().awaits_configuration);
+    responder.reply(configuration_payload(7));
+    eventually("the configuration", || !gateway.view().awaits_configuration).await;
+    assert_eq!(gateway.view().configuration.unwrap().version, 7);
+    shutdown.stop(Duration::ZERO).await;
+    stop.cancel();
+}
+
+#[tokio::test]
+async fn a_leader_too_old_to_have_a_configuration_ends_the_wait() {
+    let stop = CancellationToken::new();
+    let (gateway, shutdown, _broker) = join_broker(&stop, |_| ()).await;
+    eventually("the end of the wait", || !gateway.view().awaits_configuration).await;
+    assert_eq!(gateway.view().configuration, None);
+    shutdown.stop(Duration::ZERO).await;
+    stop.cancel();
+}
+
+#[tokio::test]
+async fn a_change_is_relayed_in_the_bytes_that_arrived() {
+    let stop = CancellationToken::new();
+    let (changes, mut relayed) = tokio::sync::mpsc::unbounded_channel();
+    let (gateway, shutdown, _broker) = join_broker(&stop, |handlers| {
+        handlers.on(configuration::GOSSIP_SUBJECT, move |message: Message, _: Responder| {
+            changes.send(message.payload).unwrap();
+        });
+    })
+    .await;
+
+    // The sender is a broker that the gateway has not met yet.
+    let options = EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: 1 << 20 };
+    let endpoint = Endpoint::new(broker::CLUSTER, Address::new("127.0.0.1", 9), options);
+    let sender = Messenger::new(endpoint, MessengerOptions::default());
+    let address = gateway.view().members[0].address.parse().unwrap();
+    sender.send(&address, configuration::GOSSIP_SUBJECT, configuration_payload(8)).unwrap();
+    let change = tokio::time::timeout(PATIENCE, relayed.recv()).await.unwrap();
+    assert_eq!(change, Some(configuration_payload(8)));
+    assert_eq!(gateway.view().configuration.unwrap().version, 8);
+    shutdown.stop(Duration::ZERO).await;
+    stop.cancel();
 }

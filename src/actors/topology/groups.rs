@@ -1,20 +1,20 @@
-//! What the topology does for the partition groups besides the default one: the same, with a directory each.
+//! The topology's handling of non-default partition groups, each of which has its own directory.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Topology;
+use super::actor::Topology;
 use crate::shared::BrokerEvent;
 use beegate_gossip::{BrokerDirectory, Event};
 use beegate_model::ClusterView;
 use beegate_wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
 
 impl Topology {
-    /// Takes a change of the membership.
+    /// Applies a membership event.
     pub(super) fn learn_groups(&mut self, event: &Event) {
         let now = self.now();
         let changed = self.groups.apply(now, event);
-        // The members of each view changed in any case.
+        // Every view lists the members, so all are published.
         for (group, directory) in self.groups.iter() {
             self.parts.paths.publish(group, Arc::new(self.view_of(directory)));
         }
@@ -30,7 +30,7 @@ impl Topology {
         }
     }
 
-    /// Takes what a cluster configuration says of them.
+    /// Applies the groups' routing state from a cluster configuration.
     pub(super) fn configure_groups(&mut self, payload: &[u8]) {
         let changed = self.groups.learn_configuration(payload).unwrap_or_else(|error| {
             log::warn!("event=group_configuration_refused cause=\"{error}\"");
@@ -42,7 +42,7 @@ impl Topology {
         }
     }
 
-    /// Publishes a group, if it is to be served.
+    /// Publishes a group's view, if the group has replicas.
     pub(super) fn publish_group(&mut self, name: &str) {
         let found = self.groups.iter().find(|(group, _)| &***group == name);
         let Some((group, view)) = found.map(|(group, one)| (group, self.view_of(one))) else {
@@ -52,26 +52,26 @@ impl Topology {
         self.subscribe();
     }
 
-    /// Brings up to date when members were last heard of, and forgets groups that are gone.
+    /// Updates the members' last-seen times, and removes groups that no longer exist.
     pub(super) fn refresh_groups(&mut self) {
         let any_broker = !self.parts.shared.view().brokers.is_empty();
-        if !self.groups.forget(self.now(), any_broker).is_empty() {
-            self.keep_groups();
+        if !self.groups.prune(self.now(), any_broker).is_empty() {
+            self.retain_groups();
         }
         for (group, directory) in self.groups.iter() {
             self.parts.paths.refresh(group, Arc::new(self.view_of(directory)));
         }
     }
 
-    /// Lets calls find those groups only that are known.
-    pub(super) fn keep_groups(&mut self) {
+    /// Stops routing calls to groups that no longer exist.
+    pub(super) fn retain_groups(&mut self) {
         let names: BTreeSet<&str> = self.groups.iter().map(|(group, _)| &**group).collect();
         self.parts.paths.retain(|group| names.contains(group));
         self.subscribe();
     }
 
-    /// Ends doubts that are old enough.
-    pub(super) fn end_doubts_in_groups(&mut self) {
+    /// Restores leaders whose suspension has expired.
+    pub(super) fn handle_group_timeouts(&mut self) {
         let now = self.now();
         for group in self.groups.handle_timeout(now) {
             self.publish_group(&group);
@@ -83,7 +83,7 @@ impl Topology {
         directory.view(self.now(), members.own.as_ref(), &members.others)
     }
 
-    /// Asks brokers to tell of jobs in all groups: each has a topic of its own.
+    /// Subscribes to job notifications. Each group has its own topic.
     fn subscribe(&mut self) {
         if !self.parts.shared.config().long_polling.enabled {
             return;

@@ -11,7 +11,8 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::{Configuration, Gossip, Refresh, Topology};
+use super::actor::{Gossip, Refresh, Topology};
+use super::configuration::Configuration;
 use crate::runtime::mailbox::Mailbox;
 use beegate_config::{self as config, Config};
 use beegate_model::MemberId;

@@ -1,4 +1,4 @@
-//! What the admin endpoint shows of the topology.
+//! The topology's state on the admin port.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use crate::shared::Shared;
 use beegate_model::PartitionView;
 use beegate_net::membership::Membership;
 
-/// Reads the published view and the members' snapshot; never asks the actor.
+/// Reads the published view and the members' snapshot, without a message to the actor.
 pub(super) struct TopologyState {
     shared: Shared,
     membership: Membership,

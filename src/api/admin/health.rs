@@ -261,7 +261,12 @@ impl Health {
 
     /// Whether a command sent now can reach a partition.
     pub(super) fn ready(&self, facts: &Facts<'_>) -> Report {
-        let report = self.report(&READY, facts);
+        let mut report = self.report(&READY, facts);
+        if report.status.is_ok() && facts.view.awaits_configuration {
+            report.status = Status::Down;
+            report.because = Some("the cluster configuration has not arrived yet".to_owned());
+            return report;
+        }
         let because = match facts.phase {
             _ if report.status.is_ok() => None,
             Phase::Starting => Some("the gateway starts".to_owned()),
@@ -381,5 +386,11 @@ mod tests {
         assert_eq!(because(&Facts { phase: Phase::Draining, ..lost }), "the gateway leaves");
         let healthy = view(&[Some(PartitionHealth::Healthy)]);
         assert_eq!(because(&facts(&healthy, 0)), "");
+        let unconfigured = ClusterView { awaits_configuration: true, ..healthy };
+        assert_eq!(health.ready(&facts(&unconfigured, 0)).status, Status::Down);
+        assert_eq!(
+            because(&facts(&unconfigured, 0)),
+            "the cluster configuration has not arrived yet"
+        );
     }
 }

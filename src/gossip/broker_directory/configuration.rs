@@ -1,55 +1,50 @@
-//! The cluster configuration as brokers told it, and what commands need of it.
+//! The merged cluster configuration, and the routing that follows from it.
 //!
-//! What of it is new to this gateway is not kept, so a gateway tells nobody: brokers would merge the
-//! loss. They tell it to each other.
+//! Unknown fields are dropped when decoding, so this value is never sent to another member.
 
-use beegate_model::{ChangeStatus, ConfigurationView, PartitionId, Release};
+use beegate_model::{ChangeStatus, ConfigurationView, PartitionId};
 use beegate_wire::configuration::{
-    self, ChangeStatus as Told, ClusterTopology, ConfigurationError, Requests, RoutingState,
+    self, ChangeStatus as Status, ClusterTopology, ConfigurationError, Requests, RoutingState,
 };
 
-/// A configuration.
+/// The cluster configuration of one partition group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Configuration {
-    /// Its content.
+    /// The decoded message.
     pub topology: ClusterTopology,
-    /// What its routing state means for commands without a key.
+    /// The partitions that accept commands without a key.
     requests: Option<Requests>,
 }
 
 impl Configuration {
-    /// Reads what a member of `release` tells; `None` when it has no configuration yet.
-    ///
-    /// # Errors
-    /// The payload cannot be read.
-    pub fn read(payload: &[u8], release: Release) -> Result<Option<Self>, ConfigurationError> {
-        let Some(topology) = configuration::decode(payload)? else { return Ok(None) };
+    fn new(topology: ClusterTopology) -> Result<Self, ConfigurationError> {
         let routing = topology.routing_state.as_ref();
-        let requests = routing.map(|routing| routing.requests(release)).transpose()?.flatten();
-        Ok(Some(Self { topology, requests }))
-    }
-
-    /// That of another partition group than the default one, as far as it is told: how commands find their
-    /// partition.
-    ///
-    /// # Errors
-    /// The payload cannot be read.
-    pub fn of_group(routing: &RoutingState) -> Result<Self, ConfigurationError> {
-        let requests = routing.requests(Release::V8_10)?;
-        let routing_state = Some(routing.clone());
-        let topology = ClusterTopology { routing_state, ..Default::default() };
+        let requests = routing.map(RoutingState::requests).transpose()?.flatten();
         Ok(Self { topology, requests })
     }
 
-    /// The newer of both, or a mixture of two that changed at the same time.
+    /// Decodes a payload. Returns `None` if the sender has no configuration yet.
+    ///
+    /// # Errors
+    /// The payload is malformed.
+    pub fn read(payload: &[u8]) -> Result<Option<Self>, ConfigurationError> {
+        configuration::decode(payload)?.map(Self::new).transpose()
+    }
+
+    /// The configuration of a non-default partition group, of which only the routing is used.
+    ///
+    /// # Errors
+    /// The routing state is malformed.
+    pub fn of_group(routing: &RoutingState) -> Result<Self, ConfigurationError> {
+        Self::new(ClusterTopology { routing_state: Some(routing.clone()), ..Default::default() })
+    }
+
+    /// The newer of two configurations, or their combination if both changed concurrently.
     ///
     /// # Errors
     /// [`ConfigurationError::Conflict`].
-    pub fn merge(&self, told: Self) -> Result<Self, ConfigurationError> {
-        let topology = self.topology.merge(&told.topology)?;
-        let theirs = topology.routing_state == told.topology.routing_state;
-        let requests = if theirs { told.requests } else { self.requests.clone() };
-        Ok(Self { topology, requests })
+    pub fn merge(&self, received: &Self) -> Result<Self, ConfigurationError> {
+        Self::new(self.topology.merge(&received.topology)?)
     }
 
     /// Those of the announced partitions that take commands without a key; `None` where the
@@ -65,10 +60,10 @@ impl Configuration {
     pub fn view(&self) -> ConfigurationView {
         let change = self.topology.current_change.as_ref();
         let status = match change.map(|change| change.status()) {
-            Some(Told::ChangeInProgress | Told::ChangeUnknown) => ChangeStatus::InProgress,
-            Some(Told::ChangeFailed) => ChangeStatus::Failed,
-            Some(Told::ChangeCancelled) => ChangeStatus::Cancelled,
-            Some(Told::ChangeCompleted) | None => ChangeStatus::Completed,
+            Some(Status::ChangeInProgress | Status::ChangeUnknown) => ChangeStatus::InProgress,
+            Some(Status::ChangeFailed) => ChangeStatus::Failed,
+            Some(Status::ChangeCancelled) => ChangeStatus::Cancelled,
+            Some(Status::ChangeCompleted) | None => ChangeStatus::Completed,
         };
         ConfigurationView {
             version: self.topology.version,

@@ -14,10 +14,11 @@ mod tests;
 
 use std::sync::Arc;
 
-use super::{Event, KnownMember};
+use super::Event;
+use super::members::KnownMember;
 use beegate_model::{
     BrokerId, BrokerView, ClusterView, MemberId, MemberState, MemberView, Millis, PartitionHealth,
-    PartitionId, Release, ReplicaView,
+    PartitionId, ReplicaView,
 };
 use beegate_wire::broker_info::{self, BrokerInfo, PropertyError};
 use beegate_wire::configuration::ConfigurationError;
@@ -202,17 +203,13 @@ impl BrokerDirectory {
         self.configuration.as_ref()
     }
 
-    /// Takes a configuration that a member of `release` tells. True when ours changed. Fails,
-    /// changing nothing, when it cannot be read or merged with ours.
-    pub fn learn_configuration(
-        &mut self,
-        payload: &[u8],
-        release: Release,
-    ) -> Result<bool, ConfigurationError> {
-        let Some(told) = Configuration::read(payload, release)? else { return Ok(false) };
+    /// Merges a received configuration into ours, and returns whether ours changed. On an error,
+    /// nothing changes.
+    pub fn learn_configuration(&mut self, payload: &[u8]) -> Result<bool, ConfigurationError> {
+        let Some(received) = Configuration::read(payload)? else { return Ok(false) };
         let merged = match &self.configuration {
-            Some(ours) => ours.merge(told)?,
-            None => told,
+            Some(ours) => ours.merge(&received)?,
+            None => received,
         };
         let changed = self.configuration.as_deref() != Some(&merged);
         if changed {
@@ -255,6 +252,7 @@ impl BrokerDirectory {
         };
         let configuration = self.configuration.as_deref();
         let topology = configuration.map(|configuration| &configuration.topology);
+        let cluster_id = topology.map(|topology| topology.cluster_id.as_str());
         let partitions = self.partitions.views();
         let announced = partitions.iter().map(|partition| partition.id);
         let own = own.map(|own| member_view(own, now));
@@ -268,7 +266,8 @@ impl BrokerDirectory {
             replication_factor: numbers.replication_factor,
             correlation_partitions: topology.and_then(|topology| topology.correlation_partitions()),
             active_partitions: configuration.and_then(|known| known.active(announced)),
-            cluster_id: None,
+            cluster_id: cluster_id.filter(|id| !id.is_empty()).map(Arc::from),
+            awaits_configuration: false,
             configured_members: topology.map(|topology| topology.member_ids()).unwrap_or_default(),
             // Of other groups no change is told.
             configuration: configuration

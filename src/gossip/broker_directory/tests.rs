@@ -271,14 +271,14 @@ fn inactive_and_unhealthy_replicas_are_shown_and_a_dead_broker_is_not() {
 
 /// The configuration of a cluster with `partitions` partitions of one broker and this field 2 in its
 /// routing state.
-fn told(version: i64, partitions: i32, request_handling: &[u8]) -> Vec<u8> {
+fn payload_with(version: i64, partitions: i32, field_2: &[u8]) -> Vec<u8> {
     let mut topology = full();
     topology.version = version;
     let member = topology.members.get_mut("0").unwrap();
     let replica = member.partitions[&1].clone();
     member.partitions = (1..=partitions).map(|id| (id, replica.clone())).collect();
     let routing = topology.routing_state.as_mut().unwrap();
-    routing.request_handling = request_handling.to_vec();
+    routing.active_partitions = field_2.to_vec();
     configuration::encode(Some(&topology))
 }
 
@@ -291,7 +291,7 @@ fn the_configuration_overrides_the_numbers() {
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&mixed())).unwrap();
     let payload = vector!("topology-gossip-1-broker-3-partitions.hex");
-    let mut learn = |payload: &[u8]| directory.learn_configuration(payload, Release::V8_6);
+    let mut learn = |payload: &[u8]| directory.learn_configuration(payload);
     assert_eq!(learn(&payload), Ok(true));
     assert_eq!(learn(&payload), Ok(false), "known");
     assert_eq!(learn(&[]), Ok(false), "the sender has none");
@@ -299,7 +299,7 @@ fn the_configuration_overrides_the_numbers() {
     assert_eq!((now.cluster_size, now.partitions_count, now.replication_factor), (1, 3, 1));
     assert_eq!(now.active_partitions, None);
 
-    let mut learn = |payload: &[u8]| directory.learn_configuration(payload, Release::V8_6);
+    let mut learn = |payload: &[u8]| directory.learn_configuration(payload);
     assert_eq!(learn(&vector!("topology-gossip-full.hex")), Ok(true), "a higher version");
     assert_eq!(learn(&payload), Ok(false), "a lower version");
     let now = view(&directory);
@@ -308,36 +308,73 @@ fn the_configuration_overrides_the_numbers() {
     assert_eq!((now.cluster_size, now.partitions_count, now.replication_factor), (1, 1, 1));
 }
 
-#[test]
-fn the_routing_state_means_what_its_release_means() {
-    let active = |handling: &[u8], release| {
-        let mut directory = BrokerDirectory::new();
-        directory.apply(NOW, &added(&three_partitions())).unwrap();
-        directory.learn_configuration(&told(9, 3, handling), release).unwrap();
-        let active = view(&directory).active_partitions;
-        active.map(|active| active.into_iter().map(|id| id.0).collect::<Vec<_>>())
-    };
-    let all_of_three = [0x0a, 2, 0x08, 6];
-    assert_eq!(active(&all_of_three, Release::V8_7), Some(vec![1, 2, 3]));
-    assert_eq!(active(&all_of_three, Release::NEWEST), Some(vec![1, 2, 3]));
-    // Base 1, of those above it 3 is active and 2 is not yet.
-    let growing = [0x12, 8, 0x08, 2, 0x12, 1, 6, 0x1a, 1, 4];
-    assert_eq!(active(&growing, Release::V8_7), Some(vec![1, 3]));
-    assert_eq!(active(&[2, 6], Release::V8_6), Some(vec![1, 3]));
-    assert_eq!(active(&[2, 6, 18], Release::V8_6), Some(vec![1, 3]), "nobody announced 9");
-    assert_eq!(active(&[18], Release::V8_6), None, "nobody announced any");
-    assert_eq!(active(&[], Release::V8_6), None);
-    assert_eq!(active(&[], Release::V8_7), None);
+/// A length-delimited protobuf field. The numbers in the tests below are those of Camunda's
+/// `topology.proto`.
+fn field(number: u8, parts: &[&[u8]]) -> Vec<u8> {
+    let content = parts.concat();
+    [&[number << 3 | 2, u8::try_from(content.len()).unwrap()], &content[..]].concat()
+}
+
+fn view_with(payload: &[u8]) -> ClusterView {
+    let mut directory = BrokerDirectory::new();
+    directory.apply(NOW, &added(&three_partitions())).unwrap();
+    directory.learn_configuration(payload).unwrap();
+    view(&directory)
 }
 
 #[test]
-fn a_broken_routing_state_is_refused_and_ours_kept() {
+fn active_partitions_are_read_in_the_format_of_each_release() {
+    let active = |routing: &[&[u8]]| {
+        let view = view_with(&field(1, &[&field(5, routing)]));
+        view.active_partitions.map(|active| active.into_iter().map(|id| id.0).collect::<Vec<_>>())
+    };
+    let all_of_two = [0x0a, 2, 0x08, 4];
+    // Base 1; partition 3 is active and 2 is not yet.
+    let growing = [0x12, 8, 0x08, 2, 0x12, 1, 6, 0x1a, 1, 4];
+    let list = |zigzag: &[u8]| field(2, &[zigzag]);
+    // Up to 8.7.
+    assert_eq!(active(&[&list(&[2, 6])]), Some(vec![1, 3]));
+    assert_eq!(active(&[&list(&[2, 6, 18])]), Some(vec![1, 3]), "no broker announced 9");
+    assert_eq!(active(&[&list(&[18])]), None);
+    assert_eq!(active(&[]), None);
+    // From 8.8 on.
+    assert_eq!(active(&[&field(4, &[&all_of_two])]), Some(vec![1, 2]));
+    assert_eq!(active(&[&list(&[2, 4, 6]), &field(4, &[&growing])]), Some(vec![1, 3]));
+    // Pre-releases of 8.8.
+    assert_eq!(active(&[&field(2, &[&growing])]), Some(vec![1, 3]));
+}
+
+#[test]
+fn the_cluster_id_comes_from_the_configuration() {
+    let id = |topology: &[&[u8]]| view_with(&field(1, topology)).cluster_id;
+    assert_eq!(id(&[&[0x08, 1], &field(6, &[b"c-1"])]).as_deref(), Some("c-1"));
+    assert_eq!(id(&[&[0x08, 1]]), None);
+}
+
+#[test]
+fn the_grouped_format_alone_configures_the_default_group() {
+    let entry = |key: &[u8], value: &[&[u8]]| [field(1, &[key]), field(2, value)].concat();
+    let active_broker = field(3, &[&entry(b"0", &[&[0x08, 1, 0x18, 2]])]);
+    let global = field(2, &[&[0x08, 4], &field(2, &[b"c-1"]), &active_broker]);
+    let replica = |id| field(3, &[&[0x08, id], &field(2, &[&[0x08, 2]])]);
+    let replicas = field(3, &[&entry(b"0", &[&replica(1), &replica(2), &replica(3)])]);
+    let two = field(1, &[&[0x08, 4]]);
+    let routing = field(4, &[&field(3, &[&two]), &field(4, &[&two])]);
+    let group = field(3, &[&entry(b"default", &[&[0x08, 2], &replicas, &routing])]);
+
+    let view = view_with(&field(2, &[&global, &group]));
+    assert_eq!((view.cluster_size, view.partitions_count, view.replication_factor), (1, 3, 1));
+    assert_eq!(view.correlation_partitions, Some(2));
+    assert_eq!(view.active_partitions, Some([1, 2].map(PartitionId).into()));
+    assert_eq!(view.cluster_id.as_deref(), Some("c-1"));
+}
+
+#[test]
+fn a_broken_routing_state_is_rejected() {
     let mut directory = BrokerDirectory::new();
-    directory.learn_configuration(&told(1, 1, &[2]), Release::V8_6).unwrap();
-    for (broken, release) in [(&[0x82][..], Release::V8_6), (&[2, 6], Release::V8_7)] {
-        assert!(directory.learn_configuration(&told(2, 1, broken), release).is_err());
-        assert_eq!(directory.configuration().unwrap().topology.version, 1);
-    }
+    directory.learn_configuration(&payload_with(1, 1, &[2])).unwrap();
+    assert!(directory.learn_configuration(&payload_with(2, 1, &[0x82])).is_err());
+    assert_eq!(directory.configuration().unwrap().topology.version, 1);
 }
 
 #[test]
@@ -346,7 +383,7 @@ fn configurations_of_the_same_version_are_mixed_by_member() {
     let mut directory = BrokerDirectory::new();
     let mut learn = |told: &ClusterTopology| {
         let payload = configuration::encode(Some(told));
-        directory.learn_configuration(&payload, Release::V8_6)
+        directory.learn_configuration(&payload)
     };
     assert_eq!(learn(&full), Ok(true));
     let mut newer = full.clone();
@@ -368,6 +405,6 @@ fn what_a_newer_broker_plans_is_followed() {
     // Field 99 of the outer message, a number: nothing this gateway knows.
     let payload = [configuration::encode(Some(&unknown)), vec![0x98, 0x06, 0x07]].concat();
     let mut directory = BrokerDirectory::new();
-    assert_eq!(directory.learn_configuration(&payload, Release::V8_6), Ok(true));
+    assert_eq!(directory.learn_configuration(&payload), Ok(true));
     assert_eq!(directory.configuration().unwrap().topology, unknown);
 }

@@ -4,10 +4,11 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use bytes::{Buf, Bytes, BytesMut};
 
+use super::handshake::ProtocolVersion;
 use super::{
-    Address, Frame, FrameError, HOST_BYTES_MAX, ProtocolVersion, SUBJECT_BYTES_MAX, Status,
-    Subject, TYPE_REPLY, TYPE_REQUEST,
+    Frame, FrameError, HOST_BYTES_MAX, SUBJECT_BYTES_MAX, Status, Subject, TYPE_REPLY, TYPE_REQUEST,
 };
+use crate::address::Address;
 use crate::varint;
 
 /// Reads the frames of one direction of a connection, after the handshake.

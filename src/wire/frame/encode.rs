@@ -4,10 +4,9 @@ use std::net::IpAddr;
 
 use bytes::{BufMut, BytesMut};
 
-use super::{
-    Address, FrameError, HOST_BYTES_MAX, ProtocolVersion, SUBJECT_BYTES_MAX, Status, TYPE_REPLY,
-    TYPE_REQUEST,
-};
+use super::handshake::ProtocolVersion;
+use super::{FrameError, HOST_BYTES_MAX, SUBJECT_BYTES_MAX, Status, TYPE_REPLY, TYPE_REQUEST};
+use crate::address::Address;
 use crate::varint;
 
 /// Writes the frames of one direction of a connection. The first one is preceded by our advertised

@@ -1,7 +1,9 @@
 //! Single objects of the plain serializer: event payloads and broker-internal wrappers.
 
-use super::{Reader, Writer, class};
-use crate::DecodeError;
+use super::class;
+use super::reader::Reader;
+use super::writer::Writer;
+use crate::error::DecodeError;
 
 /// An object that is not a membership message.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use super::FIELD_NAMES_MAX;
-use crate::{DecodeError, varint};
+use crate::error::DecodeError;
+use crate::varint;
 
 /// Reads primitives, strings, collections and chunked fields. Offsets in errors count from the start
 /// of the chunked value being read.

@@ -4,7 +4,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::layout::{Block, Body, Field, Fixed, Message, put_var, var_len};
-use crate::DecodeError;
+use crate::error::DecodeError;
 use beegate_model::AdminRequestType;
 
 const SCHEMA: u16 = 1;

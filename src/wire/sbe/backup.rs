@@ -6,7 +6,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 
 use super::layout::{Block, Body, Field, Fixed, Message, put_var, var_len};
-use crate::DecodeError;
+use crate::error::DecodeError;
 use beegate_model::{BackupRequestType, BackupStatusCode};
 
 const SCHEMA: u16 = 1;

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::header::Header;
 use super::layout::{Block, Body, Field, Message, put_var, var_len};
-use crate::DecodeError;
+use crate::error::DecodeError;
 use beegate_model::{ErrorCode, RecordType, RejectionType, ValueType};
 
 const SCHEMA: u16 = 0;

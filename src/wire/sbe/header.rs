@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, BytesMut};
 
-use crate::DecodeError;
+use crate::error::DecodeError;
 
 /// What a message is and how long its fixed part is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

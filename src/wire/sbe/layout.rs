@@ -8,8 +8,8 @@ use std::marker::PhantomData;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::Header;
-use crate::DecodeError;
+use super::header::Header;
+use crate::error::DecodeError;
 
 /// A message: what its header says, and its codec.
 pub trait Message {

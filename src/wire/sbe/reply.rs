@@ -2,8 +2,10 @@
 
 use bytes::Bytes;
 
-use super::{ErrorResponse, ExecuteCommandResponse, Header, Message};
-use crate::DecodeError;
+use super::command::{ErrorResponse, ExecuteCommandResponse};
+use super::header::Header;
+use super::layout::Message;
+use crate::error::DecodeError;
 
 /// A broker's reply: what was asked for, or an error.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
 
 use super::layout::{Block, Body, Field, Message, put_var, var_len};
-use crate::DecodeError;
+use crate::error::DecodeError;
 use beegate_model::StreamErrorCode;
 
 const SCHEMA: u16 = 2;

@@ -4,8 +4,9 @@ use bytes::BufMut;
 
 use super::decode::{Decoder, read_address};
 use super::encode::write_address;
+use crate::address::Address;
+use crate::error::DecodeError;
 use crate::kryo::{Reader, Writer, class};
-use crate::{Address, DecodeError};
 
 const FIELDS: [&str; 3] = ["payload", "source", "subject"];
 const HEADER_BYTES: usize = 8;

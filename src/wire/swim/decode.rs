@@ -1,8 +1,13 @@
 //! Reading membership payloads: fields in any order, unknown ones skipped, any chunk cuts.
 
-use super::{MEMBERS_MAX, Member, PROPERTIES_MAX, Properties, Version};
+use std::sync::Arc;
+
+use super::member::{MEMBERS_MAX, Member, PROPERTIES_MAX, Properties};
+use super::original::{Fields, Original};
+use super::version::Version;
+use crate::address::Address;
+use crate::error::DecodeError;
 use crate::kryo::{Collection, Reader, class};
-use crate::{Address, DecodeError};
 use beegate_model::{MemberId, MemberState, Millis};
 
 /// Field names by class, as the payload itself lists them.
@@ -54,16 +59,17 @@ struct MemberFields {
     state: Option<MemberState>,
     timestamp: i64,
     version: Option<Version>,
+    original: Original,
 }
 
 impl Decoder {
-    /// Reads an object's fields: `read` gets each field's name and bytes.
+    /// Calls `read` with the name and bytes of each field of an object, and returns the fields.
     pub(super) fn fields(
         &mut self,
         class: u32,
         reader: &mut Reader<'_>,
         mut read: impl FnMut(&mut Self, &str, &mut Reader<'_>) -> Result<(), DecodeError>,
-    ) -> Result<(), DecodeError> {
+    ) -> Result<Fields, DecodeError> {
         let known = self.described.iter().find(|(described, _)| *described == class);
         let names = match known {
             Some((_, names)) => names.clone(),
@@ -73,11 +79,12 @@ impl Decoder {
                 names
             }
         };
-        for name in &names {
+        let field = |name: String| {
             let bytes = reader.chunked()?;
-            read(self, name, &mut Reader::new(&bytes))?;
-        }
-        Ok(())
+            read(self, &name, &mut Reader::new(&bytes))?;
+            Ok((name, bytes.into_owned()))
+        };
+        names.into_iter().map(field).collect()
     }
 
     fn pair(&mut self, reader: &mut Reader<'_>) -> Result<(Member, Member), DecodeError> {
@@ -124,9 +131,10 @@ impl Decoder {
 
     fn member(&mut self, reader: &mut Reader<'_>) -> Result<Member, DecodeError> {
         let mut fields = MemberFields::default();
-        self.fields(class::MEMBER, reader, |decoder, name, field| {
+        let member = self.fields(class::MEMBER, reader, |decoder, name, field| {
             decoder.member_field(&mut fields, name, field)
         })?;
+        let original = Original { member, ..fields.original };
         let missing = |property| DecodeError::MissingProperty { property };
         Ok(Member {
             id: fields.id.ok_or(missing("id"))?,
@@ -136,6 +144,7 @@ impl Decoder {
             incarnation: fields.incarnation,
             state: fields.state,
             properties: fields.properties,
+            original: original.has_extra_values().then(|| Arc::new(original)),
         })
     }
 
@@ -149,27 +158,31 @@ impl Decoder {
             "address" => fields.address = read_address(reader)?,
             "id" => {
                 // Listed twice; in a member that was passed on, the second one is null.
-                let id = self.member_id(reader)?;
+                let id = self.member_id(reader, &mut fields.original)?;
                 fields.id = fields.id.take().or(id);
             }
             "incarnationNumber" => fields.incarnation = reader.zigzag64("an incarnation")?,
             "properties" => fields.properties = read_properties(reader)?,
             "state" => fields.state = read_state(reader)?,
             "timestamp" => fields.timestamp = reader.zigzag64("a timestamp")?,
-            "version" => fields.version = self.version(reader)?,
+            "version" => fields.version = self.version(reader, &mut fields.original)?,
             _ => {}
         }
         Ok(())
     }
 
-    fn member_id(&mut self, reader: &mut Reader<'_>) -> Result<Option<MemberId>, DecodeError> {
+    fn member_id(
+        &mut self,
+        reader: &mut Reader<'_>,
+        original: &mut Original,
+    ) -> Result<Option<MemberId>, DecodeError> {
         match reader.class()? {
             None => return Ok(None),
             Some(class::MEMBER_ID) => {}
             Some(_) => return Err(reader.invalid("an id of another class")),
         }
         let mut id = None;
-        self.fields(class::MEMBER_ID, reader, |_, name, field| {
+        original.id = self.fields(class::MEMBER_ID, reader, |_, name, field| {
             if name == "identifier" {
                 field.expect_class(class::STRING, "an identifier that is not a string")?;
                 id = field.string()?;
@@ -179,12 +192,16 @@ impl Decoder {
         Ok(id.map(MemberId::new))
     }
 
-    fn version(&mut self, reader: &mut Reader<'_>) -> Result<Option<Version>, DecodeError> {
+    fn version(
+        &mut self,
+        reader: &mut Reader<'_>,
+        original: &mut Original,
+    ) -> Result<Option<Version>, DecodeError> {
         if !reader.bool()? {
             return Ok(None);
         }
         let mut version = Version::new(0, 0, 0);
-        self.fields(class::VERSION, reader, |_, name, field| {
+        original.version = self.fields(class::VERSION, reader, |_, name, field| {
             match name {
                 "build" => version.pre_release = field.string()?,
                 "major" => version.major = field.zigzag32("a major version")?,

@@ -1,33 +1,20 @@
 //! Writing membership payloads.
 
-use super::{Member, Version};
-use crate::Address;
+use super::member::Member;
+use super::original::{
+    Fields, MEMBER_FIELDS, MEMBER_ID_FIELDS, Original, PAIR_FIELDS, VERSION_FIELDS,
+};
+use super::version::Version;
+use crate::address::Address;
 use crate::kryo::{Writer, class};
 use beegate_model::MemberState;
-
-/// Fields of a member, in the order they are written. The id is a field of the class and of its
-/// parent, so it occurs twice.
-pub(super) const MEMBER_FIELDS: [&str; 11] = [
-    "address",
-    "host",
-    "id",
-    "id",
-    "incarnationNumber",
-    "properties",
-    "rack",
-    "state",
-    "timestamp",
-    "version",
-    "zone",
-];
-pub(super) const MEMBER_ID_FIELDS: [&str; 1] = ["identifier"];
-pub(super) const VERSION_FIELDS: [&str; 5] = ["build", "major", "metadata", "minor", "patch"];
-pub(super) const PAIR_FIELDS: [&str; 2] = ["left", "right"];
 
 /// Marks a value of a known type as present.
 const PRESENT: u8 = 1;
 const ABSENT: u8 = 0;
 
+/// Encodes a probe. The target may have another layout than the prober, so only the modelled fields
+/// are written. The receiver reads its own incarnation and state from them and stores nothing.
 pub(super) fn pair(left: &Member, right: &Member) -> Vec<u8> {
     let mut writer = Writer::new();
     writer.class(class::PAIR);
@@ -35,7 +22,7 @@ pub(super) fn pair(left: &Member, right: &Member) -> Vec<u8> {
     for member in [left, right] {
         writer.field(|writer| {
             writer.class(class::MEMBER);
-            write_member(writer, member);
+            write_modelled(writer, member);
         });
     }
     writer.end_object();
@@ -50,6 +37,7 @@ pub(super) fn member(member: &Member) -> Vec<u8> {
 }
 
 pub(super) fn members(members: &[Member]) -> Vec<u8> {
+    debug_assert!(members.windows(2).all(|pair| pair[0].has_layout_of(&pair[1])));
     let mut writer = Writer::new();
     writer.class(class::ARRAY_LIST);
     writer.collection(members.len(), class::MEMBER);
@@ -67,6 +55,45 @@ pub(super) fn boolean(value: bool) -> Vec<u8> {
 }
 
 fn write_member(writer: &mut Writer, member: &Member) {
+    match member.original.as_deref().filter(|original| original.is_portable()) {
+        Some(original) => write_original(writer, member, original),
+        None => write_modelled(writer, member),
+    }
+}
+
+/// Writes the fields that arrived, with the current value of those that the protocol changes.
+fn write_original(writer: &mut Writer, member: &Member, original: &Original) {
+    write_fields(writer, class::MEMBER, &original.member, |writer, name, value| match name {
+        "incarnationNumber" => writer.zigzag64(member.incarnation),
+        "properties" => write_properties(writer, member),
+        "state" => writer.varint(state_number(member.state)),
+        "id" if value != [ABSENT] => {
+            writer.class(class::MEMBER_ID);
+            write_fields(writer, class::MEMBER_ID, &original.id, |out, _, value| out.raw(value));
+        }
+        "version" if value != [ABSENT] => {
+            writer.u8(PRESENT);
+            write_fields(writer, class::VERSION, &original.version, |out, _, value| out.raw(value));
+        }
+        _ => writer.raw(value),
+    });
+}
+
+fn write_fields(
+    writer: &mut Writer,
+    class: u32,
+    fields: &Fields,
+    write: impl Fn(&mut Writer, &str, &[u8]),
+) {
+    let names: Vec<&str> = fields.iter().map(|(name, _)| name.as_str()).collect();
+    writer.begin_object(class, &names);
+    for (name, value) in fields {
+        writer.field(|writer| write(writer, name, value));
+    }
+    writer.end_object();
+}
+
+fn write_modelled(writer: &mut Writer, member: &Member) {
     writer.begin_object(class::MEMBER, &MEMBER_FIELDS);
     writer.field(|writer| write_address(writer, &member.address));
     writer.field(Writer::null_string);

@@ -1,9 +1,11 @@
 //! A member of the cluster, and the limits of what is read of members.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use super::Version;
-use crate::Address;
+use super::original::Original;
+use super::version::Version;
+use crate::address::Address;
 use beegate_model::{MemberId, MemberState, Millis};
 
 /// Most members a received list may have.
@@ -31,6 +33,8 @@ pub struct Member {
     pub state: Option<MemberState>,
     /// What it tells about itself.
     pub properties: Properties,
+    /// The fields as they arrived, if they hold more than the above.
+    pub original: Option<Arc<Original>>,
 }
 
 impl Member {
@@ -45,6 +49,22 @@ impl Member {
             incarnation: 0,
             state: None,
             properties: Properties::new(),
+            original: None,
+        }
+    }
+
+    /// Whether the member can be encoded again without losing or corrupting a field.
+    #[must_use]
+    pub fn is_relayable(&self) -> bool {
+        self.original.as_ref().is_none_or(|original| original.is_portable())
+    }
+
+    /// Whether both members can be in one list, which names the fields only once.
+    #[must_use]
+    pub fn has_layout_of(&self, other: &Self) -> bool {
+        match (&self.original, &other.original) {
+            (Some(ours), Some(theirs)) => ours.has_layout_of(theirs),
+            (ours, theirs) => ours.is_none() && theirs.is_none(),
         }
     }
 }

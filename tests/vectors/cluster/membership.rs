@@ -1,5 +1,6 @@
 //! Membership payloads and datagrams.
 
+use beegate::gossip::{Input, Output, Swim, SwimConfig, SwimIdentity};
 use beegate::model::{MemberId, MemberState, Millis};
 use beegate::wire::Address;
 use beegate::wire::frame::cluster_preamble;
@@ -22,6 +23,7 @@ fn gateway_without_properties() -> Member {
         incarnation: 1_700_000_000_001,
         state: Some(MemberState::Alive),
         properties: [].into(),
+        original: None,
     }
 }
 
@@ -246,4 +248,53 @@ fn damaged_payloads_give_errors_or_values() {
             }
         });
     }
+}
+
+#[test]
+fn members_of_8_10_are_encoded_again_with_all_their_fields() {
+    let list = vector("swim-810-gossip-2.hex");
+    let members = decode_gossip(&list).unwrap();
+    assert_eq!(encode_gossip(&members), list);
+
+    // The second member came without field names, and needs them when it is sent alone.
+    let suspect = Member {
+        state: Some(MemberState::Suspect),
+        incarnation: members[1].incarnation + 1,
+        ..members[1].clone()
+    };
+    assert_eq!(Request::ProbeFor(suspect.into()).encode(), vector("swim-810-member-suspect.hex"));
+}
+
+/// The payloads that a gateway sends to others after it has received these.
+fn relayed(payloads: &[&[u8]]) -> Vec<Vec<u8>> {
+    let Member { id, address, version, properties, timestamp: now, .. } = gateway();
+    let identity = SwimIdentity { id, address, version, properties };
+    let mut swim = Swim::new(SwimConfig::default(), identity, Vec::new(), 1, now);
+    for payload in payloads {
+        swim.handle(now, Input::Gossip(decode_gossip(payload).unwrap()));
+    }
+    swim.handle(now + SwimConfig::default().gossip_interval, Input::Tick);
+    let datagrams = std::iter::from_fn(|| swim.poll_output()).filter_map(|output| match output {
+        Output::Datagram { updates, .. } => Some(encode_gossip(&updates)),
+        _ => None,
+    });
+    let mut datagrams: Vec<_> = datagrams.collect();
+    datagrams.dedup();
+    datagrams
+}
+
+#[test]
+fn gossip_relays_members_of_each_release_in_the_bytes_that_arrived() {
+    let (old, new) = (encode_gossip(&[broker()]), vector("swim-810-gossip-2.hex"));
+    assert_eq!(relayed(&[&new, &old]), [old, new]);
+}
+
+#[test]
+fn a_member_with_an_object_of_an_unknown_class_is_not_relayed() {
+    let mut list = vector("swim-810-gossip-2.hex");
+    // The first member's node version, a number, becomes an object with one field.
+    let at = list.windows(4).position(|bytes| bytes == [0x01, 0x0e, 0x00, 0x08]).unwrap();
+    list.splice(at..at + 2, [0x04, 0x7f, 0x01, 0x0e, 0x00]);
+    let members = decode_gossip(&list).unwrap();
+    assert_eq!(relayed(&[&list]), [encode_gossip(&members[1..])]);
 }

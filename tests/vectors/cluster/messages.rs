@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use beegate::model::{BrokerId, Millis, PartitionHealth, PartitionId, PartitionRole, Release};
+use beegate::model::{BrokerId, Millis, PartitionHealth, PartitionId, PartitionRole};
 use beegate::wire::broker_info::BrokerInfo;
 use beegate::wire::configuration::{self as config, ClusterTopology, State};
 use beegate::wire::kryo::Basic;
@@ -200,7 +200,7 @@ fn configuration_with_every_field() {
     let routing = full.routing_state.as_ref().unwrap();
     assert_eq!(routing.version, 4);
     let listed = config::Requests::Listed(vec![1, 2, 3]);
-    assert_eq!(routing.requests(Release::V8_6), Ok(Some(listed)));
+    assert_eq!(routing.requests(), Ok(Some(listed)));
     assert_eq!(full.correlation_partitions(), Some(3));
 }
 

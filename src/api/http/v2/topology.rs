@@ -92,9 +92,11 @@ fn health(health: PartitionHealth) -> &'static str {
     }
 }
 
-/// Whether some partition has a healthy leader: what 8.8's `/v2/status` reports.
+/// Whether `/v2/status` reports success: the cluster configuration has arrived, and some partition
+/// has a healthy leader.
 pub(in crate::http) fn any_healthy_leader(view: &ClusterView) -> bool {
-    view.brokers.iter().flat_map(|broker| &broker.replicas).any(|replica| {
-        replica.role == PartitionRole::Leader && replica.health == PartitionHealth::Healthy
-    })
+    !view.awaits_configuration
+        && view.brokers.iter().flat_map(|broker| &broker.replicas).any(|replica| {
+            replica.role == PartitionRole::Leader && replica.health == PartitionHealth::Healthy
+        })
 }

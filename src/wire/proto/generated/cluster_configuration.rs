@@ -5,26 +5,65 @@ pub struct GossipState {
     /// Absent when the sender has no configuration yet.
     #[prost(message, optional, tag = "1")]
     pub cluster_topology: ::core::option::Option<ClusterTopology>,
-    /// The configuration with all partition groups, from 8.10 on; see configuration/groups.rs.
+    /// A GroupedConfiguration, from 8.10 on. It is decoded separately, so that a change of its format
+    /// does not make the first field unreadable.
     #[prost(bytes = "vec", tag = "2")]
-    pub groups: ::prost::alloc::vec::Vec<u8>,
+    pub grouped: ::prost::alloc::vec::Vec<u8>,
 }
-/// A partition group in that, by name.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct GroupEntry {
-    /// Its name.
-    #[prost(string, tag = "1")]
-    pub name: ::prost::alloc::string::String,
-    /// Its configuration.
+/// The configuration of all partition groups. Only the fields that routing needs are listed.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GroupedConfiguration {
+    /// The part that is common to all groups.
     #[prost(message, optional, tag = "2")]
-    pub group: ::core::option::Option<GroupConfiguration>,
+    pub global: ::core::option::Option<GlobalConfiguration>,
+    /// The groups by name.
+    #[prost(btree_map = "string, message", tag = "3")]
+    pub groups: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        GroupConfiguration,
+    >,
 }
-/// What is read of a partition group's configuration.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+/// The part of the configuration that is common to all partition groups.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GlobalConfiguration {
+    /// Increases with each completed change.
+    #[prost(int64, tag = "1")]
+    pub version: i64,
+    /// The id of the cluster.
+    #[prost(string, tag = "2")]
+    pub cluster_id: ::prost::alloc::string::String,
+    /// Brokers by member id, without their partitions.
+    #[prost(btree_map = "string, message", tag = "3")]
+    pub members: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        MemberState,
+    >,
+}
+/// The configuration of one partition group.
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GroupConfiguration {
-    /// As for the default group.
+    /// Increases with each completed change.
+    #[prost(int64, tag = "1")]
+    pub version: i64,
+    /// Brokers by member id.
+    #[prost(btree_map = "string, message", tag = "3")]
+    pub members: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        GroupMember,
+    >,
+    /// How commands are distributed over the group's partitions.
     #[prost(message, optional, tag = "4")]
     pub routing_state: ::core::option::Option<RoutingState>,
+}
+/// A broker's replicas in one partition group.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GroupMember {
+    /// Increases with each change of this member.
+    #[prost(int64, tag = "1")]
+    pub version: i64,
+    /// Its replicas by partition id.
+    #[prost(btree_map = "int32, message", tag = "3")]
+    pub partitions: ::prost::alloc::collections::BTreeMap<i32, PartitionState>,
 }
 /// The configuration.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -47,6 +86,9 @@ pub struct ClusterTopology {
     /// How commands without a key are spread; absent unless partition scaling is on.
     #[prost(message, optional, tag = "5")]
     pub routing_state: ::core::option::Option<RoutingState>,
+    /// The id of the cluster, from 8.8 on.
+    #[prost(string, tag = "6")]
+    pub cluster_id: ::prost::alloc::string::String,
 }
 /// A broker's part in the configuration.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -113,13 +155,16 @@ pub struct RoutingState {
     /// The higher version wins.
     #[prost(int64, tag = "1")]
     pub version: i64,
-    /// Partitions that take commands without a key: RequestHandling; from brokers before 8.7 a packed
-    /// list of sint32.
+    /// The partitions that accept commands without a key, up to 8.7: a packed list of sint32.
+    /// Pre-releases of 8.8 wrote a RequestHandling here.
     #[prost(bytes = "vec", tag = "2")]
-    pub request_handling: ::prost::alloc::vec::Vec<u8>,
+    pub active_partitions: ::prost::alloc::vec::Vec<u8>,
     /// How a message finds its partition.
     #[prost(message, optional, tag = "3")]
     pub message_correlation: ::core::option::Option<MessageCorrelation>,
+    /// The partitions that accept commands without a key, from 8.8 on.
+    #[prost(message, optional, tag = "4")]
+    pub request_handling: ::core::option::Option<RequestHandling>,
 }
 /// Partitions that take commands without a key.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,0 +1,301 @@
+//! The topology actor's state, and its handling of membership events and leader hints.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use actix::{Actor, Context, Handler, Supervised};
+use arc_swap::{ArcSwap, ArcSwapOption};
+
+use super::discovery::DiscoveryMonitor;
+use super::observe::TopologyState;
+use super::sync::SyncSchedule;
+use crate::leader::{Evidence, LeaderHint, Target};
+use crate::paths::Paths;
+use crate::runtime::alarm::Alarm;
+use crate::runtime::mailbox::{Mail, Mailbox};
+use crate::runtime::policy::TOPOLOGY;
+use crate::runtime::supervise;
+use crate::shared::{BrokerEvent, Shared};
+use beegate_gossip::{self as gossip, BrokerDirectory, Change, Event};
+use beegate_model::{ClusterView, DEFAULT_GROUP, MemberState, Millis};
+use beegate_net::Messenger;
+use beegate_net::membership::{Members, Membership};
+use beegate_wire::configuration::GroupRouting;
+use beegate_wire::events::JOBS_AVAILABLE;
+
+/// The actor's kind on the admin port.
+const KIND: &str = "topology";
+
+/// A newer snapshot of the members is available. It follows gossip, so no timer is needed.
+#[derive(Debug)]
+pub(super) struct Refresh;
+
+/// A membership event.
+#[derive(Debug)]
+pub(super) struct Gossip(pub Event);
+
+/// The state that survives a restart of the actor.
+#[derive(Clone)]
+pub(super) struct TopologyParts {
+    pub mailbox: Mailbox<Topology>,
+    pub shared: Shared,
+    pub membership: Membership,
+    pub messenger: Messenger,
+    /// Receives the views of the non-default partition groups.
+    pub paths: Paths,
+    /// The merged cluster configuration.
+    pub configuration: Arc<ArcSwapOption<gossip::Configuration>>,
+    /// The routing state of the non-default partition groups.
+    pub routing: Arc<ArcSwap<GroupRouting>>,
+}
+
+/// The actor that maintains the cluster view.
+pub struct Topology {
+    pub(super) parts: TopologyParts,
+    /// The brokers of the default partition group.
+    pub(super) directory: BrokerDirectory,
+    /// The brokers of the other partition groups.
+    pub(super) groups: gossip::Groups,
+    /// The event topics that this gateway subscribes to.
+    pub(super) topics: BTreeSet<String>,
+    pub(super) sync: SyncSchedule,
+    /// The version of the directory that was published last.
+    published: u64,
+    /// The members at the last event.
+    members: Arc<Members>,
+    alarm: Alarm,
+    discovery: DiscoveryMonitor,
+}
+
+/// Starts the topology actor. It publishes the view of the default partition group to `shared`, and
+/// those of the other groups to `paths`.
+#[must_use]
+pub(crate) fn start(
+    shared: &Shared,
+    membership: Membership,
+    messenger: Messenger,
+    paths: Paths,
+) -> Mailbox<Topology> {
+    let state = Arc::new(TopologyState::new(shared.clone(), membership.clone()));
+    let cell = shared.register(KIND, &[], state);
+    let supervision = shared.supervision(TOPOLOGY);
+    let shared = shared.clone();
+    supervise::start(shared.spawner().control(), cell, supervision, {
+        let shared = shared.clone();
+        move |mailbox| {
+            let (configuration, routing) = Default::default();
+            Topology::new(TopologyParts {
+                mailbox,
+                shared,
+                membership,
+                messenger,
+                paths,
+                configuration,
+                routing,
+            })
+        }
+    })
+}
+
+impl Topology {
+    fn new(parts: TopologyParts) -> Self {
+        let (directory, groups, sync, members, alarm, discovery) = Default::default();
+        let topics = BTreeSet::from([JOBS_AVAILABLE.to_owned()]);
+        Self { parts, directory, groups, topics, sync, published: 0, members, alarm, discovery }
+    }
+
+    pub(super) fn now(&self) -> Millis {
+        self.parts.shared.clock().now()
+    }
+
+    /// Rebuilds the directories from the current members, after a start or restart.
+    fn rebuild(&mut self) {
+        if let Some(configuration) = self.parts.configuration.load_full() {
+            self.directory.configure(configuration);
+        }
+        self.groups.configure(self.parts.routing.load_full());
+        for known in &self.parts.membership.members().others {
+            if known.member.state != Some(MemberState::Dead) {
+                let event = Event::MemberAdded(known.member.clone());
+                self.learn(&event);
+                self.learn_groups(&event);
+            }
+        }
+        self.retain_groups();
+    }
+
+    fn learn(&mut self, event: &Event) -> Vec<Change> {
+        let now = self.now();
+        self.directory.apply(now, event).unwrap_or_else(|error| {
+            log::warn!("event=broker_info_unreadable cause=\"{error}\" in=\"{event:?}\"");
+            Vec::new()
+        })
+    }
+
+    fn gossip(&mut self, event: &Event, context: &mut Context<Self>) {
+        log_event(event);
+        let changes = self.learn(event);
+        // One datagram can add hundreds of members. The view after its first event has them all.
+        let members = self.parts.membership.members();
+        if self.directory.version() != self.published || !Arc::ptr_eq(&members, &self.members) {
+            self.members = members;
+            self.publish(context);
+        }
+        for change in changes {
+            let Some(event) = BrokerEvent::of(change) else { continue };
+            log::info!("event=broker_seen change=\"{change:?}\"");
+            self.parts.shared.publish_broker_event(&event);
+        }
+        self.learn_groups(event);
+        self.arm(context);
+    }
+
+    pub(super) fn publish(&mut self, context: &mut Context<Self>) {
+        self.parts.mailbox.cell().sent();
+        self.published = self.directory.version();
+        self.parts.shared.publish(Arc::new(self.view()));
+        self.arm(context);
+    }
+
+    fn view(&self) -> ClusterView {
+        ClusterView {
+            awaits_configuration: self.awaits_configuration(),
+            ..self.view_of(&self.directory)
+        }
+    }
+
+    pub(super) fn awaits_configuration(&self) -> bool {
+        self.directory.configuration().is_none() && !self.sync.is_absent()
+    }
+
+    fn refresh(&mut self, context: &mut Context<Self>) {
+        let members = self.parts.membership.members();
+        let any = !self.parts.shared.view().brokers.is_empty();
+        let now = self.now();
+        if let Some(warning) = self.discovery.check(now, any, &members.contacts) {
+            log::warn!("event=no_broker_found {warning}");
+        }
+        if self.directory.version() == self.published {
+            self.parts.shared.refresh(Arc::new(self.view()));
+        } else {
+            self.publish(context);
+        }
+        self.refresh_groups();
+    }
+
+    /// Sets the alarm to the next timeout of a directory or the next configuration request.
+    pub(super) fn arm(&mut self, context: &mut Context<Self>) {
+        let sync = self.sync.due().filter(|_| !self.parts.shared.view().brokers.is_empty());
+        let due = [self.directory.poll_timeout(), self.groups.poll_timeout(), sync];
+        let Some(due) = due.into_iter().flatten().min() else { return };
+        self.alarm.set_by(due, self.parts.shared.clock(), context, Self::timeout);
+    }
+
+    fn timeout(&mut self, context: &mut Context<Self>) {
+        self.alarm.fired();
+        self.request_configuration();
+        self.handle_group_timeouts();
+        let now = self.now();
+        if self.directory.handle_timeout(now) {
+            self.publish(context);
+        } else {
+            self.arm(context);
+        }
+    }
+
+    fn leader_hint(&mut self, hint: &LeaderHint, context: &mut Context<Self>) {
+        let Target { partition, broker, ref address, term, .. } = hint.target;
+        let now = self.now();
+        let is_default = &*hint.group == DEFAULT_GROUP;
+        let directory = match is_default {
+            true => Some(&mut self.directory),
+            false => self.groups.get_mut(&hint.group),
+        };
+        let Some(directory) = directory else { return };
+        let changed = match &hint.evidence {
+            Evidence::Responded => directory.leader_confirmed(now, partition, broker, term),
+            Evidence::Lost(cause) => {
+                let doubted = directory.leader_lost(now, partition, broker, term);
+                if doubted {
+                    log::info!(
+                        "event=leader_doubted partition={partition} broker={broker} term={term} \
+                         address={address} group={} cause=\"{cause}\"",
+                        hint.group
+                    );
+                }
+                doubted
+            }
+        };
+        match (changed, is_default) {
+            (true, true) => self.publish(context),
+            (true, false) => {
+                self.publish_group(&hint.group);
+                self.arm(context);
+            }
+            (false, _) => {}
+        }
+    }
+}
+
+fn log_event(event: &Event) {
+    match event {
+        Event::MemberAdded(member) => {
+            log::info!("event=member_added id={} address={}", member.id, member.address);
+        }
+        Event::MemberRemoved(member) => {
+            log::info!("event=member_removed id={} address={}", member.id, member.address);
+        }
+        Event::ReachabilityChanged(member) => {
+            // Busy members are often suspected. One that stays suspect is removed within seconds.
+            log::debug!("event=member_reachability id={} state={:?}", member.id, member.state)
+        }
+        Event::MetadataChanged(member) => {
+            log::debug!("event=member_changed id={}", member.id);
+        }
+        Event::IdentityConflict(member) => log::error!(
+            "event=member_id_conflict id={} address={} hint=\"set cluster.member_id\"",
+            member.id,
+            member.address
+        ),
+    }
+}
+
+impl Actor for Topology {
+    type Context = Context<Self>;
+
+    fn started(&mut self, context: &mut Self::Context) {
+        self.rebuild();
+        self.publish(context);
+    }
+}
+
+impl Supervised for Topology {
+    fn restarting(&mut self, _: &mut Self::Context) {
+        *self = Self::new(self.parts.clone());
+    }
+}
+
+impl Handler<Mail<Gossip>> for Topology {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<Gossip>, context: &mut Self::Context) {
+        self.gossip(&mail.open().0, context);
+    }
+}
+
+impl Handler<Mail<Refresh>> for Topology {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<Refresh>, context: &mut Self::Context) {
+        let Refresh = mail.open();
+        self.refresh(context);
+    }
+}
+
+impl Handler<Mail<LeaderHint>> for Topology {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<LeaderHint>, context: &mut Self::Context) {
+        self.leader_hint(&mail.open(), context);
+    }
+}
