@@ -1,9 +1,8 @@
-//! The partitions one instance creation tries, in order (command-api §3.4).
+//! The order in which an instance creation tries partitions (command-api §3.4).
 
 use beegate_model::{ClusterView, PartitionId};
 
-/// Walks once around the partitions that take creations, beginning with the one that the round robin
-/// chose.
+/// Iterates once over the active partitions, starting after the one that round robin chose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidates {
     next: u64,
@@ -11,16 +10,16 @@ pub struct Candidates {
 }
 
 impl Candidates {
-    /// The partitions of the view that are left after the one that has this turn.
+    /// The partitions that follow the one at round-robin position `turn`.
     #[must_use]
     pub fn after(turn: u64, view: &ClusterView) -> Self {
         let turns = view.active_partition_count();
         Self { next: turn.checked_rem(turns).unwrap_or(0) + 1, left: turns.saturating_sub(1) }
     }
 
-    /// The next partition that has a leader in the view of this moment and `admits` commands. A
-    /// partition that was found not to answer is passed over for good: the failure so far is a
-    /// better answer than none.
+    /// The next partition that currently has a leader and `admits` commands. An unresponsive
+    /// partition is skipped for good, because returning the earlier failure is better than a
+    /// timeout.
     pub fn next(
         &mut self,
         view: &ClusterView,
@@ -57,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn partitions_that_take_no_creations_are_not_tried() {
+    fn inactive_partitions_are_not_tried() {
         let mut view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0)), (4, Some(0))]);
         view.active_partitions = Some([1, 2, 4].map(PartitionId).into());
         let mut candidates = Candidates::after(1, &view);
@@ -74,7 +73,7 @@ mod tests {
             let rows: Vec<(u16, Option<i32>)> = leaders
                 .iter()
                 .enumerate()
-                .map(|(i, led)| (i as u16 + 1, led.then_some(0)))
+                .map(|(i, has_leader)| (i as u16 + 1, has_leader.then_some(0)))
                 .collect();
             let view = test_view(&rows);
             let start = (start % leaders.len()) as u16 + 1;

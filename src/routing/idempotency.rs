@@ -1,9 +1,9 @@
-//! Creations that name an idempotency key: which of them runs, which wait for it, and which get the
-//! answer that was given before.
+//! Deduplication of creations with an idempotency key: an attempt runs, waits for a running one, or
+//! gets the stored response.
 //!
-//! A state machine without clock or threads: whoever holds it tells the time. Invariants: of
-//! attempts with the same key one runs at a time; every waiter is given back exactly once; an
-//! attempt whose outcome nobody knows is never repeated while its key is remembered.
+//! This is a sans-IO state machine; the caller supplies the time. Invariants: only one attempt per
+//! key runs at a time; every waiter is returned exactly once; an attempt with an unknown outcome is
+//! never repeated while its key is stored.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,16 +12,16 @@ use sha2::{Digest, Sha256};
 use beegate_error::GatewayError;
 use beegate_model::{Command, Millis, Release, Reply};
 
-/// Longest key a client may name, in bytes.
+/// Maximum length of a client's key, in bytes.
 const KEY_MAX: usize = 255;
 
-/// What a client names so that a creation that it repeats happens once: a digest of its text and
-/// of who named it, for clients do not share keys.
+/// Identifies a creation across retries: a digest of the client's key and its principal, so that
+/// clients do not share keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IdempotencyKey([u8; 32]);
 
 impl IdempotencyKey {
-    /// The key that this caller named.
+    /// Derives the key for a principal.
     ///
     /// # Errors
     /// [`GatewayError::InvalidArgument`] for a key that is empty, too long or not visible ASCII.
@@ -38,7 +38,7 @@ impl IdempotencyKey {
         Ok(Self(digest([principal.as_bytes(), text])))
     }
 
-    /// A key that another gateway made.
+    /// A key received from another gateway.
     #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
@@ -51,21 +51,22 @@ impl IdempotencyKey {
     }
 }
 
-/// Two commands with the same fingerprint ask for the same.
+/// Identifies the content of a command. Commands with the same fingerprint are equivalent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fingerprint([u8; 32]);
 
 impl Fingerprint {
-    /// Of all that decides what the command does.
+    /// Hashes everything that determines the command's effect.
     #[must_use]
     pub fn of(command: &Command) -> Self {
         let kind = command.kind.intent_name();
-        // Not who calls: that a token was renewed makes no other command.
+        // The caller's claims are left out, so that a renewed token does not change the
+        // fingerprint.
         let tenants = command.authorization.for_release(Release::V8_6);
         Self(digest([kind.as_bytes(), &command.value, tenants]))
     }
 
-    /// A fingerprint that another gateway took.
+    /// A fingerprint received from another gateway.
     #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
@@ -78,7 +79,7 @@ impl Fingerprint {
     }
 }
 
-/// The parts are told apart by their lengths.
+/// Each part is prefixed with its length, so that the boundaries are unambiguous.
 fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> [u8; 32] {
     let mut hash = Sha256::new();
     for part in parts {
@@ -88,36 +89,36 @@ fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> [u8; 32] {
     hash.finalize().into()
 }
 
-/// What becomes of an attempt.
+/// The decision for a new attempt.
 #[derive(Debug)]
 pub enum Begun<W> {
-    /// It is the first: run it. Its waiter is kept until [`Attempts::finish`].
+    /// It is the first attempt, so run it. Its waiter is held until [`Attempts::finish`].
     Run,
-    /// Another one runs. Its waiter is kept, too.
+    /// Another attempt is running. This waiter is held too.
     Wait,
-    /// It was answered before.
+    /// The response of an earlier attempt.
     Completed(W, Reply),
-    /// It cannot be done.
+    /// The attempt is rejected.
     Refused(W, GatewayError),
 }
 
-/// What is kept in memory at most.
+/// Memory limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// How long an outcome is remembered.
+    /// How long an outcome is stored.
     pub ttl: Millis,
-    /// Outcomes that are remembered.
+    /// Maximum number of stored outcomes.
     pub keys: usize,
-    /// Bytes of remembered answers.
+    /// Maximum total size of stored responses, in bytes.
     pub bytes: usize,
 }
 
 #[derive(Debug)]
 enum State<W> {
     Running(Vec<W>),
-    /// Executed; without an answer if it was too large to keep.
+    /// Executed. The response is `None` if it was too large to store.
     Done(Option<Reply>),
-    /// Perhaps executed; the text says how its attempt ended.
+    /// Possibly executed. The string describes how the attempt ended.
     Unknown(String),
 }
 
@@ -127,57 +128,56 @@ struct Attempt<W> {
     state: State<W>,
 }
 
-/// All keys that are remembered.
+/// All running attempts and stored outcomes.
 #[derive(Debug)]
 pub struct Attempts<W> {
     bounds: Bounds,
     attempts: BTreeMap<IdempotencyKey, Attempt<W>>,
-    /// Those that ended, by the time at which they are forgotten: oldest first, as all stay equally
-    /// long.
+    /// Finished attempts with their expiry times, oldest first.
     ended: VecDeque<(Millis, IdempotencyKey)>,
     bytes: usize,
     evicted: u64,
 }
 
 impl<W> Attempts<W> {
-    /// None yet.
+    /// Creates an empty table.
     #[must_use]
     pub fn new(bounds: Bounds) -> Self {
         let (attempts, ended) = (BTreeMap::new(), VecDeque::new());
         Self { bounds, attempts, ended, bytes: 0, evicted: 0 }
     }
 
-    /// Other bounds from now on. Outcomes that are remembered keep their time.
+    /// Changes the limits. Stored outcomes keep their expiry times.
     pub fn set_bounds(&mut self, bounds: Bounds) {
         self.bounds = bounds;
-        self.make_room();
+        self.evict_to_fit();
     }
 
-    /// Keys that are remembered, those of running attempts included.
+    /// Number of keys, including those of running attempts.
     #[must_use]
     pub fn len(&self) -> usize {
         self.attempts.len()
     }
 
-    /// Whether no key is remembered.
+    /// Whether there are no keys.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.attempts.is_empty()
     }
 
-    /// Bytes of remembered answers.
+    /// Total size of the stored responses, in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Outcomes that were forgotten before their time, because there was no room.
+    /// Number of outcomes evicted before their expiry, for lack of capacity.
     #[must_use]
     pub fn evicted(&self) -> u64 {
         self.evicted
     }
 
-    /// An attempt with this key comes.
+    /// Registers an attempt with this key.
     pub fn begin(
         &mut self,
         key: IdempotencyKey,
@@ -200,31 +200,33 @@ impl<W> Attempts<W> {
                 Begun::Wait
             }
             State::Done(Some(reply)) => Begun::Completed(waiter, reply.clone()),
-            State::Done(None) => Begun::Refused(waiter, unknown("its answer is too large to keep")),
+            State::Done(None) => {
+                Begun::Refused(waiter, unknown("its response was too large to store"))
+            }
             State::Unknown(cause) => Begun::Refused(waiter, unknown(cause)),
         }
     }
 
-    /// Whether an attempt with this key runs, or its outcome is remembered.
+    /// Whether an attempt with this key is running, or its outcome is stored.
     #[must_use]
     pub fn contains(&self, key: &IdempotencyKey) -> bool {
         self.attempts.contains_key(key)
     }
 
-    /// The attempt that runs with this key ended. Gives back who waits for it.
+    /// Records the result of the running attempt, and returns its waiters.
     pub fn finish(
         &mut self,
         key: IdempotencyKey,
-        answer: &Result<Reply, GatewayError>,
+        result: &Result<Reply, GatewayError>,
         now: Millis,
     ) -> Vec<W> {
         let Some(attempt) = self.attempts.get_mut(&key) else { return Vec::new() };
         let State::Running(waiters) = &mut attempt.state else { return Vec::new() };
         let waiters = std::mem::take(waiters);
-        attempt.state = match answer {
+        attempt.state = match result {
             Ok(reply) if reply.value.len() <= self.bounds.bytes => {
                 self.bytes += reply.value.len();
-                // A copy, because a reply holds on to the whole buffer that it was read into.
+                // Copied, because a reply keeps its entire read buffer alive.
                 State::Done(Some(Reply { value: reply.value.to_vec().into(), ..*reply }))
             }
             Ok(_) => State::Done(None),
@@ -235,24 +237,24 @@ impl<W> Attempts<W> {
             }
         };
         self.ended.push_back((now + self.bounds.ttl, key));
-        self.make_room();
+        self.evict_to_fit();
         waiters
     }
 
-    /// When the time of the oldest outcome is over.
+    /// The expiry time of the oldest outcome.
     #[must_use]
     pub fn next_expiry(&self) -> Option<Millis> {
         self.ended.front().map(|(until, _)| *until)
     }
 
-    /// Forgets outcomes whose time is over.
+    /// Removes expired outcomes.
     pub fn evict_expired(&mut self, now: Millis) {
         while self.ended.front().is_some_and(|(until, _)| *until <= now) {
             self.drop_oldest();
         }
     }
 
-    fn make_room(&mut self) {
+    fn evict_to_fit(&mut self) {
         while self.ended.len() > self.bounds.keys || self.bytes > self.bounds.bytes {
             if !self.drop_oldest() {
                 return;
@@ -274,7 +276,7 @@ fn unknown(cause: &str) -> GatewayError {
     GatewayError::OutcomeUnknown { cause: cause.to_owned() }
 }
 
-/// Whether a failed command may have been executed all the same.
+/// Whether a failed command may still have been executed.
 fn may_have_been_executed(error: &GatewayError) -> bool {
     match error {
         GatewayError::Timeout { .. }
@@ -300,10 +302,10 @@ mod tests {
     const BOUNDS: Bounds = Bounds { ttl: Millis(1000), keys: 4, bytes: 100 };
 
     fn key(text: &str) -> IdempotencyKey {
-        IdempotencyKey::new(None, text.as_bytes()).expect("legal")
+        IdempotencyKey::new(None, text.as_bytes()).expect("a valid key")
     }
 
-    fn print(of: u8) -> Fingerprint {
+    fn fingerprint_of(of: u8) -> Fingerprint {
         Fingerprint([of; 32])
     }
 
@@ -322,123 +324,131 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_told_apart_by_who_names_them() {
+    fn keys_are_scoped_to_their_principal() {
         assert_eq!(key("a"), key("a"));
         let of = |principal, text: &str| IdempotencyKey::new(principal, text.as_bytes());
         assert_ne!(of(Some("x"), "ya"), of(Some("xy"), "a"));
         assert_ne!(of(None, "a"), of(Some("x"), "a"));
         for wrong in ["", "a b", "ä", &"x".repeat(256), "a\n"] {
-            let error = of(None, wrong).expect_err("must be refused");
+            let error = of(None, wrong).expect_err("must be rejected");
             assert!(matches!(error, GatewayError::InvalidArgument(_)), "{error}");
         }
         assert!(of(None, &"x".repeat(255)).is_ok());
     }
 
     #[test]
-    fn a_remembered_answer_lets_go_of_the_buffer_that_it_came_in() {
+    fn a_stored_response_releases_its_read_buffer() {
         let (mut attempts, buffer) = (Attempts::new(BOUNDS), Bytes::from(vec![7; 16 << 10]));
-        assert!(matches!(attempts.begin(key("a"), print(1), (), Millis(0)), Begun::Run));
+        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), (), Millis(0)), Begun::Run));
         attempts.finish(key("a"), &Ok(Reply { value: buffer.slice(..10), ..reply(0) }), Millis(0));
         assert!(buffer.is_unique());
-        let again = attempts.begin(key("a"), print(1), (), Millis(0));
+        let again = attempts.begin(key("a"), fingerprint_of(1), (), Millis(0));
         assert!(matches!(again, Begun::Completed((), reply) if reply.value == buffer[..10]));
     }
 
     #[test]
-    fn one_runs_and_the_others_get_its_answer() {
+    fn one_attempt_runs_and_the_others_get_its_response() {
         let mut attempts = Attempts::new(BOUNDS);
-        assert!(matches!(attempts.begin(key("a"), print(1), 'a', Millis(0)), Begun::Run));
-        assert!(matches!(attempts.begin(key("a"), print(1), 'b', Millis(1)), Begun::Wait));
+        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Begun::Run));
+        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(1)), Begun::Wait));
         assert!(matches!(
-            attempts.begin(key("a"), print(2), 'c', Millis(2)),
+            attempts.begin(key("a"), fingerprint_of(2), 'c', Millis(2)),
             Begun::Refused('c', GatewayError::IdempotencyKeyReused)
         ));
         assert_eq!(attempts.finish(key("a"), &Ok(reply(10)), Millis(3)), ['a', 'b']);
         assert!(matches!(
-            attempts.begin(key("a"), print(1), 'd', Millis(1002)),
+            attempts.begin(key("a"), fingerprint_of(1), 'd', Millis(1002)),
             Begun::Completed('d', _)
         ));
-        assert!(matches!(attempts.begin(key("a"), print(2), 'e', Millis(1003)), Begun::Run));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(2), 'e', Millis(1003)),
+            Begun::Run
+        ));
         assert_eq!((attempts.len(), attempts.bytes()), (1, 0));
     }
 
     #[test]
-    fn what_was_not_executed_may_be_tried_again() {
+    fn an_unexecuted_attempt_may_be_retried() {
         let mut attempts = Attempts::new(BOUNDS);
         let refused = GatewayError::NoTopology;
-        assert!(matches!(attempts.begin(key("a"), print(1), 'a', Millis(0)), Begun::Run));
+        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Begun::Run));
         assert_eq!(attempts.finish(key("a"), &Err(refused), Millis(1)), ['a']);
-        assert!(matches!(attempts.begin(key("a"), print(2), 'b', Millis(2)), Begun::Run));
+        assert!(matches!(attempts.begin(key("a"), fingerprint_of(2), 'b', Millis(2)), Begun::Run));
     }
 
     #[test]
-    fn what_may_have_been_executed_is_not_repeated() {
+    fn a_possibly_executed_attempt_is_not_repeated() {
         let mut attempts = Attempts::new(BOUNDS);
-        assert!(matches!(attempts.begin(key("a"), print(1), 'a', Millis(0)), Begun::Run));
+        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Begun::Run));
         assert_eq!(attempts.finish(key("a"), &Err(timeout()), Millis(1)), ['a']);
-        let Begun::Refused('b', error) = attempts.begin(key("a"), print(1), 'b', Millis(2)) else {
-            panic!("must be refused");
+        let Begun::Refused('b', error) =
+            attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(2))
+        else {
+            panic!("must be rejected");
         };
         assert!(error.to_string().contains("slow"), "{error}");
-        assert!(matches!(attempts.begin(key("a"), print(1), 'c', Millis(1001)), Begun::Run));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(1), 'c', Millis(1001)),
+            Begun::Run
+        ));
     }
 
     #[test]
-    fn the_oldest_outcomes_make_room() {
+    fn the_oldest_outcomes_are_evicted() {
         let mut attempts = Attempts::new(BOUNDS);
         for (n, name) in ["a", "b", "c", "d", "e"].into_iter().enumerate() {
             let now = Millis(n as i64);
-            assert!(matches!(attempts.begin(key(name), print(1), name, now), Begun::Run));
+            assert!(matches!(attempts.begin(key(name), fingerprint_of(1), name, now), Begun::Run));
             attempts.finish(key(name), &Ok(reply(30)), now);
         }
         // Three of 30 bytes fit.
         assert_eq!((attempts.len(), attempts.bytes(), attempts.evicted()), (3, 90, 2));
-        assert!(matches!(attempts.begin(key("f"), print(1), "f", Millis(9)), Begun::Run));
+        assert!(matches!(attempts.begin(key("f"), fingerprint_of(1), "f", Millis(9)), Begun::Run));
         attempts.finish(key("f"), &Ok(reply(101)), Millis(9));
         assert!(matches!(
-            attempts.begin(key("f"), print(1), "g", Millis(10)),
+            attempts.begin(key("f"), fingerprint_of(1), "g", Millis(10)),
             Begun::Refused("g", GatewayError::OutcomeUnknown { .. })
         ));
     }
 
     proptest! {
-        /// Whatever comes, of attempts with a key one runs at a time, every waiter is given back
-        /// once, and the bounds hold.
+        /// For any input, one attempt per key runs at a time, every waiter is returned once, and
+        /// the limits hold.
         #[test]
-        fn every_waiter_comes_back_once(
+        fn every_waiter_is_returned_once(
             steps in proptest::collection::vec((0u8..4, 0u8..6, 0u8..5, 0i64..400), 1..200),
         ) {
             let mut attempts = Attempts::new(BOUNDS);
             let mut running = std::collections::BTreeSet::new();
-            let (mut now, mut given, mut back) = (Millis(0), 0, Vec::new());
+            let (mut now, mut submitted, mut returned) = (Millis(0), 0, Vec::new());
             for (what, name, fingerprint, pause) in steps {
                 now = now + Millis(pause);
                 let key = key(&name.to_string());
                 if what > 0 {
-                    given += 1;
-                    match attempts.begin(key, print(fingerprint / 3), given, now) {
+                    submitted += 1;
+                    match attempts.begin(key, fingerprint_of(fingerprint / 3), submitted, now) {
                         Begun::Run => prop_assert!(running.insert(key), "two run at a time"),
                         Begun::Wait => prop_assert!(running.contains(&key)),
-                        Begun::Completed(waiter, _) | Begun::Refused(waiter, _) => back.push(waiter),
+                        Begun::Completed(waiter, _) | Begun::Refused(waiter, _) => returned.push(waiter),
                     }
                 } else {
-                    let answer = match fingerprint {
+                    let result = match fingerprint {
                         0 => Err(timeout()),
                         1 => Err(GatewayError::NoTopology),
                         bytes => Ok(reply(usize::from(bytes) * 15)),
                     };
-                    let waiters = attempts.finish(key, &answer, now);
+                    let waiters = attempts.finish(key, &result, now);
                     prop_assert_eq!(running.remove(&key), !waiters.is_empty());
-                    back.extend(waiters);
+                    returned.extend(waiters);
                 }
                 prop_assert!(attempts.bytes() <= BOUNDS.bytes);
                 prop_assert!(attempts.len() <= BOUNDS.keys + running.len());
             }
             for key in running {
-                back.extend(attempts.finish(key, &Ok(reply(1)), now));
+                returned.extend(attempts.finish(key, &Ok(reply(1)), now));
             }
-            back.sort_unstable();
-            prop_assert_eq!(back, (1..=given).collect::<Vec<_>>());
+            returned.sort_unstable();
+            prop_assert_eq!(returned, (1..=submitted).collect::<Vec<_>>());
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Which partition a command goes to, and where it goes after a failure.
+//! Routing policies: partition selection, retries, overload control, quotas and job distribution.
 //!
-//! Pure policies over the [`ClusterView`](beegate_model::ClusterView), used by the dispatcher and by
-//! job activation: no clock, no IO, no randomness. Source: command-api §3.
+//! They are pure functions and state machines over the [`ClusterView`](beegate_model::ClusterView),
+//! without a clock, IO or randomness. The actors drive them. Source: command-api §3.
 
 pub mod concurrency;
 pub mod correlation;

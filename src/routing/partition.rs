@@ -1,13 +1,15 @@
-//! The partition of a command (command-api §3.2 and §3.6).
+//! Selects the partition for a command (command-api §3.2 and §3.6).
 
-use super::{Candidates, RoundRobin, correlation_partition};
+use super::correlation::correlation_partition;
+use super::creation::Candidates;
+use super::round_robin::RoundRobin;
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, Command, PartitionId, PartitionView, Route};
 
-/// Partition that a command without a partition of its own falls back to when none has a leader.
+/// The partition for round-robin commands when no partition has a leader.
 const FALLBACK: PartitionId = PartitionId(1);
 
-/// Where a command goes first.
+/// The target of a command's first attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     /// The partition.
@@ -16,7 +18,7 @@ pub struct Choice {
     pub candidates: Option<Candidates>,
 }
 
-/// Chooses partitions; holds the round-robin counters that outlive a command. Threads may share one.
+/// Chooses partitions, and holds the round-robin counters. It can be shared between threads.
 #[derive(Debug, Default)]
 pub struct Router {
     shared: RoundRobin,
@@ -24,21 +26,21 @@ pub struct Router {
 }
 
 impl Router {
-    /// A router whose counters begin elsewhere ([`RoundRobin::beginning_at`]).
+    /// A router whose counters start at `turn` ([`RoundRobin::beginning_at`]).
     #[must_use]
     pub fn beginning_at(turn: u64) -> Self {
         let ring = || RoundRobin::beginning_at(turn);
         Self { shared: ring(), creation: ring() }
     }
 
-    /// The partition to send a command to that was not sent yet. Where several could take it, those
-    /// are preferred that `admits` agrees to ([`RoundRobin::pick`]).
+    /// Chooses the partition for a command's first attempt. If several could execute it, those that
+    /// `admits` accepts are preferred ([`RoundRobin::pick`]).
     ///
     /// # Errors
-    /// Without a partition to send to: [`GatewayError::PartitionNotFound`],
+    /// If there is no partition to send to: [`GatewayError::PartitionNotFound`],
     /// [`GatewayError::PartitionInactive`], [`GatewayError::NoPartitionForMessage`],
-    /// [`GatewayError::NoTopology`] (only creation asks for one) or
-    /// [`GatewayError::AllPartitionsFailed`] without attempts.
+    /// [`GatewayError::NoTopology`] (only for creations) or [`GatewayError::AllPartitionsFailed`]
+    /// without attempts.
     pub fn choose(
         &self,
         command: &Command,
@@ -58,7 +60,7 @@ impl Router {
         }
     }
 
-    /// Picks made for commands of the shared counter and for creations.
+    /// The number of picks made with the shared counter and with the creation counter.
     #[must_use]
     pub fn picks(&self) -> (u64, u64) {
         (self.shared.picks(), self.creation.picks())
@@ -81,8 +83,8 @@ impl Router {
 /// The partition with this number.
 ///
 /// # Errors
-/// [`GatewayError::PartitionNotFound`] unless it was seen: that is also the answer to keys that no
-/// broker can have made.
+/// [`GatewayError::PartitionNotFound`] if it is unknown. This also covers keys that no broker can
+/// have generated.
 pub fn partition_by_number(
     view: &ClusterView,
     number: i64,
@@ -96,8 +98,8 @@ fn specific(view: &ClusterView, number: i64) -> Result<PartitionId, GatewayError
     Ok(partition.id)
 }
 
-/// A partition chosen by hash or turn may be unknown: it then has no leader, which is for the
-/// sender to find out.
+/// A partition chosen by hash or round robin may be unknown. The sender then finds that it has no
+/// leader.
 fn strategy(view: &ClusterView, id: PartitionId) -> Result<PartitionId, GatewayError> {
     view.partition(i64::from(id.0)).map_or(Ok(()), check_active)?;
     Ok(id)
@@ -225,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn only_commands_that_any_partition_takes_avoid_one_that_does_not_answer() {
+    fn only_round_robin_commands_avoid_an_unresponsive_partition() {
         let view = test_view(&[(1, Some(0)), (2, Some(0))]);
         let router = Router::default();
         let pick = |route| {
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn creation_and_other_commands_count_apart() {
+    fn creations_have_their_own_counter() {
         let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
         let router = Router::default();
         let pick = |route| {

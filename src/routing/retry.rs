@@ -1,7 +1,7 @@
-//! When a failed command is sent again, and the waiting room in between.
+//! The retry policy, and the queue of commands that wait for their next attempt.
 //!
-//! Only a failure that proves the command was not executed leads to another attempt. Sources:
-//! command-api §3.4 (creation) and §3.6 (transport retry).
+//! A command is retried only after a failure that proves it was not executed. Sources: command-api
+//! §3.4 (creation) and §3.6 (transport retry).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +11,10 @@ use beegate_model::{Command, ErrorCode, Millis, PartitionId, Route};
 /// Time between two attempts of a transport retry.
 pub const RETRY_DELAY: Millis = Millis(10);
 
-/// What follows a failed attempt.
+/// The action after a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// The failure is the answer.
+    /// Return the failure to the caller.
     Fail,
     /// Send again to the same partition after [`RETRY_DELAY`].
     Retry,
@@ -22,11 +22,11 @@ pub enum Next {
     NextPartition,
 }
 
-/// What follows this failure of an attempt to send the command.
+/// Decides what to do after an attempt failed with `error`.
 #[must_use]
 pub fn after_failure(command: &Command, error: &GatewayError) -> Next {
     if command.route == Route::Creation {
-        // Also when only our own limit for that one partition is reached.
+        // This includes our own limit for that partition.
         let unsent = matches!(error, GatewayError::Overloaded { .. });
         return if unsent || error.provably_not_executed() {
             Next::NextPartition
@@ -44,7 +44,7 @@ pub fn after_failure(command: &Command, error: &GatewayError) -> Next {
     if command.transport_retry && no_leader { Next::Retry } else { Next::Fail }
 }
 
-/// Something that waited, and what is to be done with it now.
+/// A command that leaves the [`RetryQueue`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Waited<T> {
     /// Try it again.
@@ -84,30 +84,30 @@ impl<T> RetryQueue<T> {
         self.waiting.len()
     }
 
-    /// Whether none waits.
+    /// Whether the queue is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// Lets a command wait for [`RETRY_DELAY`].
+    /// Queues a command for [`RETRY_DELAY`].
     pub fn delay(&mut self, item: T, partition: PartitionId, now: Millis, deadline: Millis) {
         self.insert(item, partition, (now + RETRY_DELAY).min(deadline), deadline);
     }
 
-    /// Lets a command wait until [`RetryQueue::wake`] finds a leader of its partition.
+    /// Queues a command until [`RetryQueue::wake`] finds a leader for its partition.
     pub fn park(&mut self, item: T, partition: PartitionId, deadline: Millis) {
         let id = self.insert(item, partition, deadline, deadline);
         self.parked.insert((partition, id));
     }
 
-    /// When [`RetryQueue::take_due`] next has something.
+    /// The next time to call [`RetryQueue::take_due`].
     #[must_use]
     pub fn next_due(&self) -> Option<Millis> {
         self.due.first().map(|(due, _)| *due)
     }
 
-    /// Takes the command whose time came first, if it has come.
+    /// Removes the earliest command that is due.
     pub fn take_due(&mut self, now: Millis) -> Option<Waited<T>> {
         let &(due, id) = self.due.first()?;
         if due > now {
@@ -130,7 +130,7 @@ impl<T> RetryQueue<T> {
         ids.into_iter().filter_map(|id| self.remove(id)).map(|waiting| waiting.item).collect()
     }
 
-    /// Takes all commands that nobody waits for any more.
+    /// Removes all commands whose callers have stopped waiting.
     pub fn take_if(&mut self, abandoned: impl Fn(&T) -> bool) -> Vec<T> {
         let ids: Vec<u64> =
             self.waiting.iter().filter(|(_, w)| abandoned(&w.item)).map(|(id, _)| *id).collect();

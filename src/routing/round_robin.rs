@@ -1,11 +1,11 @@
-//! The next partition in turn that has a leader (command-api §3.5).
+//! Round-robin selection among the partitions that have a leader (command-api §3.5).
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use beegate_model::{ClusterView, PartitionId};
 
-/// One counter, for any number of threads. The gateway has one for instance creation and one for all other
-/// commands without a partition.
+/// A counter shared between threads. The gateway has one for instance creation, and one for all
+/// other commands without a fixed partition.
 #[derive(Debug, Default)]
 pub struct RoundRobin {
     begin: u64,
@@ -13,22 +13,22 @@ pub struct RoundRobin {
 }
 
 impl RoundRobin {
-    /// A counter that begins elsewhere: those of several gateways must not march in step, or all send
-    /// to the same partition at the same time.
+    /// A counter that starts at `next`. Gateways start at different values, so that they do not all
+    /// send to the same partition at the same time.
     #[must_use]
     pub fn beginning_at(next: u64) -> Self {
         Self { begin: next, next: AtomicU64::new(next) }
     }
 
-    /// The next partition with a leader that `admits` commands; if none admits any, the next with a
-    /// leader; nothing when no partition has one. `admits` is asked about each at most once, and
-    /// what it agrees to is picked. Gives its turn, too.
+    /// Returns the next partition that has a leader and `admits` commands, with its position. Falls
+    /// back to the next one with a leader, and returns `None` if there is none. `admits` is called
+    /// at most once per partition, and the first partition that it accepts is picked.
     pub fn pick(
         &self,
         view: &ClusterView,
         admits: impl Fn(PartitionId) -> bool,
     ) -> Option<(PartitionId, u64)> {
-        let mut reluctant = None;
+        let mut fallback = None;
         for _ in 0..view.active_partition_count() {
             let turn = self.next.fetch_add(1, Relaxed);
             let candidate = view.nth_active_partition(turn)?;
@@ -36,10 +36,10 @@ impl RoundRobin {
                 if admits(candidate) {
                     return Some((candidate, turn));
                 }
-                reluctant.get_or_insert((candidate, turn));
+                fallback.get_or_insert((candidate, turn));
             }
         }
-        reluctant
+        fallback
     }
 
     /// Picks made so far.
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn begins_where_it_is_told() {
+    fn starts_at_the_given_position() {
         let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
         let ring = RoundRobin::beginning_at(u64::MAX - 3);
         // 2^64 - 4 is a multiple of three.

@@ -1,15 +1,14 @@
-//! What differs between brokers of different versions: what older ones cannot do, and under which names
-//! they listen.
+//! Differences between broker versions: commands that older ones lack, and subject names.
 //!
-//! A broker that does not know a command's intent stays silent until the timeout, so the gateway
-//! looks at the version that the leader told by gossip (command-api §7.1). Unknown texts count as new.
+//! A broker does not respond to an intent that it does not support, so the gateway checks the
+//! version that the leader gossips (command-api §7.1). An unparseable version counts as the newest.
 
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, Command, CommandKind, DEFAULT_GROUP, PartitionId, Release};
 use beegate_wire::record::{JobRecord, Record as _};
 
-/// The name under which a broker of this release listens for `name` of a partition group. For the default
-/// one those of 8.9 and 8.10 know both forms; older ones have no other.
+/// The subject on which a broker of this release listens for `name` in a partition group. For the
+/// default group, 8.9 and 8.10 accept both forms, and older brokers only the one without a prefix.
 #[must_use]
 pub fn subject(group: &str, name: &str, release: Release) -> String {
     match group == DEFAULT_GROUP && release < Release::V8_10 {
@@ -18,10 +17,10 @@ pub fn subject(group: &str, name: &str, release: Release) -> String {
     }
 }
 
-/// Makes a command one that the partition's leader understands.
+/// Converts a command to one that the partition's leader supports.
 ///
 /// # Errors
-/// [`GatewayError::Unsupported`] when there is none that does the same.
+/// [`GatewayError::Unsupported`] if there is no equivalent command.
 pub fn adapt(
     command: &mut Command,
     partition: PartitionId,
@@ -30,7 +29,7 @@ pub fn adapt(
     let Some(since) = command.kind.since() else { return Ok(()) };
     let leader = view.partition(partition.0.into()).and_then(|seen| seen.leader);
     let leader = leader.and_then(|id| Some((partition, view.broker(id)?)));
-    // Partitions tell each other of what is newer, so all have to know it.
+    // Newer commands are distributed to other partitions, so all leaders must support them.
     let leader = if since > Release::V8_6 { view.oldest_leader() } else { leader };
     let Some((partition, leader)) = leader.filter(|(_, leader)| leader.release() < since) else {
         return Ok(());
@@ -50,7 +49,7 @@ pub fn adapt(
     }
 }
 
-/// The command of 8.5 that does the same, with the same record.
+/// The equivalent command of 8.5, which takes the same record.
 fn older(command: &Command) -> Option<CommandKind> {
     if command.kind != CommandKind::UpdateJob {
         return None;
@@ -95,17 +94,17 @@ mod tests {
         }
     }
 
-    fn fitted(kind: CommandKind, changed: &[&str], version: &str) -> Result<CommandKind, String> {
+    fn adapted(kind: CommandKind, changed: &[&str], version: &str) -> Result<CommandKind, String> {
         let changed_attributes = changed.iter().map(|&name| name.to_owned()).collect();
         let record = JobRecord { changed_attributes, ..JobRecord::default() };
         let mut command = command(kind, record.to_bytes());
-        let fit = adapt(&mut command, PartitionId(1), &view(version));
-        fit.map(|()| command.kind).map_err(|error| error.to_string())
+        let result = adapt(&mut command, PartitionId(1), &view(version));
+        result.map(|()| command.kind).map_err(|error| error.to_string())
     }
 
     #[test]
     fn a_job_update_becomes_the_older_command_that_does_the_same() {
-        let update = |changed: &[&str], version| fitted(CommandKind::UpdateJob, changed, version);
+        let update = |changed: &[&str], version| adapted(CommandKind::UpdateJob, changed, version);
         assert_eq!(update(&["retries"], "8.5.8"), Ok(CommandKind::UpdateJobRetries));
         assert_eq!(update(&["timeout"], "8.5.8"), Ok(CommandKind::UpdateJobTimeout));
         for version in ["8.6.0", "8.10.0-SNAPSHOT", "9.0.0", "", "development"] {
@@ -114,16 +113,16 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_older_command_is_refused_by_name() {
-        let both = fitted(CommandKind::UpdateJob, &["retries", "timeout"], "8.5.8");
+    fn a_command_without_an_older_equivalent_is_rejected_by_name() {
+        let both = adapted(CommandKind::UpdateJob, &["retries", "timeout"], "8.5.8");
         assert_eq!(
             both.unwrap_err(),
             "Expected to send command 'UPDATE' of JOB to partition 1, but its leader has version \
              8.5.8, and only brokers from 8.6 know it"
         );
-        assert!(fitted(CommandKind::CorrelateMessage, &[], "8.5.8").is_err());
-        assert!(fitted(CommandKind::PinClock, &[], "8.5.8").is_err());
-        assert_eq!(fitted(CommandKind::PinClock, &[], "8.6.0"), Ok(CommandKind::PinClock));
+        assert!(adapted(CommandKind::CorrelateMessage, &[], "8.5.8").is_err());
+        assert!(adapted(CommandKind::PinClock, &[], "8.5.8").is_err());
+        assert_eq!(adapted(CommandKind::PinClock, &[], "8.6.0"), Ok(CommandKind::PinClock));
     }
 
     #[test]
@@ -135,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_newer_needs_all_leaders() {
+    fn newer_commands_need_support_from_all_leaders() {
         let mut command = command(CommandKind::CreateGroup, Bytes::from_static(b"\x80"));
         let mut mixed = view("8.9.1");
         assert_eq!(adapt(&mut command, PartitionId(1), &view("8.9.1")), Ok(()));
@@ -156,7 +155,7 @@ mod tests {
 
     #[test]
     fn other_commands_are_left_alone() {
-        let complete = fitted(CommandKind::CompleteJob, &[], "8.5.8");
+        let complete = adapted(CommandKind::CompleteJob, &[], "8.5.8");
         assert_eq!(complete, Ok(CommandKind::CompleteJob));
     }
 }

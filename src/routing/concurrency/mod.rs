@@ -1,17 +1,17 @@
-//! How many commands a partition is given at once, learnt from how its leader takes them, and who
-//! gives way first when that is not enough.
+//! An adaptive limit on the commands in flight to a partition (ADR 0009).
 //!
-//! A broker that has too much to do refuses commands as they come, all but those that end work.
-//! [`Concurrency`], one per connection, therefore learns what the leader takes: less after a stretch in
-//! which it refused, more after any other, and everything once it has refused nothing for a while. How
-//! long answers take says nothing: brokers that are fine are slow at times. The dispatcher reads the result in [`Throttle`] and refuses by [`Class`] what is over it:
-//! polls first, and never what ends work. A leader that does not answer at all is the business of
+//! An overloaded broker rejects incoming commands, except those that complete work.
+//! [`Concurrency`], one per connection, learns the leader's capacity from that: the limit shrinks
+//! after a window with rejections, grows after any other, and is lifted once the leader has
+//! rejected nothing for a while. Latency is ignored, because healthy brokers are sometimes slow.
+//! The dispatcher reads the limit from [`Throttle`] and rejects the excess by [`Class`]: polls
+//! first, completions never. A leader that does not respond at all is handled by
 //! [`health`](super::health).
-//! Why so: ADR 0009.
 //!
-//! Invariants: unless the leader refuses, nothing is refused here; the limit never falls below [`LEAST`]; a
-//! class is never refused while a lower one is admitted; what ends work is left to the leader; commands
-//! that take long by nature are not counted, for they cost the leader nothing while they wait.
+//! Invariants: nothing is rejected here unless the leader rejects commands; the limit never falls
+//! below [`MIN_LIMIT`]; a class is never rejected while a lower one is admitted; only the leader
+//! rejects completions; commands that wait for a process to end are not counted, because they cost
+//! the leader nothing while they wait.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
@@ -21,104 +21,105 @@ use super::health::is_prompt;
 pub use beegate_model::Class;
 use beegate_model::{CommandKind, Millis};
 
-/// A limit never falls below this: somebody has to find out that the leader recovered.
-pub const LEAST: usize = 8;
-/// Signs are weighed together over this long.
-pub const STRETCH: Millis = Millis(100);
-/// A limit is forgotten so long after the leader's last refusal.
-pub const FORGOTTEN: Millis = Millis(2_000);
-/// One refusal among so many is no overload.
+/// The lowest limit. Some commands must pass to detect that the leader has recovered.
+pub const MIN_LIMIT: usize = 8;
+/// The period over which feedback is aggregated.
+pub const WINDOW: Millis = Millis(100);
+/// A limit expires this long after the leader's last rejection.
+pub const LIMIT_TTL: Millis = Millis(2_000);
+/// One rejection in this many responses does not count as overload.
 const TOLERATED: u32 = 20;
 
-/// Whether only the leader may refuse a command: however much it has to do, it takes completions of jobs,
-/// cancellations and deployments (seen of 8.6.0), and failures of
-/// jobs (Camunda's documentation of back-pressure).
-/// The rest of [`Class::Completion`] it does refuse, but a wrong guess of ours would have work done twice.
-fn is_left_to_the_leader(kind: CommandKind) -> bool {
+/// Whether only the leader may reject a command. Even when overloaded, it accepts job completions,
+/// cancellations and deployments (observed on 8.6.0), and job failures (per Camunda's documentation
+/// of backpressure). It does reject the rest of [`Class::Completion`], but rejecting those wrongly
+/// here would cause work to be done twice.
+fn is_exempt(kind: CommandKind) -> bool {
     use CommandKind as Kind;
     Class::of(kind) == Class::Completion
         || matches!(kind, Kind::CancelProcessInstance | Kind::Deploy)
 }
 
-/// What the leader made of a prompt command.
+/// The leader's reaction to a prompt command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feedback {
-    /// It took it.
+    /// The leader accepted it.
     Accepted,
-    /// It refused it because it has too much to do.
+    /// The leader rejected it because it is overloaded.
     Refused,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Stretch {
+struct Window {
     began: Option<Millis>,
-    /// Most commands that were in flight at the end of one.
+    /// The highest number of commands in flight when one of them ended.
     peak: usize,
     ended: u32,
     refused: u32,
 }
 
-/// What is known of the leader at the other end of one connection.
+/// The estimated capacity of the leader on one connection.
 #[derive(Clone, Debug)]
 pub struct Concurrency {
-    most: usize,
+    max: usize,
     limit: usize,
-    stretch: Stretch,
+    window: Window,
     last_refusal: Millis,
 }
 
 impl Concurrency {
-    /// Nothing is known: up to `most` commands at once.
+    /// Starts without a limit other than `max`.
     #[must_use]
-    pub fn new(most: usize) -> Self {
-        Self { most, limit: most, stretch: Stretch::default(), last_refusal: Millis(0) }
+    pub fn new(max: usize) -> Self {
+        Self { max, limit: max, window: Window::default(), last_refusal: Millis(0) }
     }
 
-    /// Takes note of a command that ended while `in_flight` were, itself included. The new limit, if
-    /// there is one.
-    pub fn record(&mut self, sign: Feedback, in_flight: usize, now: Millis) -> Option<usize> {
-        let stretch = &mut self.stretch;
-        let began = *stretch.began.get_or_insert(now);
-        stretch.peak = stretch.peak.max(in_flight);
-        stretch.ended = stretch.ended.saturating_add(1);
-        if sign == Feedback::Refused {
-            stretch.refused = stretch.refused.saturating_add(1);
+    /// Records the outcome of a command. `in_flight` includes that command. Returns the new limit
+    /// if it changed.
+    pub fn record(&mut self, feedback: Feedback, in_flight: usize, now: Millis) -> Option<usize> {
+        let window = &mut self.window;
+        let began = *window.began.get_or_insert(now);
+        window.peak = window.peak.max(in_flight);
+        window.ended = window.ended.saturating_add(1);
+        if feedback == Feedback::Refused {
+            window.refused = window.refused.saturating_add(1);
             self.last_refusal = now;
         }
-        if now - began < STRETCH {
+        if now - began < WINDOW {
             return None;
         }
-        let over = std::mem::take(stretch);
+        let over = std::mem::take(window);
         let before = self.limit;
         self.limit = if over.refused > over.ended / TOLERATED {
-            (over.peak.min(self.limit) * 3 / 4).max(LEAST).min(self.most)
+            (over.peak.min(self.limit) * 3 / 4).max(MIN_LIMIT).min(self.max)
         } else {
-            self.limit.saturating_add((self.limit / 32).max(1)).min(self.most)
+            self.limit.saturating_add((self.limit / 32).max(1)).min(self.max)
         };
         (self.limit != before).then_some(self.limit)
     }
 
-    /// Whether the leader takes less than it may be given.
+    /// Whether the limit is below the maximum.
     #[must_use]
     pub fn limits(&self) -> bool {
-        self.limit < self.most
+        self.limit < self.max
     }
 
-    /// Forgets the limit when the leader has refused nothing for a while. The new one, if there was.
+    /// Lifts the limit if the leader has rejected nothing for a while. Returns the new limit if it
+    /// changed.
     pub fn expire_limit(&mut self, now: Millis) -> Option<usize> {
-        if !self.limits() || now < self.last_refusal + FORGOTTEN {
+        if !self.limits() || now < self.last_refusal + LIMIT_TTL {
             return None;
         }
-        self.limit = self.most;
+        self.limit = self.max;
         Some(self.limit)
     }
 }
 
-/// A partition's limit and what is in use of it. Set by the leader connection, read by dispatchers, perhaps
-/// on other threads; each field stands for itself, so nothing is locked.
+/// A partition's limit and current usage. The leader connection writes it, and dispatchers on any
+/// thread read it. The fields are independent, so no lock is needed.
 #[derive(Debug)]
 pub struct Throttle {
-    most: usize,
+    max: usize,
     limit: AtomicUsize,
     in_flight: AtomicUsize,
     lowered: AtomicU64,
@@ -126,10 +127,10 @@ pub struct Throttle {
 }
 
 impl Throttle {
-    /// Lets everything through while the limit is `most`: that is for others to refuse.
+    /// Admits everything while the limit is `max`, which is enforced elsewhere.
     #[must_use]
-    pub fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { most, limit: AtomicUsize::new(most), ..Self::default() })
+    pub fn new(max: usize) -> Arc<Self> {
+        Arc::new(Self { max, limit: AtomicUsize::new(max), ..Self::default() })
     }
 
     /// Sets the limit.
@@ -139,15 +140,15 @@ impl Throttle {
         }
     }
 
-    /// Lets one more command through. It counts as in flight until what is returned is dropped. Threads
-    /// that do this at the same time may go over the limit by one each.
+    /// Admits a command, which counts as in flight until the guard is dropped. Concurrent callers
+    /// may exceed the limit by one each.
     ///
     /// # Errors
-    /// How many of this class and lower ones are let through at once; the refusal is counted.
+    /// The limit for this class and lower ones. The rejection is counted.
     pub fn enter(self: &Arc<Self>, kind: CommandKind) -> Result<Option<Entered>, usize> {
         let limit = self.limit();
         let share = Class::of(kind).share(limit);
-        if limit < self.most && self.in_flight() >= share && !is_left_to_the_leader(kind) {
+        if limit < self.max && self.in_flight() >= share && !is_exempt(kind) {
             self.refused.fetch_add(1, Relaxed);
             return Err(share);
         }
@@ -170,7 +171,7 @@ impl Throttle {
         self.limit.load(Relaxed)
     }
 
-    /// How often it was lowered, and how often a command was refused.
+    /// How often the limit was lowered, and how many commands were rejected.
     #[must_use]
     pub fn counts(&self) -> (u64, u64) {
         (self.lowered.load(Relaxed), self.refused.load(Relaxed))
@@ -178,15 +179,15 @@ impl Throttle {
 }
 
 impl Default for Throttle {
-    /// Lets everything through, whatever is learnt.
+    /// A throttle that admits everything.
     fn default() -> Self {
         let zero = || AtomicU64::new(0);
         let (limit, in_flight) = (AtomicUsize::new(usize::MAX), AtomicUsize::new(0));
-        Self { most: usize::MAX, limit, in_flight, lowered: zero(), refused: zero() }
+        Self { max: usize::MAX, limit, in_flight, lowered: zero(), refused: zero() }
     }
 }
 
-/// A command that was let through, until it ends.
+/// Counts an admitted command as in flight until dropped.
 #[derive(Debug)]
 pub struct Entered(Arc<Throttle>);
 

@@ -1,4 +1,4 @@
-//! A simulated leader with too much to do, and the rules one by one.
+//! Tests of the individual rules, and against a simulated overloaded leader.
 
 use std::collections::VecDeque;
 
@@ -6,11 +6,11 @@ use super::*;
 
 const TICK: Millis = Millis(1);
 
-/// A leader that works on so many commands at a time, takes a fixed time for each, and refuses what
-/// is more; and a gateway in front of it that is asked for more than that.
+/// A leader with a fixed capacity and latency that rejects the excess, behind a gateway that is
+/// offered more load than that.
 struct World {
     capacity: usize,
-    takes: Millis,
+    latency: Millis,
     working: VecDeque<(Millis, Entered)>,
     core: Concurrency,
     throttle: Arc<Throttle>,
@@ -21,13 +21,13 @@ struct World {
 }
 
 impl World {
-    fn new(capacity: usize, most: usize) -> Self {
+    fn new(capacity: usize, max: usize) -> Self {
         Self {
             capacity,
-            takes: Millis(20),
+            latency: Millis(20),
             working: VecDeque::new(),
-            core: Concurrency::new(most),
-            throttle: Throttle::new(most),
+            core: Concurrency::new(max),
+            throttle: Throttle::new(max),
             now: Millis(0),
             sent: 0,
             refused_by_leader: 0,
@@ -35,8 +35,8 @@ impl World {
         }
     }
 
-    fn note(&mut self, sign: Feedback) {
-        if let Some(limit) = self.core.record(sign, self.throttle.in_flight(), self.now) {
+    fn record(&mut self, feedback: Feedback) {
+        if let Some(limit) = self.core.record(feedback, self.throttle.in_flight(), self.now) {
             self.throttle.set(limit);
         }
     }
@@ -49,9 +49,9 @@ impl World {
         self.sent += 1;
         if self.working.len() >= self.capacity {
             self.refused_by_leader += 1;
-            self.note(Feedback::Refused);
+            self.record(Feedback::Refused);
         } else {
-            self.working.push_back((self.now + self.takes, entered.expect("a prompt one")));
+            self.working.push_back((self.now + self.latency, entered.expect("a prompt command")));
         }
     }
 
@@ -60,7 +60,7 @@ impl World {
         while self.now < end {
             self.now = self.now + TICK;
             while self.working.front().is_some_and(|(due, _)| *due <= self.now) {
-                self.note(Feedback::Accepted);
+                self.record(Feedback::Accepted);
                 self.working.pop_front();
             }
             offered(self);
@@ -72,21 +72,21 @@ impl World {
         }
     }
 
-    fn forget_counts(&mut self) {
+    fn reset_counts(&mut self) {
         (self.sent, self.refused_by_leader, self.refused_here) = (0, 0, [0; 4]);
     }
 }
 
 #[test]
-fn what_a_leader_takes_is_found_and_given_up_when_it_takes_more() {
+fn the_limit_follows_the_capacity_of_the_leader() {
     let mut world = World::new(100, 4096);
     let flood =
         |world: &mut World| (0..30).for_each(|_| world.offer(CommandKind::CreateProcessInstance));
     world.run(2_000, flood);
-    world.forget_counts();
+    world.reset_counts();
     world.run(10_000, flood);
     let limit = world.throttle.limit();
-    assert!((60..=180).contains(&limit), "{limit} for a leader that takes 100");
+    assert!((60..=180).contains(&limit), "{limit} for a leader with capacity 100");
     let share = world.refused_by_leader as f64 / world.sent as f64;
     assert!(share < 0.25, "the leader still refuses {share:.2} of what it is sent");
     world.capacity = 1_000;
@@ -103,17 +103,17 @@ fn completions_pass_while_creations_flood() {
         world.offer(CommandKind::CompleteJob);
     };
     world.run(2_000, mixed);
-    world.forget_counts();
+    world.reset_counts();
     world.run(10_000, mixed);
-    let [polls, creations, _, relief] = world.refused_here;
-    assert_eq!(relief, 0, "none of 10,000 completions is refused here");
+    let [polls, creations, _, completions] = world.refused_here;
+    assert_eq!(completions, 0, "none of 10,000 completions is refused here");
     assert!(creations > 100_000 && polls > 90_000, "{creations} creations, {polls} polls");
 }
 
 #[test]
-fn what_leaders_always_take_is_never_refused_here() {
+fn commands_that_leaders_always_accept_are_not_throttled() {
     let throttle = Throttle::new(4096);
-    throttle.set(LEAST);
+    throttle.set(MIN_LIMIT);
     let kinds = [
         CommandKind::CompleteJob,
         CommandKind::FailJob,
@@ -121,12 +121,12 @@ fn what_leaders_always_take_is_never_refused_here() {
         CommandKind::Deploy,
     ];
     let entered: Vec<_> = (0..100).flat_map(|_| kinds.map(|kind| throttle.enter(kind))).collect();
-    assert!(entered.iter().all(Result::is_ok), "far more than {LEAST} at once");
+    assert!(entered.iter().all(Result::is_ok), "far more than {MIN_LIMIT} at once");
     assert!(throttle.enter(CommandKind::SetVariables).is_err());
 }
 
 #[test]
-fn without_bad_signs_nothing_is_limited() {
+fn nothing_is_limited_without_rejections() {
     let throttle = Throttle::new(2);
     let three: Vec<_> = (0..3).map(|_| throttle.enter(CommandKind::ActivateJobs)).collect();
     assert!(three.iter().all(Result::is_ok));
@@ -137,49 +137,49 @@ fn without_bad_signs_nothing_is_limited() {
 }
 
 #[test]
-fn one_refusal_among_many_answers_is_no_overload_but_several_are() {
-    let stretch = |refused: u32| {
+fn occasional_rejections_are_not_overload() {
+    let window = |refused: u32| {
         let mut core = Concurrency::new(100);
         let mut found = None;
         for i in 0..=100 {
-            let sign = if i < refused { Feedback::Refused } else { Feedback::Accepted };
-            found = core.record(sign, 64, Millis(i64::from(i))).or(found);
+            let feedback = if i < refused { Feedback::Refused } else { Feedback::Accepted };
+            found = core.record(feedback, 64, Millis(i64::from(i))).or(found);
         }
         found
     };
-    assert_eq!(stretch(5), None);
-    assert_eq!(stretch(6), Some(48), "three quarters of what was in flight");
+    assert_eq!(window(5), None);
+    assert_eq!(window(6), Some(48), "three quarters of what was in flight");
 }
 
-/// However slow the leader was an hour ago, or is now: only its refusals count, and not for long.
+/// Only the leader's recent rejections matter, not its past or current latency.
 #[test]
 fn a_burst_passes_unless_the_leader_refused_just_now() {
     let mut world = World::new(10, 4096);
     world.run(1_000, |world| (0..30).for_each(|_| world.offer(CommandKind::CreateProcessInstance)));
     assert!(world.throttle.limit() < 50, "{}", world.throttle.limit());
     let burst = |world: &mut World| {
-        world.forget_counts();
+        world.reset_counts();
         (0..500).for_each(|_| world.offer(CommandKind::CreateProcessInstance));
         world.refused_here[Class::Creation as usize]
     };
     assert!(burst(&mut world) > 400);
     world.capacity = 1_000;
-    world.takes = Millis(10_000);
+    world.latency = Millis(10_000);
     world.run(3_000, |_| {});
-    assert_eq!(burst(&mut world), 0, "with slow answers");
+    assert_eq!(burst(&mut world), 0, "with slow responses");
 }
 
 #[test]
-fn a_limit_keeps_a_rest_and_can_grow_again() {
+fn the_limit_has_a_minimum_and_can_grow_again() {
     let mut core = Concurrency::new(4096);
     let mut limits = (0..).filter_map(|now| core.record(Feedback::Refused, 10, Millis(now)));
-    assert_eq!(limits.next(), Some(LEAST));
+    assert_eq!(limits.next(), Some(MIN_LIMIT));
     let mut limits = (200..).filter_map(|now| core.record(Feedback::Accepted, 1, Millis(now)));
-    assert_eq!(limits.next(), Some(LEAST + 1));
+    assert_eq!(limits.next(), Some(MIN_LIMIT + 1));
 }
 
 #[test]
-fn what_waits_for_the_end_of_a_process_is_not_counted() {
+fn commands_that_await_a_result_are_not_counted() {
     let throttle = Throttle::new(9);
     throttle.set(8);
     let waiting = CommandKind::CreateProcessInstanceWithResult;
@@ -197,7 +197,7 @@ fn what_waits_for_the_end_of_a_process_is_not_counted() {
 fn shares_grow_with_importance_and_never_vanish() {
     let classes = [Class::Poll, Class::Creation, Class::Progress, Class::Completion];
     assert_eq!(classes.map(|class| class.share(4096)), [2560, 3072, 3584, 4096]);
-    assert_eq!(classes.map(|class| class.share(LEAST)), [5, 6, 7, 8]);
+    assert_eq!(classes.map(|class| class.share(MIN_LIMIT)), [5, 6, 7, 8]);
     assert_eq!(classes.map(|class| class.share(1)), [1, 1, 1, 1]);
     for limit in 0..5_000 {
         assert!(classes.map(|class| class.share(limit)).is_sorted());

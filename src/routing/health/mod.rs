@@ -1,49 +1,49 @@
-//! Whether the leader of a partition answers, and which commands are still sent there if not.
+//! Failure detection and circuit breaking for partition leaders.
 //!
-//! A broker that was stopped or cut off keeps its connections open, so no error tells. The leader
-//! connection feeds a [`FailureDetector`], one per connection, with what it sends and receives. What that finds
-//! goes into a [`CircuitBreaker`], which the dispatcher reads for commands that any partition can take. A
-//! command that only this partition can execute is never held back.
+//! A broker that is frozen or cut off keeps its connections open, so no error occurs. Each leader
+//! connection therefore reports what it sends and receives to a [`FailureDetector`]. The result
+//! goes into a [`CircuitBreaker`], which the dispatcher consults for commands that any partition
+//! can execute. A command that needs this particular partition is never held back.
 //!
-//! Invariants: a fault lasts until something refutes it, not until what waited has timed out;
-//! commands that take long by nature accuse nobody, and neither does a check that comes late, for then
-//! it is this process that had no time to read; an ejected partition gets one probe per
-//! [`PROBE_INTERVAL`], and none while an earlier command still waits.
+//! Invariants: a fault lasts until evidence refutes it, not until the pending commands time out;
+//! commands that wait for a process to end never cause a fault, and neither does a late check,
+//! because then this process had no time to read; an ejected partition gets one probe per
+//! [`PROBE_INTERVAL`], and none while an earlier command is pending.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering::Relaxed};
 
 use beegate_model::{CommandKind, Millis};
 
-/// After this long without any byte, with commands waiting, the broker is sent a heartbeat: brokers
-/// of 8.6 answer it at once, even when a command takes long (cluster-protocol §9).
+/// A heartbeat is sent after this long without input while commands are pending. Brokers of 8.6
+/// respond to it at once, even when a command is slow (cluster-protocol §9).
 pub const PING_AFTER: Millis = Millis(400);
-/// After this long without any byte, with commands waiting, the connection counts as silent. Longer
-/// than a usual pause of a broker's garbage collector, shorter than anyone waits gladly.
+/// The connection counts as silent after this long without input while commands are pending. This
+/// is longer than a typical GC pause, but short enough for waiting clients.
 pub const SILENCE: Millis = Millis(1_000);
-/// After this long without an answer to any command, with commands waiting, the partition counts as
-/// stuck although its broker is alive: a leader without a quorum behaves so.
+/// The partition counts as stuck after this long without a response to any pending command, even
+/// though its broker is alive. A leader without a quorum behaves like this.
 pub const STUCK: Millis = Millis(5_000);
-/// As many commands that time out without an answer to another between them mean the same.
+/// This many consecutive timeouts also count as a fault.
 pub const TIMEOUTS: u32 = 3;
-/// A check that is so late finds no fault: what came meanwhile is read first.
+/// A check that runs this late reports no fault, so that pending input is read first.
 const LATE: Millis = Millis(100);
-/// A partition is reported as ejected or restored when it has been so for this long.
-pub const LASTS: Millis = Millis(3_000);
-/// Least time between two probes of an ejected partition.
+/// An ejection or recovery is logged once it has lasted this long.
+pub const LOG_AFTER: Millis = Millis(3_000);
+/// Minimum time between two probes of an ejected partition.
 pub const PROBE_INTERVAL: Millis = Millis(1_000);
 
-/// What is wrong with a partition's leader.
+/// The kind of failure of a partition's leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// It could not be connected to.
+    /// Connecting to it failed.
     Unreachable,
-    /// Nothing at all comes over its connection.
+    /// Nothing arrives on its connection.
     Silent,
-    /// It is alive but answers no command.
+    /// It is alive but responds to no command.
     Stuck,
     /// Several commands in a row timed out.
     TimingOut,
-    /// Gossip suspects it, and it has not been heard since.
+    /// Gossip suspects it, and nothing has been received from it since.
     Suspected,
 }
 
@@ -64,7 +64,7 @@ impl Fault {
     }
 }
 
-/// Whether a command should be answered soon: one that waits for the end of a process need not be.
+/// Whether a prompt response is expected. It is not for a command that waits for a process to end.
 #[must_use]
 pub fn is_prompt(kind: CommandKind) -> bool {
     kind != CommandKind::CreateProcessInstanceWithResult
@@ -73,20 +73,20 @@ pub fn is_prompt(kind: CommandKind) -> bool {
 /// How a prompt command left the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// With the broker's answer, whatever it said.
+    /// With a response from the broker, successful or not.
     Responded,
     /// At its deadline.
     TimedOut,
-    /// Nobody waited for it any more.
+    /// The caller stopped waiting.
     Abandoned,
 }
 
 /// The state of one connection.
 #[derive(Clone, Debug)]
 pub struct FailureDetector {
-    /// Prompt commands sent and not ended.
+    /// Number of pending prompt commands.
     waiting: u32,
-    /// Since when there was always one of them.
+    /// The time since which at least one has been pending.
     waiting_since: Millis,
     received: Millis,
     responded: Millis,
@@ -94,12 +94,12 @@ pub struct FailureDetector {
     pinged: bool,
     suspected: bool,
     fault: Option<Fault>,
-    /// The fault that was put off because its check came late.
-    put_off: Option<Millis>,
+    /// The due time of a fault that was deferred because its check ran late.
+    deferred: Option<Millis>,
 }
 
 impl FailureDetector {
-    /// Of a connection that was just established.
+    /// Creates a detector for a new connection.
     #[must_use]
     pub fn new(now: Millis) -> Self {
         Self {
@@ -111,7 +111,7 @@ impl FailureDetector {
             pinged: false,
             suspected: false,
             fault: None,
-            put_off: None,
+            deferred: None,
         }
     }
 
@@ -123,7 +123,7 @@ impl FailureDetector {
         self.waiting = self.waiting.saturating_add(1);
     }
 
-    /// A prompt command that was sent ended.
+    /// A pending prompt command ended.
     pub fn ended(&mut self, now: Millis, end: End) {
         self.waiting = self.waiting.saturating_sub(1);
         match end {
@@ -138,14 +138,14 @@ impl FailureDetector {
         }
     }
 
-    /// A command was answered, perhaps too late for whoever waited.
+    /// A response arrived, possibly after its command timed out.
     pub fn responded(&mut self, now: Millis) {
         self.responded = now;
         self.timeouts = 0;
         self.fault = None;
     }
 
-    /// Bytes came.
+    /// Bytes were received.
     pub fn received(&mut self, now: Millis) {
         self.received = now;
         self.pinged = false;
@@ -154,7 +154,7 @@ impl FailureDetector {
         }
     }
 
-    /// What gossip thinks of the leader's member.
+    /// Records whether gossip suspects the leader.
     pub fn suspect(&mut self, suspected: bool) {
         match (self.suspected, suspected) {
             (false, true) => {
@@ -166,9 +166,9 @@ impl FailureDetector {
         self.suspected = suspected;
     }
 
-    /// Looks for how long nothing came.
+    /// Checks for silence and missing responses.
     pub fn check(&mut self, now: Millis) {
-        // A suspicion may turn out to be true.
+        // A suspicion may be confirmed by a more specific fault.
         if self.waiting == 0 || !matches!(self.fault, None | Some(Fault::Suspected)) {
             return;
         }
@@ -176,8 +176,8 @@ impl FailureDetector {
         if now < due {
             return;
         }
-        if now >= due + LATE && self.put_off != Some(due) {
-            self.put_off = Some(due);
+        if now >= due + LATE && self.deferred != Some(due) {
+            self.deferred = Some(due);
             return;
         }
         let silent = now >= self.quiet_since() + SILENCE;
@@ -185,10 +185,10 @@ impl FailureDetector {
     }
 
     fn fault_due(&self) -> Millis {
-        (self.quiet_since() + SILENCE).min(self.unanswered_since() + STUCK)
+        (self.quiet_since() + SILENCE).min(self.no_response_since() + STUCK)
     }
 
-    /// Whether a heartbeat should be sent now; if so it counts as sent.
+    /// Whether a heartbeat is due. If so, it counts as sent.
     pub fn take_ping(&mut self, now: Millis) -> bool {
         let quiet = self.waiting > 0 && now >= self.quiet_since() + PING_AFTER;
         let due = !self.pinged && (quiet || self.fault == Some(Fault::Suspected));
@@ -196,19 +196,19 @@ impl FailureDetector {
         due
     }
 
-    /// What is wrong, if anything is.
+    /// The current fault, if any.
     #[must_use]
     pub fn fault(&self) -> Option<Fault> {
         self.fault
     }
 
-    /// Whether the answer to some command is awaited that would change that.
+    /// Whether a command is pending whose response would clear a fault.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
         self.waiting > 0
     }
 
-    /// When [`FailureDetector::check`] or [`FailureDetector::take_ping`] next has something, if nothing happens.
+    /// The next time to call [`FailureDetector::check`] and [`FailureDetector::take_ping`].
     #[must_use]
     pub fn next_check(&self) -> Option<Millis> {
         if self.waiting == 0 {
@@ -224,19 +224,20 @@ impl FailureDetector {
         self.received.max(self.waiting_since)
     }
 
-    fn unanswered_since(&self) -> Millis {
+    fn no_response_since(&self) -> Millis {
         self.responded.max(self.waiting_since)
     }
 }
 
-/// Ejects a partition whose leader has a fault, and lets probes through to it. Written by the leader connection,
-/// read by the dispatcher on another thread; each field stands for itself, so nothing is locked.
+/// Ejects a partition whose leader has a fault, and lets probes through to it. The leader
+/// connection writes it, and dispatchers on any thread read it. The fields are independent, so no
+/// lock is needed.
 #[derive(Debug, Default)]
 pub struct CircuitBreaker {
-    /// 0 while there is none, else one more than the index in [`Fault::ALL`].
+    /// 0 if there is no fault, otherwise one more than its index in [`Fault::ALL`].
     fault: AtomicU8,
     since: AtomicI64,
-    /// Whether no probe is wanted: the answer to an earlier command will tell.
+    /// Whether a pending command already serves as a probe.
     busy: AtomicBool,
     next_probe: AtomicI64,
     ejections: AtomicU64,
@@ -244,12 +245,12 @@ pub struct CircuitBreaker {
 }
 
 impl CircuitBreaker {
-    /// Takes over what is wrong; `busy` while the answer to something already sent will tell more. True
-    /// if the partition was ejected or restored.
+    /// Updates the fault. `busy` means that a command is pending. Returns `true` if the partition
+    /// was ejected or restored.
     pub fn set(&self, now: Millis, fault: Option<Fault>, busy: bool) -> bool {
         self.busy.store(busy, Relaxed);
-        let place = |fault| Fault::ALL.iter().position(|other| *other == fault);
-        let code = fault.and_then(place).map_or(0, |at| at as u8 + 1);
+        let index = |fault| Fault::ALL.iter().position(|other| *other == fault);
+        let code = fault.and_then(index).map_or(0, |at| at as u8 + 1);
         let before = self.fault.load(Relaxed);
         if before == 0 && code != 0 {
             self.since.store(now.0, Relaxed);
@@ -266,8 +267,8 @@ impl CircuitBreaker {
         self.fault.load(Relaxed) == 0
     }
 
-    /// Whether a command that another partition could take may be sent. While the partition is ejected,
-    /// whoever is told yes is the probe and must send.
+    /// Whether to send a command that another partition could also execute. While the partition is
+    /// ejected, a caller that gets `true` is the probe and must send its command.
     pub fn admits(&self, now: Millis) -> bool {
         if self.is_healthy() {
             return true;
@@ -297,33 +298,33 @@ impl CircuitBreaker {
     }
 }
 
-/// What a log says of a partition's health: one line for each change that lasts.
+/// Debounces log messages about a partition's health: one line for each lasting change.
 #[derive(Debug, Default)]
 pub struct HealthLog {
     /// Whether the last line said that the partition is ejected.
-    told: bool,
-    /// Since when the opposite holds, and how often it had been ejected by then.
+    logged_ejected: bool,
+    /// The time since which the state has differed, and the number of ejections at that time.
     since: Option<(Millis, u64)>,
 }
 
 impl HealthLog {
-    /// Whether there is nothing to report unless the partition is ejected or restored.
+    /// Whether the last logged state is the current one.
     #[must_use]
     pub fn is_settled(&self, breaker: &CircuitBreaker) -> bool {
-        breaker.is_healthy() != self.told
+        breaker.is_healthy() != self.logged_ejected
     }
 
-    /// Looks at a partition. True when its state is worth a line now.
+    /// Whether the partition's state should be logged now.
     pub fn should_log(&mut self, breaker: &CircuitBreaker, now: Millis) -> bool {
         let (ejected, times) = (!breaker.is_healthy(), breaker.counts().0);
-        if ejected == self.told {
+        if ejected == self.logged_ejected {
             self.since = None;
             return false;
         }
         match self.since.filter(|(_, before)| *before == times) {
             None => self.since = Some((now, times)),
-            Some((since, _)) if now >= since + LASTS => {
-                (self.told, self.since) = (ejected, None);
+            Some((since, _)) if now >= since + LOG_AFTER => {
+                (self.logged_ejected, self.since) = (ejected, None);
                 return true;
             }
             Some(_) => {}

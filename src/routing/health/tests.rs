@@ -1,4 +1,4 @@
-//! The verdicts of the state machine, one by one and under random schedules.
+//! Tests of the failure detector and circuit breaker, including random schedules.
 
 use proptest::prelude::*;
 use proptest::test_runner::FileFailurePersistence::WithSource;
@@ -12,7 +12,7 @@ fn at(millis: i64) -> Millis {
 }
 
 #[test]
-fn a_silent_connection_is_pinged_once_and_then_ejected_until_a_byte_comes() {
+fn a_silent_connection_is_pinged_once_and_ejected_until_input_arrives() {
     let mut detector = FailureDetector::new(at(0));
     assert_eq!(detector.next_check(), None, "an idle connection may be silent for ever");
     detector.sent(at(5_000));
@@ -25,7 +25,7 @@ fn a_silent_connection_is_pinged_once_and_then_ejected_until_a_byte_comes() {
     detector.check(at(6_000));
     assert_eq!(detector.fault(), Some(Fault::Silent));
     assert_eq!(detector.next_check(), None);
-    // What waited times out: that is no sign of life.
+    // A timeout is not a sign of life.
     detector.ended(at(20_000), End::TimedOut);
     detector.check(at(20_000));
     assert_eq!(detector.fault(), Some(Fault::Silent));
@@ -34,7 +34,7 @@ fn a_silent_connection_is_pinged_once_and_then_ejected_until_a_byte_comes() {
 }
 
 #[test]
-fn a_broker_that_answers_heartbeats_but_no_command_is_stuck() {
+fn a_broker_that_responds_only_to_heartbeats_is_stuck() {
     let mut detector = FailureDetector::new(at(0));
     detector.sent(at(0));
     for tick in 1..=12 {
@@ -46,13 +46,13 @@ fn a_broker_that_answers_heartbeats_but_no_command_is_stuck() {
     detector.check(at(5_000));
     assert_eq!(detector.fault(), Some(Fault::Stuck));
     detector.received(at(5_001));
-    assert_eq!(detector.fault(), Some(Fault::Stuck), "only an answer proves the contrary");
+    assert_eq!(detector.fault(), Some(Fault::Stuck), "only a response clears it");
     detector.ended(at(5_002), End::Responded);
     assert_eq!(detector.fault(), None);
 }
 
 #[test]
-fn timeouts_in_a_row_eject_and_an_answer_between_them_does_not_count_them() {
+fn only_consecutive_timeouts_eject() {
     let mut detector = FailureDetector::new(at(0));
     let mut end = |end| {
         detector.sent(at(0));
@@ -61,19 +61,19 @@ fn timeouts_in_a_row_eject_and_an_answer_between_them_does_not_count_them() {
     };
     let ends = [End::TimedOut, End::TimedOut, End::Responded, End::TimedOut, End::TimedOut];
     assert!(ends.into_iter().all(|each| end(each).is_none()));
-    assert_eq!(end(End::Abandoned), None, "a client that leaves accuses nobody");
+    assert_eq!(end(End::Abandoned), None, "an abandoned command is not a fault");
     assert_eq!(end(End::TimedOut), Some(Fault::TimingOut));
 }
 
 #[test]
-fn a_suspicion_holds_until_the_broker_is_heard_or_cleared() {
+fn a_suspicion_lasts_until_input_arrives_or_gossip_clears_it() {
     let mut detector = FailureDetector::new(at(0));
     detector.suspect(true);
     assert_eq!(detector.fault(), Some(Fault::Suspected));
-    assert!(detector.take_ping(at(1)), "asked at once");
+    assert!(detector.take_ping(at(1)), "pinged at once");
     detector.received(at(2));
     detector.suspect(true);
-    assert_eq!(detector.fault(), None, "the same suspicion is no news");
+    assert_eq!(detector.fault(), None, "a repeated suspicion is ignored");
     detector.suspect(false);
     detector.suspect(true);
     assert_eq!(detector.fault(), Some(Fault::Suspected));
@@ -82,13 +82,13 @@ fn a_suspicion_holds_until_the_broker_is_heard_or_cleared() {
 }
 
 #[test]
-fn a_closed_gate_lets_one_probe_through_per_interval_and_none_while_one_waits() {
+fn an_open_breaker_admits_one_probe_per_interval_unless_one_is_pending() {
     let breaker = CircuitBreaker::default();
     assert!(breaker.admits(at(0)) && breaker.admits(at(0)));
     assert!(breaker.set(at(0), Some(Fault::Silent), true));
-    assert!(!breaker.set(at(1), Some(Fault::Stuck), true), "it was closed before");
+    assert!(!breaker.set(at(1), Some(Fault::Stuck), true), "it was already ejected");
     assert_eq!(breaker.ejected(), Some((Fault::Stuck, at(0))));
-    assert!(!breaker.admits(at(5_000)), "something waits already");
+    assert!(!breaker.admits(at(5_000)), "a command is pending");
     breaker.set(at(5_000), Some(Fault::Stuck), false);
     assert!(breaker.admits(at(5_000)));
     assert!(!breaker.admits(at(5_999)));
@@ -127,9 +127,9 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_failure_persistence(WithSource("regressions")))]
 
-    /// Driven by its own timer, as the leader connection does it.
+    /// The detector is driven by its own timer, as in the leader connection.
     #[test]
-    fn verdicts_come_in_time_and_only_for_a_reason(steps in steps()) {
+    fn faults_are_detected_in_time_and_only_with_cause(steps in steps()) {
         let mut detector = FailureDetector::new(at(0));
         let (mut now, mut waiting, mut last_byte, mut waits_since) = (0i64, 0u32, 0i64, 0i64);
         for step in steps {
@@ -180,31 +180,31 @@ proptest! {
     }
 
     #[test]
-    fn a_broker_that_answers_soon_is_never_accused(
+    fn a_responsive_broker_never_has_a_fault(
         times in proptest::collection::vec((0i64..3_000, 0i64..SILENCE.0), 1..60),
     ) {
         let mut detector = FailureDetector::new(at(0));
         let mut now = 0;
-        for (pause, answer_after) in times {
+        for (pause, latency) in times {
             now += pause;
             detector.sent(at(now));
-            while let Some(due) = detector.next_check().filter(|due| *due < at(now + answer_after)) {
+            while let Some(due) = detector.next_check().filter(|due| *due < at(now + latency)) {
                 detector.take_ping(due);
                 detector.check(due);
             }
             prop_assert_eq!(detector.fault(), None);
-            now += answer_after;
+            now += latency;
             detector.received(at(now));
             detector.ended(at(now), End::Responded);
         }
     }
 
     #[test]
-    fn probes_are_rare(asks in proptest::collection::vec(0i64..700, 0..100)) {
+    fn probes_are_rare(pauses in proptest::collection::vec(0i64..700, 0..100)) {
         let breaker = CircuitBreaker::default();
         breaker.set(at(0), Some(Fault::Stuck), false);
         let (mut now, mut last) = (0, 0);
-        for pause in asks {
+        for pause in pauses {
             now += pause;
             if breaker.admits(at(now)) {
                 prop_assert!(now - last >= PROBE_INTERVAL.0);
@@ -217,12 +217,12 @@ proptest! {
 }
 
 #[test]
-fn a_check_that_comes_late_lets_what_came_be_read_first() {
+fn a_late_check_lets_pending_input_be_read_first() {
     let mut detector = FailureDetector::new(at(0));
     detector.sent(at(0));
     detector.check(at(1_500));
     assert_eq!(detector.fault(), None, "this process slept");
-    assert_eq!(detector.next_check(), Some(at(400)), "looks again at once");
+    assert_eq!(detector.next_check(), Some(at(400)), "checks again at once");
     let mut silent = detector.clone();
     detector.received(at(1_501));
     detector.check(at(1_501));
@@ -232,7 +232,7 @@ fn a_check_that_comes_late_lets_what_came_be_read_first() {
 }
 
 #[test]
-fn only_changes_that_last_are_worth_a_line() {
+fn only_lasting_changes_are_logged() {
     let (breaker, mut report) = (CircuitBreaker::default(), HealthLog::default());
     let mut lines = Vec::new();
     for second in 0..100 {

@@ -1,30 +1,31 @@
-//! Which brokers know which streams.
+//! Registration of streams with brokers.
 
 use uuid::Uuid;
 
 use super::state::{Effect, JobStreams, Registration};
 use beegate_model::{MemberId, Millis, StreamJobs};
 
-/// Pause before a failed request is repeated (command-api §4.7).
+/// Delay before a failed request is retried (command-api §4.7).
 pub(super) const RETRY: Millis = Millis(1_000);
-/// How often a broker is told again of a stream it knows.
+/// Interval at which a registration is refreshed.
 const VERIFY: Millis = Millis(30_000);
 
 impl JobStreams {
-    /// A broker appeared. What an earlier gateway of the same member id left there goes first.
+    /// A broker joined. Streams left there by an earlier gateway with this member id are removed
+    /// first.
     pub fn broker_joined(&mut self, broker: MemberId, out: &mut Vec<Effect>) {
         if self.brokers.insert(broker.clone(), false).is_none() {
             out.push(Effect::RemoveAll { broker });
         }
     }
 
-    /// A broker appeared at which nothing of an earlier gateway is left.
+    /// A broker joined that has no streams of an earlier gateway.
     pub fn clean_broker_joined(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
         self.brokers.insert(broker.clone(), true);
         self.add_all(broker, out);
     }
 
-    /// The broker forgot what there was before, or cannot be asked to.
+    /// The broker removed the old streams, or does not support that request.
     pub fn cleaned(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
         let Some(ready) = self.brokers.get_mut(broker) else { return };
         if !std::mem::replace(ready, true) {
@@ -32,10 +33,10 @@ impl JobStreams {
         }
     }
 
-    /// The broker restarted and asks for all streams anew.
+    /// The broker restarted and requests all streams again.
     pub fn recreate(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
         if self.brokers.get(broker) == Some(&true) {
-            self.forget(broker);
+            self.drop_registrations(broker);
             self.add_all(broker, out);
         }
     }
@@ -50,10 +51,10 @@ impl JobStreams {
     /// A broker left the cluster.
     pub fn broker_left(&mut self, broker: &MemberId) {
         self.brokers.remove(broker);
-        self.forget(broker);
+        self.drop_registrations(broker);
     }
 
-    fn forget(&mut self, broker: &MemberId) {
+    fn drop_registrations(&mut self, broker: &MemberId) {
         for stream in self.streams.values_mut() {
             stream.brokers.remove(broker);
         }
@@ -69,43 +70,43 @@ impl JobStreams {
         now: Millis,
         out: &mut Vec<Effect>,
     ) {
-        let Some(known) = self.streams.get_mut(&stream) else { return };
-        let Some(registration) = known.brokers.get_mut(broker) else { return };
+        let Some(entry) = self.streams.get_mut(&stream) else { return };
+        let Some(registration) = entry.brokers.get_mut(broker) else { return };
         if *registration != Registration::Adding {
             return;
         }
-        if known.clients == 0 {
+        if entry.clients == 0 {
             // Even a failed add may have reached the broker.
             *registration = Registration::Removing;
             out.push(Effect::Remove { stream, broker: broker.clone() });
         } else {
             let pause = if success { VERIFY } else { RETRY };
             *registration = Registration::AddAt(now + pause);
-            self.tries.insert((now + pause, stream, broker.clone()));
+            self.retries.insert((now + pause, stream, broker.clone()));
         }
     }
 
-    /// The outcome of a remove; `done` also when the broker refused it for good.
+    /// The outcome of a remove. `done` is also true if the broker rejected it permanently.
     pub fn removed(&mut self, stream: Uuid, broker: &MemberId, done: bool, now: Millis) {
-        let Some(known) = self.streams.get_mut(&stream) else { return };
-        if known.brokers.get(broker) != Some(&Registration::Removing) {
+        let Some(entry) = self.streams.get_mut(&stream) else { return };
+        if entry.brokers.get(broker) != Some(&Registration::Removing) {
             return;
         }
         if done {
-            known.brokers.remove(broker);
+            entry.brokers.remove(broker);
             self.drop_if_done(stream);
         } else {
-            known.brokers.insert(broker.clone(), Registration::RemoveAt(now + RETRY));
-            self.tries.insert((now + RETRY, stream, broker.clone()));
+            entry.brokers.insert(broker.clone(), Registration::RemoveAt(now + RETRY));
+            self.retries.insert((now + RETRY, stream, broker.clone()));
         }
     }
 
-    /// Repeats what failed and what brokers may have forgotten.
-    pub(super) fn try_again(&mut self, now: Millis, out: &mut Vec<Effect>) {
-        while self.tries.first().is_some_and(|(at, ..)| *at <= now) {
-            let Some((at, stream, broker)) = self.tries.pop_first() else { return };
-            let known = self.streams.get_mut(&stream);
-            let Some(registration) = known.and_then(|known| known.brokers.get_mut(&broker)) else {
+    /// Retries failed requests, and refreshes registrations that brokers may have lost.
+    pub(super) fn retry_due(&mut self, now: Millis, out: &mut Vec<Effect>) {
+        while self.retries.first().is_some_and(|(at, ..)| *at <= now) {
+            let Some((at, stream, broker)) = self.retries.pop_first() else { return };
+            let entry = self.streams.get_mut(&stream);
+            let Some(registration) = entry.and_then(|entry| entry.brokers.get_mut(&broker)) else {
                 continue;
             };
             if *registration == Registration::AddAt(at) {
@@ -118,12 +119,12 @@ impl JobStreams {
         }
     }
 
-    /// Streams and the number of brokers that were told of them.
+    /// Each stream with its parameters, its number of clients and its number of registrations.
     pub fn registrations(&self) -> impl Iterator<Item = (Uuid, &StreamJobs, usize, usize)> {
         self.streams.iter().filter(|(_, s)| s.clients > 0).map(|(id, stream)| {
-            let told = stream.brokers.values();
-            let told = told.filter(|r| matches!(r, Registration::AddAt(_))).count();
-            (*id, &stream.shape, stream.clients, told)
+            let registered = stream.brokers.values();
+            let registered = registered.filter(|r| matches!(r, Registration::AddAt(_))).count();
+            (*id, &stream.shape, stream.clients, registered)
         })
     }
 

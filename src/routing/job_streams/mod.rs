@@ -1,19 +1,19 @@
-//! Streams of pushed jobs: which brokers know them, and which client gets a job.
+//! Job streams: their registration with brokers, and the choice of a client for each pushed job.
 //!
-//! A plain state machine. Clients that ask for the same (type, worker, timeout, variables, tenants)
-//! share one stream with one id; it is added at every broker while it has clients, and removed when
-//! the last one left (cluster-protocol §8.3). Invariants:
+//! This is a sans-IO state machine. Clients with the same type, worker, timeout, variables and
+//! tenants share one stream and its id. The stream is registered with every broker while it has
+//! clients, and is removed when the last one leaves (cluster-protocol §8.3). Invariants:
 //!
-//! * A stream wanted at a broker is being added, added, or waits for its next try; also what was
-//!   added is added again from time to time, because a broker may forget without a word.
-//! * A pushed job has one client. It counts as accepted when the client's transport took it, or when
-//!   the broker would give up waiting: from then on it is ours to deliver or to give back.
-//! * A client has a window of jobs on their way, so one that does not read holds no more than that.
-//!   While all windows are full jobs wait, as long as brokers do; they are refused when no client has
-//!   taken any for so long.
+//! - At each broker, a stream is being added, is added, or is waiting for a retry. Registrations
+//!   are refreshed periodically, because a broker can lose them silently.
+//! - A pushed job goes to one client. It is accepted when the client's transport takes it, or just
+//!   before the broker would time out. From then on the gateway must deliver or yield it.
+//! - Each client has a window of jobs in flight, so one that does not read holds no more than that.
+//!   While all windows are full, jobs are queued until the broker would time out. They are rejected
+//!   at once if no client has taken a job for that long.
 
+mod backlog;
 mod brokers;
-mod room;
 mod state;
 mod windows;
 
@@ -29,29 +29,29 @@ use beegate_model::{Millis, StreamJobs};
 use state::{Client, Registration, Stream};
 
 impl JobStreams {
-    /// A registry with ids above `id`, so that they differ from those of an earlier one.
+    /// A registry with ids above `id`, so that they differ from those of its predecessor.
     #[must_use]
     pub fn with_ids_from(id: u64) -> Self {
         Self { next_id: id, ..Self::default() }
     }
 
-    /// The same as one of several, which count the bytes of their waiting jobs together.
+    /// Shares the byte limit for queued jobs with other registries.
     #[must_use]
     pub fn sharing(mut self, waiting_bytes: Arc<AtomicUsize>) -> Self {
-        self.room.total = waiting_bytes;
+        self.backlog.total = waiting_bytes;
         self
     }
 
     /// Streams with clients.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.by_shape.len()
+        self.by_params.len()
     }
 
     /// Whether there is no stream with clients.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.by_shape.is_empty()
+        self.by_params.is_empty()
     }
 
     /// Clients of all streams.
@@ -60,7 +60,7 @@ impl JobStreams {
         self.clients.len()
     }
 
-    /// What the stream delivers, for adding it at a broker.
+    /// The stream's parameters, for registering it with a broker.
     #[must_use]
     pub fn shape(&self, stream: Uuid) -> Option<&StreamJobs> {
         self.streams.get(&stream).map(|stream| &stream.shape)
@@ -71,7 +71,8 @@ impl JobStreams {
         self.next_id
     }
 
-    /// A client joins the stream of this shape; `fresh` names the stream if it is new.
+    /// Adds a client to the stream with these parameters. `fresh` is the id to use for a new
+    /// stream.
     pub fn open(
         &mut self,
         shape: StreamJobs,
@@ -81,7 +82,7 @@ impl JobStreams {
         out: &mut Vec<Effect>,
     ) -> ClientId {
         let client = ClientId(self.next());
-        let id = *self.by_shape.entry(shape.clone()).or_insert(fresh);
+        let id = *self.by_params.entry(shape.clone()).or_insert(fresh);
         let stream = self.streams.entry(id).or_insert_with(|| {
             let ready = self.brokers.iter().filter(|(_, ready)| **ready);
             let brokers: BTreeMap<_, _> =
@@ -89,7 +90,7 @@ impl JobStreams {
             let adds = brokers.keys().cloned();
             out.extend(adds.map(|broker| Effect::Add { stream: id, broker }));
             let (turns, waiting) = (BTreeMap::new(), VecDeque::new());
-            Stream { shape, clients: 0, turns, waiting, moved: now, brokers }
+            Stream { shape, clients: 0, turns, waiting, last_progress: now, brokers }
         });
         stream.clients += 1;
         self.clients.insert(client, Client::new(id, window));
@@ -97,7 +98,7 @@ impl JobStreams {
         client
     }
 
-    /// A client left. The last one takes the stream with it.
+    /// Removes a client. The stream is removed with its last client.
     pub fn close(&mut self, client: ClientId, out: &mut Vec<Effect>) {
         let Some(gone) = self.clients.remove(&client) else { return };
         let Some(stream) = self.streams.get_mut(&gone.stream) else { return };
@@ -108,9 +109,9 @@ impl JobStreams {
         if stream.clients > 0 {
             return;
         }
-        self.by_shape.remove(&stream.shape);
+        self.by_params.remove(&stream.shape);
         for (broker, registration) in &mut stream.brokers {
-            // A pending add is waited for: its remove must not overtake it.
+            // A pending add must finish first, so that the remove cannot overtake it.
             if let Registration::AddAt(_) = registration {
                 *registration = Registration::Removing;
                 out.push(Effect::Remove { stream: gone.stream, broker: broker.clone() });
@@ -130,15 +131,15 @@ impl JobStreams {
     /// When [`JobStreams::handle_timeout`] is due next.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
-        let answer = self.answers.front().map(|(at, _)| *at);
-        let retry = self.tries.first().map(|(at, ..)| *at);
-        answer.into_iter().chain(retry).min()
+        let response = self.deadlines.front().map(|(at, _)| *at);
+        let retry = self.retries.first().map(|(at, ..)| *at);
+        response.into_iter().chain(retry).min()
     }
 
-    /// Time passed.
+    /// Processes the timers that are due.
     pub fn handle_timeout(&mut self, now: Millis, out: &mut Vec<Effect>) {
-        self.answer_pushes(now, out);
-        self.try_again(now, out);
+        self.respond_to_pushes(now, out);
+        self.retry_due(now, out);
     }
 }
 

@@ -1,27 +1,27 @@
-//! What is known of streams, their clients and the jobs on their way.
+//! The state of job streams, their clients and the jobs in flight.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use uuid::Uuid;
 
-use super::room::WaitingRoom;
+use super::backlog::Backlog;
 use beegate_model::{MemberId, Millis, StreamJobs};
 
-/// A client that took none of its jobs for so long gets more only if no other takes them.
-pub(super) const PROMPT: Millis = Millis(250);
+/// A client that has taken none of its jobs for this long gets more only as a last resort.
+pub(super) const STALLED_AFTER: Millis = Millis(250);
 
 /// A client of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientId(pub u64);
 
-/// A pushed job on its way to a client.
+/// A pushed job in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PushId(pub u64);
 
-/// What the caller has to do.
+/// An action for the caller to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Ask the broker to forget every stream of this member id, then report with
+    /// Request that the broker remove all streams of this member id, then call
     /// [`JobStreams::cleaned`].
     RemoveAll {
         /// The broker.
@@ -41,120 +41,120 @@ pub enum Effect {
         /// The broker.
         broker: MemberId,
     },
-    /// Tell the broker that the pushed job is taken.
+    /// Acknowledge the pushed job to the broker.
     Accept {
         /// The push.
         push: PushId,
     },
-    /// Send the job that waited to this client; report with [`JobStreams::settled`].
+    /// Send a queued job to this client, then call [`JobStreams::settled`].
     Send {
         /// The push.
         push: PushId,
         /// The client.
         client: ClientId,
     },
-    /// Tell the broker that the job waited in vain for one of this many clients.
+    /// Reject the push, because no client took the job in time.
     Refuse {
         /// The push.
         push: PushId,
-        /// How many.
+        /// The stream's number of clients.
         clients: usize,
     },
 }
 
-/// Where a pushed job goes.
+/// The routing decision for a pushed job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Routed {
     /// To this client; report with [`JobStreams::settled`].
     To(ClientId, PushId),
-    /// Nowhere yet: an [`Effect::Send`] or an [`Effect::Refuse`] follows.
+    /// It is queued. An [`Effect::Send`] or an [`Effect::Refuse`] follows.
     Waits(PushId),
-    /// Nobody knows the stream.
+    /// The stream is unknown.
     Unknown,
-    /// This many clients, whose windows are full.
+    /// The windows of all clients, this many, are full.
     Blocked(usize),
 }
 
-/// One for each set of jobs that somebody asks for.
+/// A stream, shared by all clients with the same parameters.
 #[derive(Debug)]
 pub(super) struct Stream {
     pub(super) shape: StreamJobs,
-    /// None: the stream is being removed.
+    /// Zero while the stream is being removed.
     pub(super) clients: usize,
-    /// Clients whose windows have room, by their turn.
+    /// Clients with spare capacity, in round-robin order.
     pub(super) turns: BTreeMap<u64, ClientId>,
     /// Jobs that wait for a client, oldest first.
     pub(super) waiting: VecDeque<PushId>,
-    /// When a client last took a job, or got one while it had none.
-    pub(super) moved: Millis,
+    /// The last time a client took a job, or was assigned one while it had none.
+    pub(super) last_progress: Millis,
     pub(super) brokers: BTreeMap<MemberId, Registration>,
 }
 
-/// All streams. See the module.
+/// The registry of all job streams.
 #[derive(Debug, Default)]
 pub struct JobStreams {
     pub(super) streams: BTreeMap<Uuid, Stream>,
-    pub(super) by_shape: HashMap<StreamJobs, Uuid>,
+    pub(super) by_params: HashMap<StreamJobs, Uuid>,
     pub(super) clients: BTreeMap<ClientId, Client>,
-    /// Known brokers, and whether they may be told of streams yet.
+    /// Known brokers, and whether each is ready for registrations.
     pub(super) brokers: BTreeMap<MemberId, bool>,
-    /// When registrations are tried again. Some may be settled meanwhile.
-    pub(super) tries: BTreeSet<(Millis, Uuid, MemberId)>,
+    /// Scheduled retries and refreshes. Some may be obsolete.
+    pub(super) retries: BTreeSet<(Millis, Uuid, MemberId)>,
     pub(super) pushes: BTreeMap<PushId, Push>,
-    /// When pushes must be answered, oldest first. Some may be answered already.
-    pub(super) answers: VecDeque<(Millis, PushId)>,
-    pub(super) room: WaitingRoom,
+    /// Response deadlines of pushes, oldest first. Some may be obsolete.
+    pub(super) deadlines: VecDeque<(Millis, PushId)>,
+    pub(super) backlog: Backlog,
     pub(super) next_id: u64,
 }
 
-/// What a broker knows of a stream.
+/// The state of a stream at one broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Registration {
-    /// An add is under way.
+    /// An add is in flight.
     Adding,
-    /// Added, or failed to: next add at this time.
+    /// The last add succeeded or failed; the next is due at this time.
     AddAt(Millis),
-    /// A remove is under way.
+    /// A remove is in flight.
     Removing,
-    /// A remove failed: next try at this time.
+    /// A remove failed; the retry is due at this time.
     RemoveAt(Millis),
 }
 
-/// What may be on its way to one client before its connection takes some of it. A single job may be
-/// larger.
+/// Limits on the jobs sent to a client that its connection has not taken yet. A single job may
+/// exceed them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// Most jobs.
+    /// Maximum number of jobs.
     pub jobs: usize,
-    /// Most bytes of jobs, as brokers send them.
+    /// Maximum total size of the jobs, as the brokers encode them.
     pub bytes: usize,
 }
 
-/// A client, and what is on its way to it.
+/// A client and its jobs in flight.
 #[derive(Debug)]
 pub(super) struct Client {
     pub(super) stream: Uuid,
     window: Window,
-    /// Its place among those whose windows have room.
+    /// Its key in [`Stream::turns`], if it has spare capacity.
     pub(super) turn: Option<u64>,
     pub(super) jobs: usize,
     pub(super) bytes: usize,
-    /// When it last took a job, or got one while it had none.
-    pub(super) moved: Millis,
+    /// The last time it took a job, or was assigned one while it had none.
+    pub(super) last_progress: Millis,
 }
 
 impl Client {
     pub(super) fn new(stream: Uuid, window: Window) -> Self {
-        Self { stream, window, turn: None, jobs: 0, bytes: 0, moved: Millis(0) }
+        Self { stream, window, turn: None, jobs: 0, bytes: 0, last_progress: Millis(0) }
     }
 
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         self.jobs == 0 || (self.jobs < self.window.jobs && self.bytes < self.window.bytes)
     }
 
     /// Whether it is likely to take the next job soon.
     pub(super) fn reads(&self, now: Millis) -> bool {
-        self.jobs == 0 || now < self.moved + PROMPT
+        self.jobs == 0 || now < self.last_progress + STALLED_AFTER
     }
 }
 
@@ -162,7 +162,7 @@ impl Client {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Push {
     pub(super) stream: Uuid,
-    /// None while it waits for one.
+    /// `None` while the job is queued.
     pub(super) client: Option<ClientId>,
     pub(super) bytes: usize,
     pub(super) accepted: bool,

@@ -1,7 +1,7 @@
-//! What the registry promises, one case each.
+//! Tests of the registry's invariants.
 
+use super::backlog::WAITING_BYTES;
 use super::brokers::RETRY;
-use super::room::WAITING_BYTES;
 use super::windows::PUSH_RESPONSE_TIMEOUT;
 use super::*;
 use beegate_model::MemberId;
@@ -66,7 +66,7 @@ fn equal_clients_share_a_registration_that_ends_with_the_last_of_them() {
     streams.close(second, &mut out);
     assert_eq!(std::mem::take(&mut out), [remove(1, "0")]);
     assert_eq!(streams.push(id(1), 10, Millis(0)), Routed::Unknown);
-    // The other's add is under way: its remove waits for it.
+    // The other stream's add is in flight, so its remove waits.
     streams.close(other, &mut out);
     assert_eq!(out, []);
     streams.added(id(3), &broker("0"), false, Millis(0), &mut out);
@@ -91,7 +91,7 @@ fn a_failed_add_is_repeated_and_a_good_one_verified() {
 }
 
 #[test]
-fn brokers_that_appear_or_ask_are_told_of_every_stream() {
+fn streams_are_registered_with_new_and_restarted_brokers() {
     let mut streams = with_broker();
     let mut out = Vec::new();
     streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
@@ -99,7 +99,7 @@ fn brokers_that_appear_or_ask_are_told_of_every_stream() {
     out.clear();
     streams.broker_joined(broker("1"), &mut out);
     assert_eq!(std::mem::take(&mut out), [Effect::RemoveAll { broker: broker("1") }]);
-    assert_eq!(effects(|out| streams.recreate(&broker("1"), out)), [], "not before");
+    assert_eq!(effects(|out| streams.recreate(&broker("1"), out)), [], "not ready yet");
     assert_eq!(effects(|out| streams.cleaned(&broker("1"), out)), [add(1, "1")]);
     assert_eq!(effects(|out| streams.recreate(&broker("0"), out)), [add(1, "0")]);
     streams.broker_left(&broker("1"));
@@ -113,7 +113,7 @@ fn a_client_that_does_not_read_holds_its_window_and_the_next_one_gets_the_others
     let slow = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
     let mut held = Vec::new();
     for _ in 0..WINDOW.jobs {
-        let Routed::To(to, push) = streams.push(id(1), 10, Millis(0)) else { panic!("no") };
+        let Routed::To(to, push) = streams.push(id(1), 10, Millis(0)) else { panic!("misrouted") };
         assert_eq!(to, slow);
         held.push(push);
     }
@@ -121,12 +121,14 @@ fn a_client_that_does_not_read_holds_its_window_and_the_next_one_gets_the_others
     let quick = streams.open(shape("w"), id(2), WINDOW, Millis(300), &mut out);
     out.clear();
     for _ in 0..10 {
-        let Routed::To(to, push) = streams.push(id(1), 10, Millis(300)) else { panic!("no") };
+        let Routed::To(to, push) = streams.push(id(1), 10, Millis(300)) else {
+            panic!("misrouted")
+        };
         assert_eq!(to, quick);
         assert!(streams.settled(push, true, Millis(301), &mut out));
         assert_eq!(std::mem::take(&mut out), [Effect::Accept { push }]);
     }
-    // The held jobs are accepted before the broker gives up, and then are ours.
+    // The held jobs are accepted before the broker times out, and are then the gateway's.
     let accepted = effects(|out| streams.handle_timeout(PUSH_RESPONSE_TIMEOUT, out));
     let expected: Vec<_> = held.iter().map(|push| Effect::Accept { push: *push }).collect();
     assert_eq!(accepted, expected);
@@ -143,7 +145,7 @@ fn clients_take_turns() {
     let b = streams.open(shape("w"), id(2), WINDOW, Millis(0), &mut out);
     let mut turns = Vec::new();
     for _ in 0..4 {
-        let Routed::To(to, push) = streams.push(id(1), 10, Millis(0)) else { panic!("no") };
+        let Routed::To(to, push) = streams.push(id(1), 10, Millis(0)) else { panic!("misrouted") };
         turns.push(to);
         streams.settled(push, true, Millis(1), &mut out);
     }
@@ -154,8 +156,8 @@ fn clients_take_turns() {
 fn a_window_counts_bytes_and_takes_one_job_of_any_size() {
     let mut streams = with_broker();
     let client = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
-    let Routed::To(_, large) = streams.push(id(1), 5_000, Millis(0)) else { panic!("no") };
-    let Routed::Waits(next) = streams.push(id(1), 10, Millis(1)) else { panic!("no") };
+    let Routed::To(_, large) = streams.push(id(1), 5_000, Millis(0)) else { panic!("misrouted") };
+    let Routed::Waits(next) = streams.push(id(1), 10, Millis(1)) else { panic!("misrouted") };
     let out = effects(|out| _ = streams.settled(large, true, Millis(2), out));
     assert_eq!(out, [Effect::Accept { push: large }, Effect::Send { push: next, client }]);
 }
@@ -175,7 +177,7 @@ fn jobs_wait_as_long_as_some_client_reads() {
         }
     }
     assert_eq!((sent.len(), waits.len()), (WINDOW.jobs, 100 - WINDOW.jobs));
-    // It takes one job every 200 ms, each of which makes room for the next.
+    // The client takes one job every 200 ms, which frees capacity for the next.
     let mut now = Millis(0);
     for _ in 0..10 {
         now = now + Millis(200);
@@ -188,7 +190,7 @@ fn jobs_wait_as_long_as_some_client_reads() {
         assert_eq!(out, [Effect::Accept { push }, Effect::Send { push: next, client }]);
         sent.push_back(next);
     }
-    // It stops reading: the others are refused before the broker gives up.
+    // The client stops reading, so the queued jobs are rejected before the broker times out.
     let refused = effects(|out| streams.handle_timeout(PUSH_RESPONSE_TIMEOUT, out));
     let refused = refused.iter().filter(|effect| matches!(effect, Effect::Refuse { .. })).count();
     assert_eq!(refused, waits.len());
@@ -198,22 +200,22 @@ fn jobs_wait_as_long_as_some_client_reads() {
     let long_after = now + PUSH_RESPONSE_TIMEOUT;
     assert_eq!(streams.push(id(1), 10, long_after), Routed::Blocked(1));
     streams.handle_timeout(long_after + PUSH_RESPONSE_TIMEOUT, &mut out);
-    assert_eq!(streams.room.held, 0);
+    assert_eq!(streams.backlog.held, 0);
 }
 
 #[test]
-fn a_client_that_hardly_reads_gets_what_the_others_do_not_take() {
+fn a_slow_client_gets_jobs_only_as_a_last_resort() {
     let mut streams = with_broker();
     let mut out = Vec::new();
     let slow = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    let Routed::To(..) = streams.push(id(1), 10, Millis(0)) else { panic!("no") };
+    let Routed::To(..) = streams.push(id(1), 10, Millis(0)) else { panic!("misrouted") };
     let quick = streams.open(shape("w"), id(2), WINDOW, Millis(500), &mut out);
     for _ in 0..WINDOW.jobs {
-        let Routed::To(to, _) = streams.push(id(1), 10, Millis(500)) else { panic!("no") };
+        let Routed::To(to, _) = streams.push(id(1), 10, Millis(500)) else { panic!("misrouted") };
         assert_eq!(to, quick);
     }
-    let Routed::Waits(push) = streams.push(id(1), 10, Millis(500)) else { panic!("no") };
-    // The quick one has stopped, too.
+    let Routed::Waits(push) = streams.push(id(1), 10, Millis(500)) else { panic!("misrouted") };
+    // The fast client has stopped too.
     let at = Millis(500) + PUSH_RESPONSE_TIMEOUT;
     let late = effects(|out| streams.handle_timeout(at, out));
     let [.., sent, accepted] = &late[..] else { panic!("{late:?}") };
@@ -222,7 +224,7 @@ fn a_client_that_hardly_reads_gets_what_the_others_do_not_take() {
 }
 
 #[test]
-fn what_waits_goes_to_a_new_client_and_back_when_the_last_one_leaves() {
+fn queued_jobs_go_to_a_new_client_or_are_rejected_when_the_last_leaves() {
     let mut streams = with_broker();
     let first = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
     let pushes: Vec<_> = (0..8).map(|_| streams.push(id(1), 10, Millis(0))).collect();
@@ -236,30 +238,34 @@ fn what_waits_goes_to_a_new_client_and_back_when_the_last_one_leaves() {
     streams.close(second, &mut out);
     let refused = out.iter().filter(|e| matches!(e, Effect::Refuse { clients: 0, .. })).count();
     assert_eq!(refused, pushes.len() - 2 * WINDOW.jobs);
-    assert_eq!(streams.room.held, 0);
+    assert_eq!(streams.backlog.held, 0);
 }
 
 #[test]
-fn jobs_that_wait_are_bounded_and_answered_before_the_broker_gives_up() {
+fn queued_jobs_are_bounded_and_settled_before_the_broker_times_out() {
     let mut streams = with_broker();
     streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
-    let Routed::To(_, mut on_the_way) = streams.push(id(1), 1_000, Millis(0)) else { panic!("no") };
-    let Routed::Waits(large) = streams.push(id(1), WAITING_BYTES, Millis(0)) else { panic!("no") };
+    let Routed::To(_, mut in_flight) = streams.push(id(1), 1_000, Millis(0)) else {
+        panic!("misrouted")
+    };
+    let Routed::Waits(large) = streams.push(id(1), WAITING_BYTES, Millis(0)) else {
+        panic!("misrouted")
+    };
     assert_eq!(streams.push(id(1), 1, Millis(0)), Routed::Blocked(1));
     let mut out = Vec::new();
-    streams.settled(on_the_way, true, Millis(1), &mut out);
+    streams.settled(in_flight, true, Millis(1), &mut out);
     assert!(out.contains(&Effect::Send { push: large, client: ClientId(1) }), "{out:?}");
-    // Each job takes a while: the last one would come too late.
-    on_the_way = large;
+    // Each job takes a while, so the last ones would be too late.
+    in_flight = large;
     let late: Vec<_> = (0..30).map(|_| streams.push(id(1), 1_000, Millis(2))).collect();
     let mut refused = 0;
     for at in (200..=5_000).step_by(200) {
         out.clear();
-        streams.settled(on_the_way, true, Millis(at), &mut out);
+        streams.settled(in_flight, true, Millis(at), &mut out);
         streams.handle_timeout(Millis(at), &mut out);
         for effect in &out {
             match effect {
-                Effect::Send { push, .. } => on_the_way = *push,
+                Effect::Send { push, .. } => in_flight = *push,
                 Effect::Refuse { .. } => {
                     assert!(at >= PUSH_RESPONSE_TIMEOUT.0);
                     refused += 1;
@@ -269,11 +275,11 @@ fn jobs_that_wait_are_bounded_and_answered_before_the_broker_gives_up() {
         }
     }
     assert!((5..=15).contains(&refused), "{refused} of {}", late.len());
-    assert_eq!(streams.room.held, 0);
+    assert_eq!(streams.backlog.held, 0);
 }
 
 #[test]
-fn registries_share_the_room_for_jobs_that_wait() {
+fn registries_share_the_limit_for_queued_jobs() {
     let total = Arc::default();
     let [mut one, mut other] = [(); 2].map(|()| {
         let mut streams = with_broker().sharing(Arc::clone(&total));

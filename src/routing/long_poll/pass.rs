@@ -1,24 +1,25 @@
-//! Passes over the partitions: how they go on, end, and begin again.
+//! A poll's passes over the partitions: advancing, ending and restarting them.
 
-use super::poll::{Ask, Poll};
-use super::queue::{Clock, Queue};
-use super::scheduler::{LongPolls, PATIENCE};
-use super::{ActivationId, Output, PollId, QueueKey, Wait};
+use super::ids::{ActivationId, PollId};
+use super::poll::{Poll, Request};
+use super::queue::{Clock, Queue, QueueKey};
+use super::scheduler::{LongPolls, RESPONSE_TIMEOUT};
+use super::types::{Output, Wait};
 use beegate_model::{Millis, PartitionId};
 
-/// Queues without polls that are kept for what they know.
+/// Maximum number of queues without polls that are retained for their partition state.
 const MAX_IDLE_QUEUES: usize = 4096;
 
 impl LongPolls {
-    /// Ends a poll whose time is up. While a partition is overloaded, "no jobs" would be a guess.
+    /// Ends a poll that timed out. While a partition is overloaded, "no jobs" would be a guess.
     pub(super) fn expire(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
         let Some(poll) = self.polls.get(&id) else { return };
         let overloaded = self.queues.get(&poll.queue).is_some_and(|queue| {
-            let mut known = self.ring.iter().filter_map(|p| queue.partitions.get(p));
-            known.any(|known| known.is_exhausted())
+            let mut state = self.ring.iter().filter_map(|p| queue.partitions.get(p));
+            state.any(|state| state.is_exhausted())
         });
-        let asks = poll.remaining > 0 && poll.delivered == 0;
-        let output = if overloaded && asks {
+        let wants_jobs = poll.remaining > 0 && poll.delivered == 0;
+        let output = if overloaded && wants_jobs {
             Output::Exhausted { poll: id }
         } else {
             Output::Complete { poll: id }
@@ -26,23 +27,24 @@ impl LongPolls {
         self.finish(output, id, now, out);
     }
 
-    /// Asks the next partitions of the pass, or ends the pass.
+    /// Queries the next partitions of the pass, or ends the pass.
     pub(super) fn step(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
-        while self.ask_next(id, now, out) {}
+        while self.request_next(id, now, out) {}
         if self.polls.get(&id).is_some_and(|poll| poll.is_parked()) {
             self.end_pass(id, now, out);
         }
     }
 
-    /// Asks one more partition for this poll; false when there is none or it has to wait.
-    fn ask_next(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) -> bool {
+    /// Sends one more request for this poll. Returns `false` if no partition is left or the poll
+    /// must wait.
+    fn request_next(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) -> bool {
         let clock = self.clock(now);
         let Some(poll) = self.polls.get_mut(&id) else { return false };
         let Some(queue) = self.queues.get_mut(&poll.queue) else { return false };
-        let Some(partition) = next_worth_asking(poll, queue, &self.ring, clock) else {
+        let Some(partition) = next_eligible(poll, queue, &self.ring, clock) else {
             return false;
         };
-        let max_jobs = poll.share(queue.knowledge(partition).full_answers > 0);
+        let max_jobs = poll.share(queue.state_mut(partition).full_responses > 0);
         if max_jobs <= 0 {
             poll.todo.push_front(partition);
             return false;
@@ -50,18 +52,18 @@ impl LongPolls {
         let for_others = if poll.wait == Wait::Never {
             0
         } else {
-            let worth_asking = self.ring.iter().filter(|p| queue.is_askable(**p, clock)).count();
-            queue.parked.pledge(poll.terms, worth_asking)
+            let eligible = self.ring.iter().filter(|p| queue.is_eligible(**p, clock)).count();
+            queue.parked.reserve(poll.params, eligible)
         };
-        poll.asks += 1;
-        poll.asked_for += max_jobs;
-        queue.knowledge(partition).in_flight += 1;
-        queue.asks += 1;
+        poll.requests += 1;
+        poll.requested += max_jobs;
+        queue.state_mut(partition).in_flight += 1;
+        queue.requests += 1;
         let max_jobs = max_jobs.saturating_add(for_others);
-        let ask = Ask {
+        let request = Request {
             queue: poll.queue.clone(),
             poll: id,
-            terms: poll.terms,
+            params: poll.params,
             partition,
             max_jobs,
             for_others,
@@ -69,10 +71,10 @@ impl LongPolls {
             at: now,
             overdue: false,
         };
-        let ask_id = ActivationId(self.next());
-        self.asks.insert(ask_id, ask);
-        self.patience.insert((now + PATIENCE, ask_id));
-        out.push(Output::Activate { activation: ask_id, poll: id, partition, max_jobs });
+        let activation = ActivationId(self.next());
+        self.requests.insert(activation, request);
+        self.request_timers.insert((now + RESPONSE_TIMEOUT, activation));
+        out.push(Output::Activate { activation, poll: id, partition, max_jobs });
         true
     }
 
@@ -92,7 +94,7 @@ impl LongPolls {
         if poll.expired {
             return self.expire(id, now, out);
         }
-        // A poll that waits needs no room for a list of all partitions.
+        // A waiting poll does not need capacity for a list of all partitions.
         poll.todo.shrink_to_fit();
         if poll.deadline.is_none() {
             let at = now + wait;
@@ -102,7 +104,7 @@ impl LongPolls {
         if poll.remaining > 0
             && let Some(queue) = self.queues.get_mut(&poll.queue)
         {
-            queue.parked.insert(id, poll.terms, poll.remaining);
+            queue.parked.insert(id, poll.params, poll.remaining);
         }
     }
 
@@ -125,7 +127,7 @@ impl LongPolls {
             self.timers.remove(&(at, id));
         }
         if let Some(queue) = self.queues.get_mut(&poll.queue) {
-            queue.parked.remove(id, poll.terms, poll.remaining);
+            queue.parked.remove(id, poll.params, poll.remaining);
             queue.polls = queue.polls.saturating_sub(1);
             queue.used_at = now;
             if queue.polls == 0 {
@@ -135,35 +137,35 @@ impl LongPolls {
         Some(poll.queue)
     }
 
-    /// Gives each partition worth asking to the oldest waiting poll.
+    /// Assigns each eligible partition to the oldest waiting poll.
     pub(super) fn wake(&mut self, key: &QueueKey, now: Millis, out: &mut Vec<Output>) {
         let clock = self.clock(now);
         while let Some(queue) = self.queues.get_mut(key) {
             let Some(id) = queue.parked.first() else { break };
-            if !self.ring.iter().any(|partition| queue.is_askable(*partition, clock)) {
+            if !self.ring.iter().any(|partition| queue.is_eligible(*partition, clock)) {
                 break;
             }
             let Some(poll) = self.polls.get_mut(&id) else { break };
-            queue.parked.remove(id, poll.terms, poll.remaining);
+            queue.parked.remove(id, poll.params, poll.remaining);
             let pass = queue.next_pass(&self.ring);
             poll.todo = pass.into();
             poll.since = Millis(i64::MIN);
             poll.exhausted = false;
-            // The jobs it is woken for may be anywhere: it asks several partitions at once.
+            // The jobs may be on any partition, so several are queried at once.
             poll.first = false;
             self.step(id, now, out);
         }
         self.schedule_wake(key, now);
     }
 
-    /// Notes when the queue needs the clock next: to ask again, or to be forgotten.
+    /// Schedules the queue's next timer: for the next request, or for its eviction.
     pub(super) fn schedule_wake(&mut self, key: &QueueKey, now: Millis) {
         let Some(queue) = self.queues.get_mut(key) else { return };
         if let Some(at) = queue.wake_at.take() {
             self.wakes.remove(&(at, key.clone()));
         }
         let probe = self.settings.probe_interval;
-        let unused = queue.polls == 0 && queue.asks == 0;
+        let unused = queue.polls == 0 && queue.requests == 0;
         if unused && (self.idle > MAX_IDLE_QUEUES || now >= queue.used_at + probe) {
             self.queues.remove(key);
             self.idle -= 1;
@@ -183,25 +185,25 @@ impl LongPolls {
     }
 }
 
-/// Takes the next partition off the pass that may have jobs for the poll.
-fn next_worth_asking(
+/// Removes and returns the next partition of the pass that may have jobs for the poll.
+fn next_eligible(
     poll: &mut Poll,
     queue: &mut Queue,
     ring: &[PartitionId],
     clock: Clock,
 ) -> Option<PartitionId> {
-    let patient = poll.wait != Wait::Never;
+    let can_wait = poll.wait != Wait::Never;
     while let Some(partition) = poll.todo.pop_front() {
         if poll.expired || ring.binary_search(&partition).is_err() {
             continue;
         }
-        let known = *queue.knowledge(partition);
-        if patient {
-            if known.is_busy() || queue.is_empty(partition, poll.since, clock) {
+        let state = *queue.state_mut(partition);
+        if can_wait {
+            if state.is_busy() || queue.is_empty(partition, poll.since, clock) {
                 continue;
             }
-            if known.retry_at > clock.now {
-                poll.exhausted = known.is_exhausted();
+            if state.retry_at > clock.now {
+                poll.exhausted = state.is_exhausted();
                 continue;
             }
         }

@@ -1,4 +1,4 @@
-//! What is known about the jobs of one type.
+//! The scheduler's state for one job type and set of tenants.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -7,16 +7,16 @@ use std::sync::Arc;
 use super::parked::Parked;
 use beegate_model::{Millis, PartitionId};
 
-/// First pause before a failed partition is asked again; it doubles up to [`MAX_PAUSE`].
-const FIRST_PAUSE: Millis = Millis(100);
-const MAX_PAUSE: Millis = Millis(5_000);
-/// A partition that keeps having jobs is asked this many questions at the same time.
+/// Initial backoff before a failed partition is retried. It doubles up to [`MAX_BACKOFF`].
+const FIRST_BACKOFF: Millis = Millis(100);
+const MAX_BACKOFF: Millis = Millis(5_000);
+/// Maximum number of concurrent requests to a partition that keeps returning jobs.
 const MAX_WIDTH: u32 = 64;
 
-/// Jobs that can be asked for together. Cheap to clone.
+/// Identifies the jobs that one request can activate. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QueueKey {
-    /// Of the job type. First, so that a search need not read the names that it passes.
+    /// Hash of the job type. It comes first, so that most comparisons need not read the name.
     hash: u64,
     /// Before the tenants, so that all queues of a type are neighbours.
     pub(super) job_type: Arc<str>,
@@ -32,56 +32,56 @@ impl QueueKey {
     }
 }
 
-/// The time, and how long emptiness is believed.
+/// The current time, and how long an empty response is trusted.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Clock {
     pub(super) now: Millis,
     pub(super) probe: Millis,
 }
 
-/// When and in which epoch the question was sent that a partition answered with "no jobs".
+/// The epoch and send time of a request that returned no jobs.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Emptiness {
+pub(super) struct EmptyResponse {
     pub(super) epoch: u64,
-    pub(super) asked_at: Millis,
+    pub(super) sent_at: Millis,
 }
 
-/// What is known about a partition.
+/// The state of one partition for this queue.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Knowledge {
-    /// Questions under way.
+pub(super) struct PartitionState {
+    /// Number of requests in flight.
     pub(super) in_flight: u32,
-    /// Notifications about this partition alone.
-    pub(super) news: u64,
-    /// Answers in a row that may have left jobs behind.
-    pub(super) full_answers: u32,
-    pub(super) empty: Option<Emptiness>,
-    /// Not to be asked before this.
+    /// Number of notifications for this partition alone.
+    pub(super) notifications: u64,
+    /// Consecutive responses that may have left jobs behind.
+    pub(super) full_responses: u32,
+    pub(super) empty: Option<EmptyResponse>,
+    /// The end of the backoff.
     pub(super) retry_at: Millis,
-    /// Failures in a row.
+    /// Consecutive failures.
     failures: u32,
     /// Whether the last failure was overload.
     exhausted: bool,
 }
 
-impl Knowledge {
+impl PartitionState {
     pub(super) fn failed(&mut self, exhausted: bool, now: Millis) {
         let doublings = self.failures.min(6);
-        let pause = Millis(FIRST_PAUSE.0 << doublings).min(MAX_PAUSE);
+        let backoff = Millis(FIRST_BACKOFF.0 << doublings).min(MAX_BACKOFF);
         self.failures = self.failures.saturating_add(1);
         self.exhausted = exhausted;
-        self.retry_at = now + pause;
-        self.full_answers = 0;
+        self.retry_at = now + backoff;
+        self.full_responses = 0;
     }
 
-    /// Whether as many questions are under way as it is worth: one, and twice as many with every
-    /// full answer after the first, which may have been all there was.
+    /// Whether the concurrency limit is reached. It starts at one and doubles with every full
+    /// response after the first, which may have contained all the jobs.
     pub(super) fn is_busy(&self) -> bool {
-        let doublings = self.full_answers.saturating_sub(1).min(MAX_WIDTH.ilog2());
+        let doublings = self.full_responses.saturating_sub(1).min(MAX_WIDTH.ilog2());
         self.in_flight >= 1 << doublings
     }
 
-    pub(super) fn answered(&mut self) {
+    pub(super) fn responded(&mut self) {
         self.failures = 0;
         self.exhausted = false;
         self.retry_at = Millis(0);
@@ -92,21 +92,22 @@ impl Knowledge {
     }
 }
 
-/// The polls and the knowledge of one queue.
+/// The polls and partition states of one queue.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     /// Advanced by every notification that may concern any partition.
     pub(super) epoch: u64,
-    pub(super) partitions: BTreeMap<PartitionId, Knowledge>,
+    pub(super) partitions: BTreeMap<PartitionId, PartitionState>,
     /// Waiting polls that take jobs, oldest first.
     pub(super) parked: Parked,
-    /// Polls of any state.
+    /// Number of open polls.
     pub(super) polls: usize,
-    /// Questions under way.
-    pub(super) asks: usize,
+    /// Number of requests in flight.
+    pub(super) requests: usize,
     /// Where in the ring the next pass starts.
     pub(super) cursor: usize,
-    /// Until then new polls ask for themselves, because jobs were found without a notification.
+    /// Until this time, new polls ignore earlier empty responses, because jobs were found without a
+    /// notification.
     pub(super) unannounced_until: Millis,
     /// The entry in the scheduler's list of wake-ups.
     pub(super) wake_at: Option<Millis>,
@@ -115,29 +116,30 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub(super) fn knowledge(&mut self, partition: PartitionId) -> &mut Knowledge {
+    pub(super) fn state_mut(&mut self, partition: PartitionId) -> &mut PartitionState {
         self.partitions.entry(partition).or_default()
     }
 
-    /// Whether the partition is believed to have no jobs, by a question not older than `since`.
+    /// Whether the partition is assumed to have no jobs, based on a request sent at or after
+    /// `since`.
     pub(super) fn is_empty(&self, partition: PartitionId, since: Millis, clock: Clock) -> bool {
-        let known = self.partitions.get(&partition).and_then(|known| known.empty);
-        known.is_some_and(|e| {
-            let is_news = e.epoch != self.epoch_of(partition);
-            !is_news && e.asked_at >= since && clock.now < e.asked_at + clock.probe
+        let state = self.partitions.get(&partition).and_then(|state| state.empty);
+        state.is_some_and(|e| {
+            let is_stale = e.epoch != self.epoch_of(partition);
+            !is_stale && e.sent_at >= since && clock.now < e.sent_at + clock.probe
         })
     }
 
     /// Grows with every notification that may concern the partition.
     pub(super) fn epoch_of(&self, partition: PartitionId) -> u64 {
-        self.epoch + self.partitions.get(&partition).map_or(0, |known| known.news)
+        self.epoch + self.partitions.get(&partition).map_or(0, |state| state.notifications)
     }
 
-    /// Whether a poll that waits should ask the partition now.
-    pub(super) fn is_askable(&self, partition: PartitionId, clock: Clock) -> bool {
-        let known = self.partitions.get(&partition).copied().unwrap_or_default();
-        !known.is_busy()
-            && known.retry_at <= clock.now
+    /// Whether a waiting poll should query the partition now.
+    pub(super) fn is_eligible(&self, partition: PartitionId, clock: Clock) -> bool {
+        let state = self.partitions.get(&partition).copied().unwrap_or_default();
+        !state.is_busy()
+            && state.retry_at <= clock.now
             && !self.is_empty(partition, Millis(i64::MIN), clock)
     }
 
@@ -152,13 +154,13 @@ impl Queue {
         after.iter().chain(before).copied().collect()
     }
 
-    /// The next time a partition becomes worth asking without any input.
+    /// The next time at which a partition becomes eligible without any input.
     pub(super) fn next_wake(&self, ring: &[PartitionId], probe: Millis) -> Option<Millis> {
         let times = ring.iter().filter_map(|partition| {
-            let known = self.partitions.get(partition).filter(|known| known.in_flight == 0)?;
-            let empty = known.empty.filter(|e| e.epoch == self.epoch_of(*partition));
-            let believed_until = empty.map_or(Millis(i64::MIN), |e| e.asked_at + probe);
-            Some(believed_until.max(known.retry_at))
+            let state = self.partitions.get(partition).filter(|state| state.in_flight == 0)?;
+            let empty = state.empty.filter(|e| e.epoch == self.epoch_of(*partition));
+            let trusted_until = empty.map_or(Millis(i64::MIN), |e| e.sent_at + probe);
+            Some(trusted_until.max(state.retry_at))
         });
         times.min()
     }

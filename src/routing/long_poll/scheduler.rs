@@ -1,39 +1,40 @@
-//! The state machine over all queues.
+//! The scheduler's inputs and timers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::poll::{Ask, Poll};
-use super::queue::{Clock, Emptiness, Knowledge, Queue};
-use super::{ActivationId, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share};
+use super::ids::{ActivationId, PollId};
+use super::poll::{Poll, Request};
+use super::queue::{Clock, EmptyResponse, PartitionState, Queue, QueueKey};
+use super::types::{NewPoll, Output, PartitionResponse, Settings, Share};
 use beegate_model::{Millis, PartitionId};
 
-/// How much longer a poll whose time is up waits for an answer that is under way.
+/// Extra time that a timed-out poll waits for a response in flight.
 const GRACE: Millis = Millis(500);
-/// How long notifications are not relied on after jobs were found without one.
+/// How long notifications are distrusted after jobs were found without one.
 const UNANNOUNCED: Millis = Millis(60_000);
-/// How often a partition is asked again in one pass when it left out jobs for size and sent none.
+/// Maximum retries per pass for a partition that returns a truncated response without jobs.
 const MAX_EMPTY_TRUNCATIONS: u32 = 3;
-/// How long a poll waits for one partition before it goes on without it.
-pub(super) const PATIENCE: Millis = Millis(1_000);
+/// How long a poll waits for one partition before it continues without it.
+pub(super) const RESPONSE_TIMEOUT: Millis = Millis(1_000);
 
-/// A queue has as many polls as the configuration allows.
+/// The queue has reached its configured number of polls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0} polls of this job type are waiting already")]
+#[error("{0} polls of this job type are already waiting")]
 pub struct TooManyPolls(pub usize);
 
-/// All polls. See the [module](super) for what it promises.
+/// The long polling scheduler. The [module](super) lists its guarantees.
 #[derive(Debug)]
 pub struct LongPolls {
     pub(super) settings: Settings,
     /// Partitions with a leader, sorted.
     pub(super) ring: Vec<PartitionId>,
     pub(super) queues: BTreeMap<QueueKey, Queue>,
-    /// Boxed: ids only grow, which leaves the nodes of a tree half empty.
+    /// Boxed, because increasing ids leave the tree's nodes half empty.
     pub(super) polls: BTreeMap<PollId, Box<Poll>>,
-    pub(super) asks: BTreeMap<ActivationId, Ask>,
+    pub(super) requests: BTreeMap<ActivationId, Request>,
     pub(super) timers: BTreeSet<(Millis, PollId)>,
-    /// When questions become overdue.
-    pub(super) patience: BTreeSet<(Millis, ActivationId)>,
+    /// The times at which requests become overdue.
+    pub(super) request_timers: BTreeSet<(Millis, ActivationId)>,
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
     next_id: u64,
@@ -46,7 +47,7 @@ impl LongPolls {
         Self::with_ids_from(settings, 0)
     }
 
-    /// The same, with ids above `id`, so that they differ from those of an earlier scheduler.
+    /// A scheduler with ids above `id`, so that they differ from those of its predecessor.
     #[must_use]
     pub fn with_ids_from(settings: Settings, id: u64) -> Self {
         Self {
@@ -54,21 +55,21 @@ impl LongPolls {
             ring: Vec::new(),
             queues: BTreeMap::new(),
             polls: BTreeMap::new(),
-            asks: BTreeMap::new(),
+            requests: BTreeMap::new(),
             timers: BTreeSet::new(),
-            patience: BTreeSet::new(),
+            request_timers: BTreeSet::new(),
             wakes: BTreeSet::new(),
             idle: 0,
             next_id: id,
         }
     }
 
-    /// Works by other numbers from now on: for polls that arrive and questions to come.
+    /// Changes the settings for future polls and requests.
     pub fn set_settings(&mut self, settings: Settings) {
         self.settings = settings;
     }
 
-    /// Polls of any state.
+    /// Number of open polls.
     #[must_use]
     pub fn len(&self) -> usize {
         self.polls.len()
@@ -80,13 +81,13 @@ impl LongPolls {
         self.polls.is_empty()
     }
 
-    /// Questions under way.
+    /// Number of requests in flight.
     #[must_use]
     pub fn activations_in_flight(&self) -> usize {
-        self.asks.len()
+        self.requests.len()
     }
 
-    /// Polls that wait.
+    /// Number of waiting polls.
     #[must_use]
     pub fn parked(&self) -> usize {
         self.polls.values().filter(|poll| poll.is_parked()).count()
@@ -96,37 +97,37 @@ impl LongPolls {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
-        let patience = self.patience.first().map(|(at, _)| *at);
+        let overdue = self.request_timers.first().map(|(at, _)| *at);
         let wake = self.wakes.first().map(|(at, _)| *at);
-        timer.into_iter().chain(patience).chain(wake).min()
+        timer.into_iter().chain(overdue).chain(wake).min()
     }
 
-    /// Panics where a waiting poll is left beside a partition worth asking.
+    /// Panics if a poll is waiting although a partition is eligible.
     #[cfg(test)]
     pub(super) fn assert_no_lost_wake_up(&self, now: Millis) {
         let clock = self.clock(now);
         for (key, queue) in self.queues.iter().filter(|(_, queue)| !queue.parked.is_empty()) {
-            let missed = self.ring.iter().find(|partition| queue.is_askable(**partition, clock));
-            assert_eq!(missed, None, "{key:?} waits beside a partition worth asking");
+            let missed = self.ring.iter().find(|partition| queue.is_eligible(**partition, clock));
+            assert_eq!(missed, None, "{key:?} waits although a partition is eligible");
         }
     }
 
-    /// The number of the next poll.
+    /// The id of the next poll.
     #[cfg(test)]
     pub(super) fn peek_id(&self) -> u64 {
         self.next_id + 1
     }
 
-    /// A defect for the simulation to find: the answer will count for the present epoch.
+    /// Injects a defect for the simulation to find: the response will count for the current epoch.
     #[cfg(test)]
-    pub(super) fn forget_epoch_of(&mut self, ask: ActivationId) {
-        let Some(ask) = self.asks.get_mut(&ask) else { return };
-        if let Some(queue) = self.queues.get(&ask.queue) {
-            ask.epoch = queue.epoch_of(ask.partition);
+    pub(super) fn reset_epoch_of(&mut self, request: ActivationId) {
+        let Some(request) = self.requests.get_mut(&request) else { return };
+        if let Some(queue) = self.queues.get(&request.queue) {
+            request.epoch = queue.epoch_of(request.partition);
         }
     }
 
-    /// Queues that are kept.
+    /// Number of retained queues.
     #[cfg(test)]
     pub(super) fn queues(&self) -> usize {
         self.queues.len()
@@ -141,10 +142,10 @@ impl LongPolls {
         self.next_id
     }
 
-    /// A poll arrives and begins its first pass.
+    /// Adds a poll and starts its first pass.
     ///
     /// # Errors
-    /// [`TooManyPolls`] when its queue is full.
+    /// [`TooManyPolls`] if its queue is full.
     pub fn arrive(
         &mut self,
         new: NewPoll,
@@ -171,13 +172,13 @@ impl LongPolls {
         let todo = if new.max_jobs > 0 { queue.next_pass(&self.ring) } else { Vec::new() };
         let poll = Poll {
             queue: new.queue.clone(),
-            terms: new.terms,
+            params: new.terms,
             wait: new.wait,
             remaining: new.max_jobs,
-            asked_for: 0,
+            requested: 0,
             delivered: 0,
-            asks: 0,
-            handing: 0,
+            requests: 0,
+            delivering: 0,
             first: true,
             todo: todo.into(),
             since,
@@ -192,142 +193,155 @@ impl LongPolls {
         Ok(id)
     }
 
-    /// The client is gone. What its question brings goes to another poll or back.
+    /// Removes the poll of a client that is gone. Jobs from its requests in flight go to other
+    /// polls or back to the broker.
     pub fn cancel(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
         if let Some(queue) = self.remove(id, now) {
             self.wake(&queue, now, out);
         }
     }
 
-    /// A partition answered. Says who gets its jobs, in order; the rest goes back to the broker.
-    /// Report what was taken of each share with [`LongPolls::taken`].
+    /// Handles a partition's response. Returns the shares of its jobs, in order; the rest must be
+    /// yielded to the broker. Report the delivery of each share with [`LongPolls::taken`].
     pub fn responded(
         &mut self,
-        ask: ActivationId,
-        answer: PartitionResponse,
+        request: ActivationId,
+        response: PartitionResponse,
         now: Millis,
         out: &mut Vec<Output>,
     ) -> Vec<Share> {
-        let Some(ask) = self.take_ask(ask) else { return Vec::new() };
-        self.learn(&ask, answer, now);
-        let alive = self.polls.contains_key(&ask.poll);
-        let shares = match answer {
+        let Some(request) = self.take_request(request) else { return Vec::new() };
+        self.record_response(&request, response, now);
+        let alive = self.polls.contains_key(&request.poll);
+        let shares = match response {
             PartitionResponse::Jobs { count, truncated } if count > 0 => {
-                self.assign(&ask, count, truncated)
+                self.assign(&request, count, truncated)
             }
             PartitionResponse::Rejected if alive => {
-                self.remove(ask.poll, now);
+                self.remove(request.poll, now);
                 Vec::new()
             }
-            _ if alive && !ask.overdue => {
-                self.go_on(&ask, answer, now, out);
+            _ if alive && !request.overdue => {
+                self.continue_pass(&request, response, now, out);
                 Vec::new()
             }
             _ => Vec::new(),
         };
-        self.wake(&ask.queue, now, out);
+        self.wake(&request.queue, now, out);
         shares
     }
 
-    /// The question is answered: nobody waits for it any more.
-    fn take_ask(&mut self, id: ActivationId) -> Option<Ask> {
-        let ask = self.asks.remove(&id)?;
-        if !ask.overdue {
-            self.patience.remove(&(ask.at + PATIENCE, id));
-            self.release(&ask);
+    /// Removes a request that has completed.
+    fn take_request(&mut self, id: ActivationId) -> Option<Request> {
+        let request = self.requests.remove(&id)?;
+        if !request.overdue {
+            self.request_timers.remove(&(request.at + RESPONSE_TIMEOUT, id));
+            self.release(&request);
         }
-        Some(ask)
+        Some(request)
     }
 
-    /// The partition and the poll of the question are free for others.
-    fn release(&mut self, ask: &Ask) {
-        if let Some(queue) = self.queues.get_mut(&ask.queue) {
-            let known = queue.knowledge(ask.partition);
-            known.in_flight = known.in_flight.saturating_sub(1);
-            queue.parked.release(ask.terms, ask.for_others);
+    /// Releases what the request reserved of its partition and its poll.
+    fn release(&mut self, request: &Request) {
+        if let Some(queue) = self.queues.get_mut(&request.queue) {
+            let state = queue.state_mut(request.partition);
+            state.in_flight = state.in_flight.saturating_sub(1);
+            queue.parked.release(request.params, request.for_others);
         }
-        if let Some(poll) = self.polls.get_mut(&ask.poll) {
-            poll.asks = poll.asks.saturating_sub(1);
-            poll.asked_for = poll.asked_for.saturating_sub(ask.max_jobs - ask.for_others);
+        if let Some(poll) = self.polls.get_mut(&request.poll) {
+            poll.requests = poll.requests.saturating_sub(1);
+            poll.requested = poll.requested.saturating_sub(request.max_jobs - request.for_others);
             poll.first = false;
         }
     }
 
-    /// What the answer says about the partition.
-    fn learn(&mut self, ask: &Ask, answer: PartitionResponse, now: Millis) {
-        let repeated = self.polls.get(&ask.poll).map_or(0, |poll| poll.empty_truncations);
-        let Some(queue) = self.queues.get_mut(&ask.queue) else { return };
-        queue.asks = queue.asks.saturating_sub(1);
-        let known = queue.knowledge(ask.partition);
-        match answer {
+    /// Updates the partition's state from a response.
+    fn record_response(&mut self, request: &Request, response: PartitionResponse, now: Millis) {
+        let repeated = self.polls.get(&request.poll).map_or(0, |poll| poll.empty_truncations);
+        let Some(queue) = self.queues.get_mut(&request.queue) else { return };
+        queue.requests = queue.requests.saturating_sub(1);
+        let state = queue.state_mut(request.partition);
+        match response {
             PartitionResponse::Jobs { count, truncated } => {
-                let unannounced = count > 0 && known.empty.is_some_and(|e| e.epoch == ask.epoch);
-                known.answered();
-                let asked = usize::try_from(ask.max_jobs).unwrap_or(0);
-                let full = count > 0 && (truncated || count >= asked);
-                known.full_answers = if full { known.full_answers.saturating_add(1) } else { 0 };
-                known.empty = (!full && !truncated)
-                    .then_some(Emptiness { epoch: ask.epoch, asked_at: ask.at });
+                let unannounced =
+                    count > 0 && state.empty.is_some_and(|e| e.epoch == request.epoch);
+                state.responded();
+                let requested = usize::try_from(request.max_jobs).unwrap_or(0);
+                let full = count > 0 && (truncated || count >= requested);
+                state.full_responses =
+                    if full { state.full_responses.saturating_add(1) } else { 0 };
+                state.empty = (!full && !truncated)
+                    .then_some(EmptyResponse { epoch: request.epoch, sent_at: request.at });
                 if truncated && count == 0 && repeated >= MAX_EMPTY_TRUNCATIONS {
-                    known.failed(false, now);
+                    state.failed(false, now);
                 }
                 if unannounced {
                     queue.unannounced_until = now + UNANNOUNCED;
                 }
             }
             PartitionResponse::Rejected | PartitionResponse::NotSent => {}
-            PartitionResponse::Failed { exhausted } => known.failed(exhausted, now),
+            PartitionResponse::Failed { exhausted } => state.failed(exhausted, now),
         }
     }
 
-    /// The poll goes on after an answer without jobs.
-    fn go_on(&mut self, ask: &Ask, answer: PartitionResponse, now: Millis, out: &mut Vec<Output>) {
-        let Some(poll) = self.polls.get_mut(&ask.poll) else { return };
-        match answer {
+    /// Continues a poll after a response without jobs.
+    fn continue_pass(
+        &mut self,
+        request: &Request,
+        response: PartitionResponse,
+        now: Millis,
+        out: &mut Vec<Output>,
+    ) {
+        let Some(poll) = self.polls.get_mut(&request.poll) else { return };
+        match response {
             PartitionResponse::Failed { exhausted } => poll.exhausted = exhausted,
             PartitionResponse::Jobs { truncated: true, .. }
                 if poll.empty_truncations < MAX_EMPTY_TRUNCATIONS =>
             {
                 poll.empty_truncations += 1;
-                poll.todo.push_front(ask.partition);
+                poll.todo.push_front(request.partition);
             }
             _ => {}
         }
-        self.step(ask.poll, now, out);
+        self.step(request.poll, now, out);
     }
 
-    /// Who takes activated jobs: the poll that asked, then the oldest that wait on equal terms.
-    fn assign(&mut self, ask: &Ask, count: usize, truncated: bool) -> Vec<Share> {
-        let full = count >= usize::try_from(ask.max_jobs).unwrap_or(0);
+    /// Distributes activated jobs: first to the requesting poll, then to the oldest waiting polls
+    /// with the same parameters.
+    fn assign(&mut self, request: &Request, count: usize, truncated: bool) -> Vec<Share> {
+        let full = count >= usize::try_from(request.max_jobs).unwrap_or(0);
         let mut shares = Vec::new();
         let mut left = count;
-        let mut asker = Some(ask.poll);
+        let mut requester = Some(request.poll);
         while left > 0 {
-            let Some(queue) = self.queues.get_mut(&ask.queue) else { break };
-            let Some(id) = asker.take().or_else(|| queue.parked.first_on(ask.terms)) else { break };
-            let Some(poll) = self.polls.get_mut(&id).filter(|poll| poll.room() > 0) else {
+            let Some(queue) = self.queues.get_mut(&request.queue) else { break };
+            let Some(id) = requester.take().or_else(|| queue.parked.first_in(request.params))
+            else {
+                break;
+            };
+            let Some(poll) = self.polls.get_mut(&id).filter(|poll| poll.capacity() > 0) else {
                 continue;
             };
-            if queue.parked.remove(id, poll.terms, poll.remaining) {
-                // It has what it was to wait for; a pass of its own would ask anew.
+            if queue.parked.remove(id, poll.params, poll.remaining) {
+                // It has received jobs, so it needs no further pass.
                 poll.todo.clear();
             }
-            let count = left.min(poll.room());
+            let count = left.min(poll.capacity());
             left -= count;
-            poll.promise(count);
+            poll.assign(count);
             if truncated {
-                poll.todo.push_front(ask.partition);
+                poll.todo.push_front(request.partition);
             } else if full {
-                // It gave its share and may have more than that.
-                poll.todo.push_back(ask.partition);
+                // The partition returned its full share and may have more.
+                poll.todo.push_back(request.partition);
             }
             shares.push(Share { poll: id, count });
         }
         shares
     }
 
-    /// `count` of `of` jobs that a poll was given are on their way to its client, the others were
-    /// given back. The pass goes on.
+    /// Records that `count` of the `of` jobs assigned to a poll were sent to its client, and the
+    /// rest were yielded. The pass continues.
     pub fn taken(
         &mut self,
         id: PollId,
@@ -336,12 +350,12 @@ impl LongPolls {
         now: Millis,
         out: &mut Vec<Output>,
     ) {
-        let Some(poll) = self.polls.get_mut(&id).filter(|poll| poll.handing > 0) else { return };
-        poll.handing -= 1;
+        let Some(poll) = self.polls.get_mut(&id).filter(|poll| poll.delivering > 0) else { return };
+        poll.delivering -= 1;
         poll.delivered += count;
         let returned = i32::try_from(of.saturating_sub(count)).unwrap_or(i32::MAX);
         poll.remaining = poll.remaining.saturating_add(returned);
-        if poll.handing == 0 && (poll.remaining <= 0 || poll.expired) {
+        if poll.delivering == 0 && (poll.remaining <= 0 || poll.expired) {
             return self.finish(Output::Complete { poll: id }, id, now, out);
         }
         let queue = poll.queue.clone();
@@ -349,7 +363,8 @@ impl LongPolls {
         self.wake(&queue, now, out);
     }
 
-    /// Jobs of this type became available at one of these partitions; at any, if there are none.
+    /// Handles a notification that jobs of this type are available on one of these partitions, or
+    /// on any partition if `at` is empty.
     pub fn notified(
         &mut self,
         job_type: &str,
@@ -368,38 +383,40 @@ impl LongPolls {
         for key in keys {
             if let Some(queue) = self.queues.get_mut(&key) {
                 queue.epoch += u64::from(at.is_empty());
-                at.iter().for_each(|partition| queue.knowledge(*partition).news += 1);
+                at.iter().for_each(|partition| queue.state_mut(*partition).notifications += 1);
             }
             self.wake(&key, now, out);
         }
     }
 
-    /// These partitions have another leader. What an earlier one said is forgotten, and so is that it
-    /// was not the new one that sent the last notification.
+    /// Handles a leader change. Earlier empty responses are discarded, because a notification from
+    /// the new leader may have been attributed to other partitions.
     pub fn leaders_changed(&mut self, at: &[PartitionId], now: Millis, out: &mut Vec<Output>) {
         let keys: Vec<QueueKey> = self.queues.keys().cloned().collect();
         for key in keys.into_iter().filter(|_| !at.is_empty()) {
             if let Some(queue) = self.queues.get_mut(&key) {
-                at.iter().for_each(|partition| queue.knowledge(*partition).news += 1);
+                at.iter().for_each(|partition| queue.state_mut(*partition).notifications += 1);
             }
             self.wake(&key, now, out);
         }
     }
 
-    /// The partitions with a leader, sorted. A partition that got one is worth asking.
+    /// Sets the sorted list of partitions that have a leader. Those that gained one become
+    /// eligible.
     pub fn set_partitions(&mut self, ring: Vec<PartitionId>, now: Millis, out: &mut Vec<Output>) {
         let gained: Vec<_> = ring.iter().filter(|p| !self.ring.contains(p)).copied().collect();
         self.ring = ring;
         for queue in self.queues.values_mut() {
             for partition in &gained {
-                if let Some(known) = queue.partitions.get_mut(partition) {
-                    known.empty = None;
-                    known.answered();
+                if let Some(state) = queue.partitions.get_mut(partition) {
+                    state.empty = None;
+                    state.responded();
                 }
             }
-            // News are kept, or a late answer could count for news that it does not know.
-            let is_known = |known: &Knowledge| known.in_flight > 0 || known.news > 0;
-            queue.partitions.retain(|p, known| is_known(known) || self.ring.contains(p));
+            // Notification counts are retained, or a late response could count for an epoch that it
+            // predates.
+            let is_known = |state: &PartitionState| state.in_flight > 0 || state.notifications > 0;
+            queue.partitions.retain(|p, state| is_known(state) || self.ring.contains(p));
         }
         let keys: Vec<QueueKey> = self.queues.keys().cloned().collect();
         for key in keys {
@@ -407,14 +424,15 @@ impl LongPolls {
         }
     }
 
-    /// Time passed.
+    /// Processes the timers that are due.
     pub fn handle_timeout(&mut self, now: Millis, out: &mut Vec<Output>) {
         while let Some((at, id)) = self.timers.first().copied().filter(|(at, _)| *at <= now) {
             self.timers.remove(&(at, id));
-            self.time_is_up(id, now, out);
+            self.timed_out(id, now, out);
         }
-        while let Some((at, id)) = self.patience.first().copied().filter(|(at, _)| *at <= now) {
-            self.patience.remove(&(at, id));
+        while let Some((at, id)) = self.request_timers.first().copied().filter(|(at, _)| *at <= now)
+        {
+            self.request_timers.remove(&(at, id));
             self.overdue(id, now, out);
         }
         while let Some((at, key)) = self.wakes.first().filter(|(at, _)| *at <= now).cloned() {
@@ -426,26 +444,26 @@ impl LongPolls {
         }
     }
 
-    /// The poll goes on without this answer, so that one slow partition holds up nobody.
+    /// Continues the poll without this response, so that a slow partition delays no other.
     fn overdue(&mut self, id: ActivationId, now: Millis, out: &mut Vec<Output>) {
-        let Some(mut ask) = self.asks.remove(&id) else { return };
-        self.release(&ask);
-        if let Some(queue) = self.queues.get_mut(&ask.queue) {
-            queue.knowledge(ask.partition).failed(false, now);
+        let Some(mut request) = self.requests.remove(&id) else { return };
+        self.release(&request);
+        if let Some(queue) = self.queues.get_mut(&request.queue) {
+            queue.state_mut(request.partition).failed(false, now);
         }
-        ask.overdue = true;
-        let (poll, queue) = (ask.poll, ask.queue.clone());
-        self.asks.insert(id, ask);
+        request.overdue = true;
+        let (poll, queue) = (request.poll, request.queue.clone());
+        self.requests.insert(id, request);
         self.step(poll, now, out);
         self.wake(&queue, now, out);
     }
 
-    fn time_is_up(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
+    fn timed_out(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
         let Some(poll) = self.polls.get_mut(&id) else { return };
-        if poll.handing > 0 {
+        if poll.delivering > 0 {
             poll.expired = true;
             poll.deadline = None;
-        } else if poll.asks > 0 && !poll.expired {
+        } else if poll.requests > 0 && !poll.expired {
             poll.expired = true;
             let at = now + GRACE;
             poll.deadline = Some(at);

@@ -1,4 +1,6 @@
-//! What the scheduler promises, one case each.
+//! Tests of the scheduler's guarantees.
+
+use beegate_model::{Millis, PartitionId};
 
 use super::*;
 
@@ -41,34 +43,32 @@ fn arrive(polls: &mut LongPolls, max_jobs: i32, wait: Wait, now: i64) -> (PollId
     (id, out)
 }
 
-fn asked_for(output: &Output) -> i32 {
+fn requested(output: &Output) -> i32 {
     match output {
         Output::Activate { max_jobs, .. } => *max_jobs,
         other => panic!("{other:?}"),
     }
 }
 
-/// Answers every question with "no jobs" until no more is asked; returns how many there were.
-fn answer_all_empty(polls: &mut LongPolls, mut out: Vec<Output>, now: i64) -> usize {
-    let mut asked = 0;
-    while let Some(Output::Activate { activation: ask, .. }) = out.pop() {
-        asked += 1;
-        polls.responded(ask, NO_JOBS, Millis(now), &mut out);
+/// Responds to every request with no jobs until none is left, and returns their number.
+fn respond_all_empty(polls: &mut LongPolls, mut out: Vec<Output>, now: i64) -> usize {
+    let mut sent = 0;
+    while let Some(Output::Activate { activation, .. }) = out.pop() {
+        sent += 1;
+        polls.responded(activation, NO_JOBS, Millis(now), &mut out);
     }
-    asked
+    sent
 }
 
 #[test]
-fn a_pass_asks_every_partition_once_and_then_the_clock_starts() {
+fn a_pass_queries_every_partition_once_and_then_the_timeout_starts() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 5, Wait::For(Millis(700)), 0);
-    let [Output::Activate { activation: ask, max_jobs: 5, .. }] = out[..] else {
-        panic!("{out:?}")
-    };
-    let out = outputs(|out| _ = polls.responded(ask, NO_JOBS, Millis(20), out));
-    let shares: Vec<i32> = out.iter().map(asked_for).collect();
+    let [Output::Activate { activation, max_jobs: 5, .. }] = out[..] else { panic!("{out:?}") };
+    let out = outputs(|out| _ = polls.responded(activation, NO_JOBS, Millis(20), out));
+    let shares: Vec<i32> = out.iter().map(requested).collect();
     assert_eq!(shares, [3, 2], "the others at the same time, each for its share");
-    assert_eq!(answer_all_empty(&mut polls, out, 40), 2);
+    assert_eq!(respond_all_empty(&mut polls, out, 40), 2);
     assert_eq!(polls.next_deadline(), Some(Millis(740)));
     let end = outputs(|out| polls.handle_timeout(Millis(740), out));
     assert_eq!(end, [Output::Complete { poll: id }]);
@@ -76,18 +76,18 @@ fn a_pass_asks_every_partition_once_and_then_the_clock_starts() {
 }
 
 #[test]
-fn without_waiting_one_pass_is_all() {
+fn a_poll_without_a_timeout_makes_one_pass() {
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 5, Wait::Never, 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let end = outputs(|out| {
-        polls.responded(ask, NO_JOBS, Millis(1), out);
+        polls.responded(activation, NO_JOBS, Millis(1), out);
     });
     assert_eq!(end, [Output::Complete { poll: id }]);
 }
 
 #[test]
-fn a_poll_for_no_jobs_never_asks() {
+fn a_poll_for_no_jobs_sends_no_request() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 0, Wait::Never, 0);
     assert_eq!(out, [Output::Complete { poll: id }]);
@@ -99,25 +99,25 @@ fn a_poll_for_no_jobs_never_asks() {
 }
 
 #[test]
-fn waiting_polls_share_what_one_of_them_learns() {
+fn waiting_polls_share_empty_responses() {
     let mut polls = scheduler(3);
     let (_, out) = arrive(&mut polls, 1, Wait::For(Millis(60_000)), 0);
-    assert_eq!(answer_all_empty(&mut polls, out, 1), 3);
+    assert_eq!(respond_all_empty(&mut polls, out, 1), 3);
     for _ in 0..2 {
         assert_eq!(arrive(&mut polls, 1, Wait::For(Millis(60_000)), 2).1, []);
     }
-    // A notification makes every partition worth one question, not one per poll.
+    // A notification causes one request per partition, not one per poll.
     let out = outputs(|out| polls.notified("t", &[], Millis(3), out));
     assert_eq!(out.len(), 3);
-    assert_eq!(answer_all_empty(&mut polls, out, 4), 3);
+    assert_eq!(respond_all_empty(&mut polls, out, 4), 3);
     // So does the probe interval.
     let out = outputs(|out| polls.handle_timeout(Millis(10_003), out));
-    assert_eq!(answer_all_empty(&mut polls, out, 10_004), 3);
+    assert_eq!(respond_all_empty(&mut polls, out, 10_004), 3);
 }
 
 /// The cost of idle workers depends on job types and partitions, not on how many there are.
 #[test]
-fn ten_thousand_idle_polls_cost_one_question_per_type_partition_and_interval() {
+fn ten_thousand_idle_polls_cost_one_request_per_type_partition_and_interval() {
     const TYPES: usize = 200;
     let probe = Millis(10_000);
     let mut polls = LongPolls::new(settings(probe, 1_000));
@@ -129,17 +129,17 @@ fn ten_thousand_idle_polls_cost_one_question_per_type_partition_and_interval() {
         };
         let mut out = Vec::new();
         polls.arrive(new, Millis(0), &mut out).unwrap();
-        answer_all_empty(&mut polls, out, 0);
+        respond_all_empty(&mut polls, out, 0);
     }
     assert_eq!(polls.parked(), 10_000);
     for interval in 1..=6 {
-        let mut asked = 0;
+        let mut sent = 0;
         let end = Millis(interval * probe.0);
         while let Some(at) = polls.next_deadline().filter(|at| *at <= end) {
             let out = outputs(|out| polls.handle_timeout(at, out));
-            asked += answer_all_empty(&mut polls, out, at.0);
+            sent += respond_all_empty(&mut polls, out, at.0);
         }
-        assert!((1..=TYPES * 3).contains(&asked), "{asked} questions in an interval");
+        assert!((1..=TYPES * 3).contains(&sent), "{sent} requests in an interval");
     }
 }
 
@@ -147,70 +147,69 @@ fn ten_thousand_idle_polls_cost_one_question_per_type_partition_and_interval() {
 fn the_oldest_waiting_poll_gets_the_first_job() {
     let mut polls = scheduler(1);
     let (oldest, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    answer_all_empty(&mut polls, out, 0);
+    respond_all_empty(&mut polls, out, 0);
     let (next, _) = arrive(&mut polls, 1, Wait::For(NEVER), 1);
     let out = outputs(|out| polls.notified("t", &[], Millis(2), out));
-    let [Output::Activate { activation: ask, poll, max_jobs: 2, .. }] = out[..] else {
+    let [Output::Activate { activation, poll, max_jobs: 2, .. }] = out[..] else {
         panic!("{out:?}")
     };
     assert_eq!(poll, oldest);
     let mut out = Vec::new();
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
-    let shares = polls.responded(ask, jobs, Millis(3), &mut out);
+    let shares = polls.responded(activation, jobs, Millis(3), &mut out);
     assert_eq!(shares, [Share { poll: oldest, count: 1 }]);
     assert_eq!(out, [], "there is no second one for the next poll");
     let end = outputs(|out| polls.taken(oldest, 1, 1, Millis(4), out));
     assert_eq!(end, [Output::Complete { poll: oldest }]);
-    // With two jobs, one question would have served both.
+    // With two jobs, one request serves both polls.
     arrive(&mut polls, 1, Wait::For(NEVER), 5);
     let out = outputs(|out| polls.notified("t", &[], Millis(6), out));
-    let [Output::Activate { activation: ask, max_jobs: 2, .. }] = out[..] else {
-        panic!("{out:?}")
-    };
+    let [Output::Activate { activation, max_jobs: 2, .. }] = out[..] else { panic!("{out:?}") };
     let jobs = PartitionResponse::Jobs { count: 2, truncated: false };
-    let shares = polls.responded(ask, jobs, Millis(7), &mut Vec::new());
+    let shares = polls.responded(activation, jobs, Millis(7), &mut Vec::new());
     assert_eq!(shares.iter().map(|share| share.count).collect::<Vec<_>>(), [1, 1]);
     assert_eq!(shares[0].poll, next);
 }
 
-/// What one job costs the brokers does not depend on how many workers wait for it.
+/// The load that one job causes does not depend on the number of waiting workers.
 #[test]
-fn one_job_is_one_question_to_each_partition() {
+fn one_job_costs_at_most_one_request_per_partition() {
     for waiting in [1, 6, 100, 1_000] {
         let mut polls = LongPolls::new(settings(NEVER, 1_000));
         polls.set_partitions(partitions(3), Millis(0), &mut Vec::new());
         for _ in 0..waiting {
             let (_, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-            answer_all_empty(&mut polls, out, 0);
+            respond_all_empty(&mut polls, out, 0);
         }
         let mut out = outputs(|out| polls.notified("t", &[], Millis(1), out));
-        let (mut asked, mut served) = (Vec::new(), 0);
+        let (mut sent, mut served) = (Vec::new(), 0);
         while let Some(output) = out.pop() {
-            let Output::Activate { activation: ask, partition, .. } = output else { continue };
-            asked.push(partition);
+            let Output::Activate { activation, partition, .. } = output else { continue };
+            sent.push(partition);
             let count = usize::from(partition == PartitionId(1));
-            let answer = PartitionResponse::Jobs { count, truncated: false };
-            for Share { poll, count } in polls.responded(ask, answer, Millis(2), &mut out) {
+            let response = PartitionResponse::Jobs { count, truncated: false };
+            for Share { poll, count } in polls.responded(activation, response, Millis(2), &mut out)
+            {
                 served += count;
                 polls.taken(poll, count, count, Millis(2), &mut out);
             }
         }
-        asked.sort_unstable();
-        assert!(asked.len() <= 3 && asked.is_sorted_by(|a, b| a < b), "{waiting}: {asked:?}");
+        sent.sort_unstable();
+        assert!(sent.len() <= 3 && sent.is_sorted_by(|a, b| a < b), "{waiting}: {sent:?}");
         assert_eq!((served, polls.parked()), (1, waiting - 1));
     }
 }
 
 #[test]
-fn only_partitions_that_the_notification_may_come_from_are_asked() {
+fn only_partitions_that_may_have_notified_are_queried() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 9, Wait::For(NEVER), 0);
-    answer_all_empty(&mut polls, out, 0);
+    respond_all_empty(&mut polls, out, 0);
     let at = [PartitionId(2)];
     let out = outputs(|out| polls.notified("t", &at, Millis(1), out));
     let [Output::Activate { partition: PartitionId(2), .. }] = out[..] else { panic!("{out:?}") };
-    assert_eq!(answer_all_empty(&mut polls, out, 2), 1);
-    // Who leads a partition now may have sent a notification that seemed to be for others.
+    assert_eq!(respond_all_empty(&mut polls, out, 2), 1);
+    // The new leader may have sent a notification that was attributed to other partitions.
     let out = outputs(|out| polls.leaders_changed(&[PartitionId(3)], Millis(3), out));
     let [Output::Activate { partition: PartitionId(3), poll, .. }] = out[..] else {
         panic!("{out:?}")
@@ -218,16 +217,16 @@ fn only_partitions_that_the_notification_may_come_from_are_asked() {
     assert_eq!(poll, id);
 }
 
-/// Polls on other terms cannot take each other's jobs, so each asks for itself: one after the other
-/// at first, more at a time while there are jobs.
+/// Polls with different parameters cannot share jobs, so each sends its own request: sequentially
+/// at first, then concurrently while there are jobs.
 #[test]
-fn a_partition_that_keeps_having_jobs_is_asked_by_more_and_more() {
+fn concurrency_grows_while_a_partition_returns_jobs() {
     let mut polls = LongPolls::new(settings(NEVER, 1_000));
     polls.set_partitions(partitions(1), Millis(0), &mut Vec::new());
     for terms in 0..100 {
         let mut out = Vec::new();
         polls.arrive(NewPoll { terms, ..poll(1, Wait::For(NEVER)) }, Millis(0), &mut out).unwrap();
-        answer_all_empty(&mut polls, out, 0);
+        respond_all_empty(&mut polls, out, 0);
     }
     let mut out = outputs(|out| polls.notified("t", &[], Millis(1), out));
     let full = PartitionResponse::Jobs { count: 1, truncated: false };
@@ -235,8 +234,8 @@ fn a_partition_that_keeps_having_jobs_is_asked_by_more_and_more() {
     for _ in 0..5 {
         widths.push(out.len());
         for output in std::mem::take(&mut out) {
-            let Output::Activate { activation: ask, .. } = output else { panic!("{output:?}") };
-            polls.responded(ask, full, Millis(2), &mut out);
+            let Output::Activate { activation, .. } = output else { panic!("{output:?}") };
+            polls.responded(activation, full, Millis(2), &mut out);
         }
     }
     assert_eq!(widths[..3], [1, 1, 2]);
@@ -244,13 +243,13 @@ fn a_partition_that_keeps_having_jobs_is_asked_by_more_and_more() {
 }
 
 #[test]
-fn a_notification_during_the_question_outlives_its_empty_answer() {
+fn a_notification_during_a_request_overrides_its_empty_response() {
     let mut polls = scheduler(1);
     let (_, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(outputs(|out| polls.notified("t", &[], Millis(1), out)), []);
     let out = outputs(|out| {
-        polls.responded(ask, NO_JOBS, Millis(2), out);
+        polls.responded(activation, NO_JOBS, Millis(2), out);
     });
     assert!(matches!(out[..], [Output::Activate { .. }]), "{out:?}");
 }
@@ -260,98 +259,98 @@ fn overload_fails_a_poll_that_does_not_wait_and_pauses_one_that_does() {
     let exhausted = PartitionResponse::Failed { exhausted: true };
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::Never, 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let end = outputs(|out| {
-        polls.responded(ask, exhausted, Millis(0), out);
+        polls.responded(activation, exhausted, Millis(0), out);
     });
     assert_eq!(end, [Output::Exhausted { poll: id }]);
 
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::For(Millis(150)), 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(
         outputs(|out| {
-            polls.responded(ask, exhausted, Millis(0), out);
+            polls.responded(activation, exhausted, Millis(0), out);
         }),
         []
     );
     assert_eq!(polls.next_deadline(), Some(Millis(100)));
     let out = outputs(|out| polls.handle_timeout(Millis(100), out));
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(
         outputs(|out| {
-            polls.responded(ask, exhausted, Millis(101), out);
+            polls.responded(activation, exhausted, Millis(101), out);
         }),
         []
     );
-    // Its time is up and the partition still overloaded: "no jobs" would be a guess.
+    // The poll timed out while the partition is still overloaded, so "no jobs" would be a guess.
     let end = outputs(|out| polls.handle_timeout(Millis(150), out));
     assert_eq!(end, [Output::Exhausted { poll: id }]);
 }
 
 #[test]
-fn where_the_jvm_gateway_is_the_measure_overload_fails_a_poll_that_waits() {
+fn in_jvm_mode_overload_fails_a_waiting_poll() {
     let settings = Settings { overload_ends_polls: true, ..settings(NEVER, 3) };
     let mut polls = LongPolls::new(settings);
     polls.set_partitions(partitions(1), Millis(0), &mut Vec::new());
     let (id, out) = arrive(&mut polls, 1, Wait::For(Millis(60_000)), 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let exhausted = PartitionResponse::Failed { exhausted: true };
-    let end = outputs(|out| _ = polls.responded(ask, exhausted, Millis(1), out));
+    let end = outputs(|out| _ = polls.responded(activation, exhausted, Millis(1), out));
     assert_eq!(end, [Output::Exhausted { poll: id }]);
 }
 
 #[test]
-fn a_failure_other_than_overload_is_not_told() {
+fn a_failure_other_than_overload_is_not_reported() {
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::Never, 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let failed = PartitionResponse::Failed { exhausted: false };
     let end = outputs(|out| {
-        polls.responded(ask, failed, Millis(0), out);
+        polls.responded(activation, failed, Millis(0), out);
     });
     assert_eq!(end, [Output::Complete { poll: id }]);
 }
 
 #[test]
-fn late_jobs_go_to_a_poll_on_equal_terms_or_back() {
+fn late_jobs_go_to_an_equivalent_poll_or_are_yielded() {
     let mut polls = scheduler(1);
     let (first, out) = arrive(&mut polls, 2, Wait::For(NEVER), 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let mut other = poll(1, Wait::For(NEVER));
     other.terms = 7;
     polls.arrive(other, Millis(1), &mut Vec::new()).unwrap();
-    let (heir, _) = arrive(&mut polls, 1, Wait::For(NEVER), 1);
+    let (successor, _) = arrive(&mut polls, 1, Wait::For(NEVER), 1);
     polls.cancel(first, Millis(2), &mut Vec::new());
     let jobs = PartitionResponse::Jobs { count: 2, truncated: false };
-    let shares = polls.responded(ask, jobs, Millis(3), &mut Vec::new());
-    assert_eq!(shares, [Share { poll: heir, count: 1 }]);
+    let shares = polls.responded(activation, jobs, Millis(3), &mut Vec::new());
+    assert_eq!(shares, [Share { poll: successor, count: 1 }]);
 }
 
 #[test]
-fn a_poll_whose_time_is_up_waits_a_moment_for_its_answer() {
+fn a_timed_out_poll_waits_briefly_for_its_response() {
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::For(Millis(100)), 0);
-    answer_all_empty(&mut polls, out, 0);
+    respond_all_empty(&mut polls, out, 0);
     let out = outputs(|out| polls.notified("t", &[], Millis(90), out));
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(outputs(|out| polls.handle_timeout(Millis(100), out)), []);
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
-    let shares = polls.responded(ask, jobs, Millis(120), &mut Vec::new());
+    let shares = polls.responded(activation, jobs, Millis(120), &mut Vec::new());
     assert_eq!(shares, [Share { poll: id, count: 1 }]);
     let end = outputs(|out| polls.taken(id, 1, 1, Millis(121), out));
     assert_eq!(end, [Output::Complete { poll: id }]);
 }
 
 #[test]
-fn truncated_answers_are_followed_up_at_the_same_partition() {
+fn truncated_responses_are_followed_up_at_the_same_partition() {
     let mut polls = scheduler(2);
     let (id, out) = arrive(&mut polls, 10, Wait::Never, 0);
-    let [Output::Activate { activation: ask, partition, max_jobs: 10, .. }] = out[..] else {
+    let [Output::Activate { activation, partition, max_jobs: 10, .. }] = out[..] else {
         panic!("{out:?}")
     };
     let jobs = PartitionResponse::Jobs { count: 4, truncated: true };
-    polls.responded(ask, jobs, Millis(1), &mut Vec::new());
+    polls.responded(activation, jobs, Millis(1), &mut Vec::new());
     let out = outputs(|out| polls.taken(id, 4, 4, Millis(2), out));
     assert!(
         matches!(out[..], [Output::Activate { partition: p, max_jobs: 6, .. }] if p == partition),
@@ -360,20 +359,20 @@ fn truncated_answers_are_followed_up_at_the_same_partition() {
 }
 
 #[test]
-fn other_partitions_are_asked_for_what_the_first_did_not_have() {
+fn other_partitions_are_queried_for_the_remainder() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 10, Wait::Never, 0);
-    let [Output::Activate { activation: ask, partition: PartitionId(1), .. }] = out[..] else {
+    let [Output::Activate { activation, partition: PartitionId(1), .. }] = out[..] else {
         panic!("{out:?}")
     };
     let jobs = PartitionResponse::Jobs { count: 4, truncated: false };
-    polls.responded(ask, jobs, Millis(1), &mut Vec::new());
+    polls.responded(activation, jobs, Millis(1), &mut Vec::new());
     let out = outputs(|out| polls.taken(id, 4, 4, Millis(2), out));
-    assert_eq!(out.iter().map(asked_for).collect::<Vec<_>>(), [3, 3]);
+    assert_eq!(out.iter().map(requested).collect::<Vec<_>>(), [3, 3]);
 }
 
 #[test]
-fn a_partition_that_gave_its_share_is_asked_for_what_others_did_not_have() {
+fn a_partition_that_filled_its_share_is_queried_again() {
     let mut polls = scheduler(3);
     let (id, out) = arrive(&mut polls, 6, Wait::Never, 0);
     let [Output::Activate { activation: first, .. }] = out[..] else { panic!("{out:?}") };
@@ -387,34 +386,33 @@ fn a_partition_that_gave_its_share_is_asked_for_what_others_did_not_have() {
     polls.responded(second, jobs, Millis(1), &mut Vec::new());
     assert_eq!(outputs(|out| _ = polls.responded(third, NO_JOBS, Millis(1), out)), []);
     let out = outputs(|out| polls.taken(id, 3, 3, Millis(2), out));
-    let [Output::Activate { activation: ask, partition: PartitionId(2), max_jobs: 3, .. }] =
-        out[..]
+    let [Output::Activate { activation, partition: PartitionId(2), max_jobs: 3, .. }] = out[..]
     else {
         panic!("{out:?}")
     };
     let jobs = PartitionResponse::Jobs { count: 2, truncated: false };
-    polls.responded(ask, jobs, Millis(3), &mut Vec::new());
+    polls.responded(activation, jobs, Millis(3), &mut Vec::new());
     let end = outputs(|out| polls.taken(id, 2, 2, Millis(4), out));
-    assert_eq!(end, [Output::Complete { poll: id }], "fewer than asked for: there are no more");
+    assert_eq!(end, [Output::Complete { poll: id }], "fewer than requested: there are no more");
 }
 
 #[test]
-fn nothing_more_is_asked_until_the_client_took_what_it_got() {
+fn no_request_is_sent_during_a_delivery() {
     let mut polls = scheduler(5);
     let (id, out) = arrive(&mut polls, 30, Wait::Never, 0);
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
-    let out = outputs(|out| _ = polls.responded(ask, NO_JOBS, Millis(1), out));
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
+    let out = outputs(|out| _ = polls.responded(activation, NO_JOBS, Millis(1), out));
     assert_eq!(out.len(), 3, "the fan-out");
-    let [Output::Activate { activation: ask, .. }, ..] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }, ..] = out[..] else { panic!("{out:?}") };
     let jobs = PartitionResponse::Jobs { count: 4, truncated: false };
-    assert_eq!(outputs(|out| _ = polls.responded(ask, jobs, Millis(1), out)), []);
+    assert_eq!(outputs(|out| _ = polls.responded(activation, jobs, Millis(1), out)), []);
     let out = outputs(|out| polls.taken(id, 1, 4, Millis(2), out));
-    // Three came back from the client: they may be asked for again, here or elsewhere.
+    // Three jobs were yielded, so they may be requested again from any partition.
     assert!(matches!(out[..], [Output::Activate { max_jobs: 9, .. }]), "{out:?}");
 }
 
 #[test]
-fn a_slow_partition_holds_up_nobody_and_its_jobs_are_welcome() {
+fn a_slow_partition_delays_no_other_and_its_jobs_are_delivered() {
     let mut polls = scheduler(2);
     let (id, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
     let [Output::Activate { activation: slow, partition: PartitionId(1), .. }] = out[..] else {
@@ -422,12 +420,11 @@ fn a_slow_partition_holds_up_nobody_and_its_jobs_are_welcome() {
     };
     assert_eq!(polls.next_deadline(), Some(Millis(1_000)));
     let out = outputs(|out| polls.handle_timeout(Millis(1_000), out));
-    let [Output::Activate { activation: ask, partition: PartitionId(2), max_jobs: 1, .. }] =
-        out[..]
+    let [Output::Activate { activation, partition: PartitionId(2), max_jobs: 1, .. }] = out[..]
     else {
         panic!("{out:?}")
     };
-    assert_eq!(outputs(|out| _ = polls.responded(ask, NO_JOBS, Millis(1_010), out)), []);
+    assert_eq!(outputs(|out| _ = polls.responded(activation, NO_JOBS, Millis(1_010), out)), []);
     assert_eq!(polls.parked(), 1);
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
     let shares = polls.responded(slow, jobs, Millis(5_000), &mut Vec::new());
@@ -442,15 +439,15 @@ fn late_jobs_beyond_what_the_poll_takes_go_to_the_next_one() {
     let (first, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
     let [Output::Activate { activation: slow, .. }] = out[..] else { panic!("{out:?}") };
     let out = outputs(|out| polls.handle_timeout(Millis(1_000), out));
-    let [Output::Activate { activation: ask, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
-    let shares = polls.responded(ask, jobs, Millis(1_001), &mut Vec::new());
+    let shares = polls.responded(activation, jobs, Millis(1_001), &mut Vec::new());
     assert_eq!(shares, [Share { poll: first, count: 1 }]);
     let mut other = Vec::new();
     let second = polls.arrive(poll(1, Wait::For(NEVER)), Millis(1_002), &mut other).unwrap();
     for output in other {
-        if let Output::Activate { activation: ask, .. } = output {
-            polls.responded(ask, NO_JOBS, Millis(1_003), &mut Vec::new());
+        if let Output::Activate { activation, .. } = output {
+            polls.responded(activation, NO_JOBS, Millis(1_003), &mut Vec::new());
         }
     }
     let shares = polls.responded(slow, jobs, Millis(1_004), &mut Vec::new());
@@ -458,20 +455,20 @@ fn late_jobs_beyond_what_the_poll_takes_go_to_the_next_one() {
 }
 
 #[test]
-fn endless_truncation_without_jobs_comes_to_rest() {
+fn repeated_truncation_without_jobs_terminates() {
     let mut polls = scheduler(1);
     let (_, mut out) = arrive(&mut polls, 10, Wait::For(NEVER), 0);
-    let mut asked = 0;
-    while let Some(Output::Activate { activation: ask, .. }) = out.pop() {
-        asked += 1;
-        let answer = PartitionResponse::Jobs { count: 0, truncated: true };
-        polls.responded(ask, answer, Millis(0), &mut out);
-        assert!(asked < 10);
+    let mut sent = 0;
+    while let Some(Output::Activate { activation, .. }) = out.pop() {
+        sent += 1;
+        let response = PartitionResponse::Jobs { count: 0, truncated: true };
+        polls.responded(activation, response, Millis(0), &mut out);
+        assert!(sent < 10);
     }
 }
 
 #[test]
-fn a_partition_that_gets_a_leader_is_asked() {
+fn a_partition_that_gains_a_leader_is_queried() {
     let mut polls = scheduler(0);
     let (_, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
     assert_eq!(out, []);
@@ -480,38 +477,38 @@ fn a_partition_that_gets_a_leader_is_asked() {
 }
 
 #[test]
-fn jobs_found_without_notification_make_new_polls_ask_for_themselves() {
+fn unannounced_jobs_make_new_polls_send_their_own_requests() {
     let mut polls = scheduler(1);
     let (_, out) = arrive(&mut polls, 1, Wait::For(Millis(20_000)), 0);
-    answer_all_empty(&mut polls, out, 0);
+    respond_all_empty(&mut polls, out, 0);
     let out = outputs(|out| polls.handle_timeout(Millis(10_000), out));
-    let [Output::Activate { activation: ask, poll, .. }] = out[..] else { panic!("{out:?}") };
+    let [Output::Activate { activation, poll, .. }] = out[..] else { panic!("{out:?}") };
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
-    polls.responded(ask, jobs, Millis(10_001), &mut Vec::new());
+    polls.responded(activation, jobs, Millis(10_001), &mut Vec::new());
     polls.taken(poll, 1, 1, Millis(10_001), &mut Vec::new());
     let (_, out) = arrive(&mut polls, 1, Wait::For(Millis(20_000)), 10_002);
-    assert_eq!(answer_all_empty(&mut polls, out, 10_002), 1);
+    assert_eq!(respond_all_empty(&mut polls, out, 10_002), 1);
     let (_, out) = arrive(&mut polls, 1, Wait::For(Millis(20_000)), 10_003);
-    assert_eq!(answer_all_empty(&mut polls, out, 10_003), 1, "although it was empty just now");
+    assert_eq!(respond_all_empty(&mut polls, out, 10_003), 1, "although it was empty just now");
 }
 
 #[test]
-fn queues_are_bounded_and_forgotten() {
+fn queues_are_bounded_and_evicted() {
     let mut polls = scheduler(1);
     for _ in 0..3 {
         arrive(&mut polls, 1, Wait::For(Millis(10)), 0);
     }
     let full = polls.arrive(poll(1, Wait::Never), Millis(0), &mut Vec::new());
     assert_eq!(full, Err(TooManyPolls(3)));
-    // The first has its question under way; the others wait for what it learns.
+    // The first poll has a request in flight, and the others wait for its result.
     let ends = outputs(|out| polls.handle_timeout(Millis(10), out));
     assert_eq!(ends.len(), 2, "{ends:?}");
     assert_eq!(polls.queues(), 1);
 
     let mut polls = scheduler(1);
     let (_, out) = arrive(&mut polls, 1, Wait::Never, 0);
-    answer_all_empty(&mut polls, out, 5);
-    assert_eq!(polls.queues(), 1, "kept for what it knows");
+    respond_all_empty(&mut polls, out, 5);
+    assert_eq!(polls.queues(), 1, "retained for its partition state");
     assert_eq!(polls.next_deadline(), Some(Millis(10_005)));
     assert_eq!(outputs(|out| polls.handle_timeout(Millis(10_005), out)), []);
     assert_eq!(polls.queues(), 0);

@@ -1,21 +1,22 @@
-//! What all partitions together know of backups (command-api §8, monitoring §5.3).
+//! Aggregation of backup states across partitions (command-api §8, monitoring §5.3).
 
 use std::collections::BTreeMap;
 
-use super::{BrokerResponse, ManagementError, Target};
+use super::error::ManagementError;
+use super::response::{BrokerResponse, Target};
 use beegate_model::management::{Backup, BackupState, ManagementOutcome, PartitionBackup};
 use beegate_model::{BackupStatusCode, PartitionId};
 
-/// Some partition took it and none has a newer one: then all took it. A partition that passed the
-/// checkpoint before it was asked, because of another's, tells that it did not.
+/// A backup was taken if some partition started it and none has a newer one. A partition that
+/// received the checkpoint from another partition first reports that it did not create it.
 pub(super) fn taken(
     requested: i64,
-    answers: &[(Target, BrokerResponse)],
+    responses: &[(Target, BrokerResponse)],
 ) -> Result<ManagementOutcome, ManagementError> {
     let mut any_created = false;
     let mut newest = i64::MIN;
-    for (_, answer) in answers {
-        let BrokerResponse::Checkpoint { created, id } = answer else { continue };
+    for (_, response) in responses {
+        let BrokerResponse::Checkpoint { created, id } = response else { continue };
         any_created |= created;
         newest = newest.max(*id);
     }
@@ -25,22 +26,22 @@ pub(super) fn taken(
     Err(ManagementError::BackupExists { requested, newest })
 }
 
-/// One backup; it must exist on some partition.
+/// The status of one backup, which must exist on at least one partition.
 pub(super) fn status(
     id: i64,
-    answers: Vec<(Target, BrokerResponse)>,
+    responses: Vec<(Target, BrokerResponse)>,
 ) -> Result<ManagementOutcome, ManagementError> {
-    let details = known(answers).map(|(_, detail)| detail).collect();
-    let backup = whole(id, details);
+    let details = reported(responses).map(|(_, detail)| detail).collect();
+    let backup = aggregate(id, details);
     if backup.state == BackupState::DoesNotExist {
         return Err(ManagementError::NoBackup(id));
     }
     Ok(ManagementOutcome::Backup(backup))
 }
 
-/// All backups, by id; a partition that does not name one does not have it.
-pub(super) fn list(answers: Vec<(Target, BrokerResponse)>) -> ManagementOutcome {
-    let asked: Vec<PartitionId> = answers
+/// All backups, by id. A partition that does not list a backup does not have it.
+pub(super) fn list(responses: Vec<(Target, BrokerResponse)>) -> ManagementOutcome {
+    let queried: Vec<PartitionId> = responses
         .iter()
         .filter_map(|(target, _)| match target {
             Target::Leader(partition) => Some(*partition),
@@ -48,25 +49,27 @@ pub(super) fn list(answers: Vec<(Target, BrokerResponse)>) -> ManagementOutcome 
         })
         .collect();
     let mut by_id: BTreeMap<i64, BTreeMap<PartitionId, PartitionBackup>> = BTreeMap::new();
-    for (id, detail) in known(answers) {
+    for (id, detail) in reported(responses) {
         let details = by_id.entry(id).or_default();
-        // Several brokers may have tried; the best counts.
+        // Several brokers may have attempted it. The best state wins.
         match details.get(&detail.partition_id) {
             Some(other) if rank(other.state) >= rank(detail.state) => {}
             _ => drop(details.insert(detail.partition_id, detail)),
         }
     }
     let backups = by_id.into_iter().map(|(id, mut details)| {
-        for partition in &asked {
+        for partition in &queried {
             details.entry(*partition).or_insert_with(|| missing(*partition));
         }
-        whole(id, details.into_values().collect())
+        aggregate(id, details.into_values().collect())
     });
     ManagementOutcome::Backups(backups.collect())
 }
 
-fn known(answers: Vec<(Target, BrokerResponse)>) -> impl Iterator<Item = (i64, PartitionBackup)> {
-    answers.into_iter().flat_map(|(_, answer)| match answer {
+fn reported(
+    responses: Vec<(Target, BrokerResponse)>,
+) -> impl Iterator<Item = (i64, PartitionBackup)> {
+    responses.into_iter().flat_map(|(_, response)| match response {
         BrokerResponse::Backups(backups) => backups,
         _ => Vec::new(),
     })
@@ -96,7 +99,7 @@ fn rank(state: BackupStatusCode) -> u8 {
     }
 }
 
-fn whole(id: i64, mut details: Vec<PartitionBackup>) -> Backup {
+fn aggregate(id: i64, mut details: Vec<PartitionBackup>) -> Backup {
     details.sort_by_key(|detail| detail.partition_id);
     let has = |state| details.iter().any(|detail| detail.state == state);
     let (failed, missing) = (BackupStatusCode::Failed, BackupStatusCode::DoesNotExist);
@@ -112,7 +115,7 @@ fn whole(id: i64, mut details: Vec<PartitionBackup>) -> Backup {
     } else if details.iter().all(|detail| detail.state == BackupStatusCode::Completed) {
         BackupState::Completed
     } else {
-        // A state of a newer broker: what it has is not known to be whole.
+        // An unknown state from a newer broker: the backup may not be complete.
         BackupState::Incomplete
     };
     let reasons: String = details

@@ -1,24 +1,24 @@
-//! Why a management operation has no result.
+//! Errors of management operations.
 
 use beegate_model::{ErrorCode, MemberId, PartitionId};
 
-/// Kind of a refusal by the broker that coordinates the cluster configuration.
+/// The kind of rejection by the coordinator of the cluster configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The request makes no sense.
+    /// The request is invalid.
     Invalid,
-    /// It is not possible as the cluster is now.
+    /// The change is not possible in the cluster's current state.
     NotAllowed,
     /// Another change is in progress.
     Concurrent,
-    /// The broker failed, or gave a reason that this version does not know.
+    /// The broker failed, or gave an unknown reason.
     Internal,
 }
 
-/// Why a management operation has no result. Texts of brokers are passed on as they are.
+/// The reason why a management operation failed. Messages from brokers are passed on unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ManagementError {
-    /// Not all partitions and replicas are known, and the operation needs all; nothing was sent.
+    /// The operation needs all partitions and replicas, but some are unknown. Nothing was sent.
     #[error("Topology is not complete: {0}")]
     IncompleteTopology(String),
     /// The key belongs to no partition of the cluster; nothing was sent.
@@ -30,7 +30,7 @@ pub enum ManagementError {
     /// The partition has no leader now; nothing was sent to it.
     #[error("Partition {0} has no leader")]
     NoLeader(PartitionId),
-    /// The broker is not known now; nothing was sent to it.
+    /// The broker is currently unknown; nothing was sent to it.
     #[error("Broker {broker} of partition {partition} is not known")]
     NoBroker {
         /// The partition.
@@ -38,38 +38,38 @@ pub enum ManagementError {
         /// The broker, by number.
         broker: i32,
     },
-    /// No connection, or the broker has no handler: it did nothing.
+    /// There is no connection, or the broker has no handler. The operation was not executed.
     #[error("{0}")]
     Unreachable(String),
-    /// No answer in time; the broker may have done it.
+    /// No response arrived in time. The operation may have been executed.
     #[error("Request from gateway to broker timed out. {0}")]
     Timeout(String),
-    /// The connection broke, or the broker's handler failed; it may have done it.
+    /// The connection broke, or the broker's handler failed. The operation may have been executed.
     #[error("{0}")]
     Failed(String),
-    /// The coordinator refused the request.
+    /// The coordinator rejected the request.
     #[error("{message}")]
     Refused {
-        /// Why, for programs.
+        /// The kind of rejection.
         refusal: Refusal,
-        /// Why, in its words.
+        /// The coordinator's message.
         message: String,
     },
-    /// A partition answered with an error.
+    /// A partition responded with an error.
     #[error("{message}")]
     Broker {
         /// Its code.
         code: ErrorCode,
-        /// Its text.
+        /// Its message.
         message: String,
     },
-    /// Backups must have growing ids.
+    /// Backup ids must increase.
     #[error(
         "Requested backup has id {requested}. The latest backup has id {newest}. Id of new backups \
          must be higher than the previous one."
     )]
     BackupExists {
-        /// The id asked for.
+        /// The requested id.
         requested: i64,
         /// The highest id.
         newest: i64,
@@ -77,13 +77,16 @@ pub enum ManagementError {
     /// No partition has the backup.
     #[error("Backup with id {0} does not exist")]
     NoBackup(i64),
-    /// The answer cannot be read.
-    #[error("Unreadable answer: {0}")]
+    /// The response cannot be decoded.
+    #[error("Unreadable response: {0}")]
     Unreadable(String),
-    /// As many operations as are allowed at a time are running; nothing was sent.
-    #[error("{0} management operations are running; try again when one of them has ended")]
+    /// The limit on concurrent operations is reached; nothing was sent.
+    #[error("{0} management operations are running; try again when one of them has finished")]
     Busy(usize),
-    /// The gateway stops, or the operation's actor failed; it may have been done.
-    #[error("The operation was interrupted: the gateway stops or had to restart the operation")]
+    /// The gateway is stopping, or the operation's actor failed. The operation may have been
+    /// executed.
+    #[error(
+        "The operation was interrupted: the gateway is stopping or had to restart the operation"
+    )]
     Interrupted,
 }

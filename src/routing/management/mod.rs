@@ -1,43 +1,43 @@
-//! Whom a management operation concerns, and what the answers of all of them mean together
-//! (command-api §8, cluster-protocol §5.4).
+//! Selects the targets of a management operation and combines their responses (command-api §8,
+//! cluster-protocol §5.4).
 //!
-//! Between the door and the sockets of the management actor; pure functions over the cluster view.
-//! Invariant: an operation succeeds only if everyone asked confirmed it.
+//! These are pure functions over the cluster view, used by the management actor. Invariant: an
+//! operation succeeds only if every target confirmed it.
 
-mod answer;
 mod backups;
 mod error;
+mod response;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 
-pub use answer::{BrokerResponse, Target};
 pub use error::{ManagementError, Refusal};
+pub use response::{BrokerResponse, Target};
 
 use beegate_model::management::{ConfigurationRequest, ManagementOperation, ManagementOutcome};
 use beegate_model::{
     BrokerId, BrokerView, ClusterView, ErrorCode, MemberId, PartitionView, Release,
 };
 
-/// Who coordinates before a configuration is known (cluster-protocol §5.4).
+/// The coordinator to use before a configuration is known (cluster-protocol §5.4).
 const FIRST_BROKER: &str = "0";
 
-/// Where a target is now.
+/// The current location of a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
     /// `host:port`.
     pub address: String,
-    /// The broker there, unless it coordinates.
+    /// The broker's id, unless the target is the coordinator.
     pub broker: Option<BrokerId>,
-    /// What the broker there is a release of.
+    /// The broker's release.
     pub release: Release,
 }
 
-/// Whom to ask, in the order in which failures count.
+/// Returns the targets, in the order in which their failures take precedence.
 ///
 /// # Errors
-/// The operation needs more of the cluster than is known: nobody must be asked.
+/// If the known topology is insufficient for the operation. No request may be sent then.
 pub fn targets(
     operation: &ManagementOperation,
     view: &ClusterView,
@@ -60,7 +60,7 @@ pub fn targets(
             let partition = partition.ok_or(ManagementError::UnknownPartition(key.0))?;
             Ok(vec![Target::Leader(partition.id)])
         }
-        // Nobody could have taken one.
+        // Without partitions there are no backups.
         ManagementOperation::ListBackups if view.partitions_count == 0 => Ok(Vec::new()),
         ManagementOperation::TakeBackup(_)
         | ManagementOperation::BackupStatus(_)
@@ -69,10 +69,10 @@ pub fn targets(
     }
 }
 
-/// Where the target is as the cluster is now.
+/// Returns the current location of a target.
 ///
 /// # Errors
-/// It is not known now.
+/// If it is currently unknown.
 pub fn locate(target: &Target, view: &ClusterView) -> Result<Destination, ManagementError> {
     let at = |partition, id: BrokerId| {
         let broker = view.broker(id);
@@ -102,8 +102,8 @@ pub fn locate(target: &Target, view: &ClusterView) -> Result<Destination, Manage
     }
 }
 
-/// Whether the target is asked again after this failure, because it provably did nothing and may
-/// be elsewhere soon. The JVM gateway asks again for backups only (command-api §3.6).
+/// Whether to retry after this failure, because the target provably did nothing and may soon be
+/// reachable elsewhere. The JVM gateway retries only backup operations (command-api §3.6).
 #[must_use]
 pub fn should_retry(operation: &ManagementOperation, failure: &ManagementError) -> bool {
     let mismatch = ErrorCode::PartitionLeaderMismatch;
@@ -124,17 +124,17 @@ pub fn should_retry(operation: &ManagementOperation, failure: &ManagementError) 
         }
 }
 
-/// What the answers mean together; they are in the order of the targets.
+/// Combines the responses, which are in the order of the targets.
 ///
 /// # Errors
-/// The first failure, or what is wrong with the answers as a whole.
+/// The first failure, or an error derived from all responses together.
 pub fn fold(
     operation: &ManagementOperation,
-    answers: Vec<(Target, Result<BrokerResponse, ManagementError>)>,
+    responses: Vec<(Target, Result<BrokerResponse, ManagementError>)>,
 ) -> Result<ManagementOutcome, ManagementError> {
-    let mut confirmed = Vec::with_capacity(answers.len());
-    for (target, answer) in answers {
-        confirmed.push((target, answer?));
+    let mut confirmed = Vec::with_capacity(responses.len());
+    for (target, response) in responses {
+        confirmed.push((target, response?));
     }
     match operation {
         ManagementOperation::TakeBackup(id) => backups::taken(*id, &confirmed),
@@ -142,11 +142,13 @@ pub fn fold(
         ManagementOperation::ListBackups => Ok(backups::list(confirmed)),
         ManagementOperation::FlowControl => Ok(flow_control(confirmed)),
         ManagementOperation::Configuration(_) => {
-            let outcome = confirmed.into_iter().find_map(|(_, answer)| match answer {
+            let outcome = confirmed.into_iter().find_map(|(_, response)| match response {
                 BrokerResponse::Outcome(outcome) => Some(*outcome),
                 _ => None,
             });
-            outcome.ok_or_else(|| ManagementError::Unreadable("nothing was answered".to_owned()))
+            outcome.ok_or_else(|| {
+                ManagementError::Unreadable("the coordinator sent no outcome".to_owned())
+            })
         }
         ManagementOperation::Exporting(_)
         | ManagementOperation::Rebalance
@@ -156,16 +158,16 @@ pub fn fold(
     }
 }
 
-fn flow_control(answers: Vec<(Target, BrokerResponse)>) -> ManagementOutcome {
-    let limits = answers.into_iter().filter_map(|(target, answer)| match (target, answer) {
+fn flow_control(responses: Vec<(Target, BrokerResponse)>) -> ManagementOutcome {
+    let limits = responses.into_iter().filter_map(|(target, response)| match (target, response) {
         (Target::Leader(partition), BrokerResponse::FlowControl(json)) => Some((partition, json)),
         _ => None,
     });
     ManagementOutcome::FlowControl(limits.collect::<BTreeMap<_, _>>())
 }
 
-/// Who plans this change: the first member by the order of ids as text, of those that will remain
-/// when others are removed without their consent.
+/// The coordinator for this change: the member with the lexicographically smallest id. For a forced
+/// removal, only the remaining members count.
 fn coordinator(request: &ConfigurationRequest, members: &[MemberId]) -> MemberId {
     let first = match request {
         ConfigurationRequest::ForceScaleDown { brokers, .. } => brokers.iter().min(),
@@ -177,14 +179,14 @@ fn coordinator(request: &ConfigurationRequest, members: &[MemberId]) -> MemberId
     first.cloned().unwrap_or_else(|| MemberId::new(FIRST_BROKER))
 }
 
-/// The partitions that were seen, by number.
+/// The known partitions, sorted by id.
 fn by_number(view: &ClusterView) -> Vec<&PartitionView> {
     let mut partitions: Vec<_> = view.partitions.iter().collect();
     partitions.sort_by_key(|partition| partition.id);
     partitions
 }
 
-/// All partitions that the cluster has, by number.
+/// All partitions of the cluster, sorted by id.
 fn all_partitions(view: &ClusterView) -> Result<Vec<&PartitionView>, ManagementError> {
     let incomplete = |cause: String| Err(ManagementError::IncompleteTopology(cause));
     if view.partitions_count <= 0 {
@@ -203,8 +205,8 @@ fn members(partition: &PartitionView) -> impl Iterator<Item = BrokerId> + '_ {
     partition.leader.into_iter().chain(others)
 }
 
-/// Whether all replicas of the partition are known: an order that reaches only some would leave
-/// the others as they were, without anybody noticing.
+/// Checks that all replicas of the partition are known. A request that reached only some would
+/// silently leave the others unchanged.
 fn complete(partition: &PartitionView, view: &ClusterView) -> Result<(), ManagementError> {
     let id = partition.id;
     if partition.leader.is_none() {

@@ -1,4 +1,4 @@
-//! Who is asked and what the answers mean, over a cluster of three brokers.
+//! Tests of target selection and response aggregation, for a cluster of three brokers.
 
 use super::*;
 use beegate_model::management::{
@@ -25,7 +25,7 @@ fn partition(id: u16, leader: Option<i32>, followers: &[i32], inactive: &[i32]) 
     }
 }
 
-/// Two partitions on three brokers, seen in the wrong order.
+/// Two partitions on three brokers, listed out of order.
 fn view() -> ClusterView {
     let broker = |id| BrokerView {
         id: BrokerId(id),
@@ -78,7 +78,7 @@ fn exporting_is_for_every_replica_and_needs_them_all() {
 }
 
 #[test]
-fn leaders_get_what_they_decide_and_replicas_what_all_keep() {
+fn operations_target_leaders_or_all_replicas() {
     let (both, view) = (vec![leader(1), leader(2)], view());
     for operation in [
         ManagementOperation::Rebalance,
@@ -109,7 +109,7 @@ fn without_brokers_there_are_no_backups_and_none_can_be_taken() {
 }
 
 #[test]
-fn the_coordinator_is_the_first_by_text_of_those_that_stay() {
+fn the_coordinator_is_the_lexicographically_first_remaining_member() {
     let coordinator = |request, members: &[&str]| {
         let view = ClusterView { configured_members: ids(members), ..ClusterView::default() };
         targets(&ManagementOperation::Configuration(request), &view)
@@ -144,9 +144,9 @@ fn a_coordinator_is_found_as_a_member_and_partitions_at_command_addresses() {
         last_seen: Millis(1),
     });
     assert_eq!(address(&coordinator, &view).as_deref(), Ok("moved:1"));
-    let nobody = Target::Coordinator(MemberId::new("7"));
+    let missing = Target::Coordinator(MemberId::new("7"));
     let unknown = Err(ManagementError::UnknownMember(MemberId::new("7")));
-    assert_eq!(locate(&nobody, &view), unknown);
+    assert_eq!(locate(&missing, &view), unknown);
 
     assert_eq!(address(&leader(2), &view).as_deref(), Ok("command-1:26501"));
     assert_eq!(locate(&replica(2, 0), &view).map(|to| to.broker), Ok(Some(BrokerId(0))));
@@ -158,7 +158,7 @@ fn a_coordinator_is_found_as_a_member_and_partitions_at_command_addresses() {
 }
 
 #[test]
-fn only_backups_are_asked_for_again_and_only_of_who_did_nothing() {
+fn only_unexecuted_backup_requests_are_retried() {
     let mismatch = ManagementError::Broker {
         code: ErrorCode::PartitionLeaderMismatch,
         message: String::new(),
@@ -182,14 +182,14 @@ fn only_backups_are_asked_for_again_and_only_of_who_did_nothing() {
 }
 
 #[test]
-fn one_failure_is_the_result_of_all() {
+fn the_first_failure_fails_the_operation() {
     let failure = ManagementError::Unreachable("broker 2".to_owned());
-    let answers = vec![
+    let responses = vec![
         (replica(1, 0), Ok(BrokerResponse::Done)),
         (replica(1, 2), Err(failure.clone())),
         (replica(2, 0), Err(ManagementError::Timeout("later".to_owned()))),
     ];
-    assert_eq!(fold(&PAUSE, answers), Err(failure));
+    assert_eq!(fold(&PAUSE, responses), Err(failure));
     let done = vec![(replica(1, 0), Ok(BrokerResponse::Done))];
     assert_eq!(fold(&PAUSE, done), Ok(ManagementOutcome::Done));
 }
@@ -199,28 +199,29 @@ fn configurations_and_limits_are_passed_on() {
     let query = ManagementOperation::Configuration(ConfigurationRequest::Query);
     let configuration = ManagementOutcome::Configuration(ClusterConfiguration::default());
     let coordinator = Target::Coordinator(MemberId::new("0"));
-    let answers = vec![(coordinator, Ok(BrokerResponse::Outcome(Box::new(configuration.clone()))))];
-    assert_eq!(fold(&query, answers), Ok(configuration));
+    let responses =
+        vec![(coordinator, Ok(BrokerResponse::Outcome(Box::new(configuration.clone()))))];
+    assert_eq!(fold(&query, responses), Ok(configuration));
     assert!(matches!(fold(&query, Vec::new()), Err(ManagementError::Unreadable(_))));
 
     let limits = |json: &str| Ok(BrokerResponse::FlowControl(json.to_owned()));
-    let answers = vec![(leader(2), limits("2")), (leader(1), limits("1"))];
+    let responses = vec![(leader(2), limits("2")), (leader(1), limits("1"))];
     let by_partition = [(PartitionId(1), "1".to_owned()), (PartitionId(2), "2".to_owned())];
     let expected = ManagementOutcome::FlowControl(by_partition.into());
-    assert_eq!(fold(&ManagementOperation::FlowControl, answers), Ok(expected));
+    assert_eq!(fold(&ManagementOperation::FlowControl, responses), Ok(expected));
 }
 
 #[test]
 fn a_backup_is_taken_when_one_partition_began_it_and_none_has_a_newer() {
-    let take = |answers: &[(bool, i64)]| {
-        let answer = |(n, &(created, id)): (usize, &(bool, i64))| {
+    let take = |responses: &[(bool, i64)]| {
+        let response = |(n, &(created, id)): (usize, &(bool, i64))| {
             (leader(n as u16 + 1), Ok(BrokerResponse::Checkpoint { created, id }))
         };
-        let answers = answers.iter().enumerate().map(answer).collect();
-        fold(&ManagementOperation::TakeBackup(5), answers)
+        let responses = responses.iter().enumerate().map(response).collect();
+        fold(&ManagementOperation::TakeBackup(5), responses)
     };
     assert_eq!(take(&[(true, 5), (true, 5)]), Ok(ManagementOutcome::Done));
-    // The checkpoint came to the second partition with another's command.
+    // The second partition received the checkpoint from the first.
     assert_eq!(take(&[(true, 5), (false, 5)]), Ok(ManagementOutcome::Done));
     let exists = |newest| Err(ManagementError::BackupExists { requested: 5, newest });
     assert_eq!(take(&[(false, 5), (false, 5)]), exists(5));
@@ -245,12 +246,12 @@ fn on(partition: u16, state: BackupStatusCode) -> PartitionBackup {
 fn the_state_of_a_backup_is_that_of_its_worst_partition() {
     use BackupStatusCode::{Completed, DoesNotExist, Failed, InProgress, Unknown};
     let state = |states: &[BackupStatusCode]| {
-        let answer = |(n, state): (usize, &BackupStatusCode)| {
+        let response = |(n, state): (usize, &BackupStatusCode)| {
             let partition = n as u16 + 1;
             (leader(partition), Ok(BrokerResponse::Backups(vec![(5, on(partition, *state))])))
         };
-        let answers = states.iter().enumerate().map(answer).collect();
-        match fold(&ManagementOperation::BackupStatus(5), answers) {
+        let responses = states.iter().enumerate().map(response).collect();
+        match fold(&ManagementOperation::BackupStatus(5), responses) {
             Ok(ManagementOutcome::Backup(backup)) => Ok((backup.state, backup.failure_reason)),
             Err(error) => Err(error),
             other => panic!("{other:?}"),
@@ -269,11 +270,12 @@ fn the_state_of_a_backup_is_that_of_its_worst_partition() {
 #[test]
 fn backups_are_listed_with_the_best_of_each_partition() {
     use BackupStatusCode::{Completed, Failed};
-    let answers = vec![
+    let responses = vec![
         (leader(1), Ok(BrokerResponse::Backups(vec![(7, on(1, Completed)), (5, on(1, Failed))]))),
         (leader(2), Ok(BrokerResponse::Backups(vec![(7, on(2, Failed)), (7, on(2, Completed))]))),
     ];
-    let Ok(ManagementOutcome::Backups(backups)) = fold(&ManagementOperation::ListBackups, answers)
+    let Ok(ManagementOutcome::Backups(backups)) =
+        fold(&ManagementOperation::ListBackups, responses)
     else {
         panic!("no list")
     };

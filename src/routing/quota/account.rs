@@ -1,34 +1,34 @@
-//! What one name uses and may use. Shared by all who act under the name; each field stands for
-//! itself, so nothing is locked.
+//! The usage and limits of one client or tenant.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use super::bucket::Bucket;
-use super::{Measure, QuotaLimits, Source};
+use super::limits::{Measure, QuotaLimits, Source};
 
-/// What somebody wants to do.
+/// The kind of usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
-    /// A call that begins work, or waits for some.
+    /// A call that starts work or polls for it.
     Call,
     /// A job stream.
     Stream,
 }
 
-/// Why it would be too much.
+/// An exceeded limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exceeded {
-    /// What is exceeded.
+    /// The quantity that is limited.
     pub measure: Measure,
-    /// What it is limited to.
+    /// The limit.
     pub limit: u32,
-    /// When there is room again, where that is known.
+    /// The time until capacity is available again, if known.
     pub wait: Option<Duration>,
 }
 
-/// See the module.
+/// The quota state shared by all calls under one name. The fields are independent, so no lock is
+/// needed.
 #[derive(Debug)]
 pub struct Account {
     source: Source,
@@ -45,25 +45,25 @@ pub struct Account {
     refused: [AtomicU64; Measure::ALL.len()],
 }
 
-/// An account in numbers.
+/// A snapshot of an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AccountStats {
-    /// What it may use.
+    /// The limits.
     pub terms: QuotaLimits,
     /// Open calls.
     pub open_calls: u32,
     /// Open job streams.
     pub open_streams: u32,
-    /// Calls and streams let in.
+    /// Calls and streams admitted.
     pub admitted: u64,
-    /// Calls that no quota holds for.
+    /// Calls that were exempt from quotas.
     pub exempt: u64,
-    /// What was over a quota, by measure, whether or not it was refused.
+    /// Calls and streams over a quota, by measure, whether or not they were rejected.
     pub over: [u64; Measure::ALL.len()],
 }
 
 impl Account {
-    pub(super) fn new(source: Source, name: &str, terms: &QuotaLimits) -> Arc<Self> {
+    pub(super) fn new(source: Source, name: &str, limits: &QuotaLimits) -> Arc<Self> {
         let account = Self {
             source,
             name: name.into(),
@@ -78,39 +78,39 @@ impl Account {
             exempt: AtomicU64::new(0),
             refused: Default::default(),
         };
-        account.set_terms(terms);
+        account.set_limits(limits);
         Arc::new(account)
     }
 
-    /// Whose it is.
+    /// The client's or tenant's name.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Where the name is from.
+    /// The origin of the name.
     #[must_use]
     pub fn source(&self) -> Source {
         self.source
     }
 
-    /// Whether it is this one's.
+    /// Whether this is the account for that source and name.
     #[must_use]
     pub fn belongs_to(&self, source: Source, name: &str) -> bool {
         self.source == source && &*self.name == name
     }
 
-    pub(super) fn set_terms(&self, terms: &QuotaLimits) {
+    pub(super) fn set_limits(&self, limits: &QuotaLimits) {
         let (rate, burst) =
-            (self.rate.swap(terms.rate, Relaxed), self.burst.swap(terms.burst, Relaxed));
-        if (rate, burst) != (terms.rate, terms.burst) {
+            (self.rate.swap(limits.rate, Relaxed), self.burst.swap(limits.burst, Relaxed));
+        if (rate, burst) != (limits.rate, limits.burst) {
             self.bucket.fill();
         }
-        self.concurrency.store(terms.concurrency, Relaxed);
-        self.streams.store(terms.streams, Relaxed);
+        self.concurrency.store(limits.concurrency, Relaxed);
+        self.streams.store(limits.streams, Relaxed);
     }
 
-    fn terms(&self) -> QuotaLimits {
+    fn limits(&self) -> QuotaLimits {
         QuotaLimits {
             rate: self.rate.load(Relaxed),
             burst: self.burst.load(Relaxed),
@@ -119,49 +119,49 @@ impl Account {
         }
     }
 
-    /// Lets one more in, until what is returned is dropped.
+    /// Admits a call or stream, which counts as open until the guard is dropped.
     ///
     /// # Errors
-    /// What would be too much; it is counted, and nothing is used up.
-    pub fn enter(self: &Arc<Self>, what: Use, now: Duration) -> Result<Entered, Exceeded> {
-        let terms = self.terms();
-        let (limit, measure) = match what {
-            Use::Call => (terms.concurrency, Measure::Concurrency),
-            Use::Stream => (terms.streams, Measure::Streams),
+    /// The limit that it would exceed. The rejection is counted, and uses no quota.
+    pub fn enter(self: &Arc<Self>, usage: Use, now: Duration) -> Result<Entered, Exceeded> {
+        let limits = self.limits();
+        let (limit, measure) = match usage {
+            Use::Call => (limits.concurrency, Measure::Concurrency),
+            Use::Stream => (limits.streams, Measure::Streams),
         };
         let fits = |open: u32| (limit == 0 || open < limit).then(|| open.saturating_add(1));
-        if self.open(what).fetch_update(Relaxed, Relaxed, fits).is_err() {
+        if self.open(usage).fetch_update(Relaxed, Relaxed, fits).is_err() {
             return Err(self.over(Exceeded { measure, limit, wait: None }));
         }
-        let entered = Entered { account: Arc::clone(self), what };
-        if terms.rate > 0
-            && let Err(wait) = self.bucket.take(&terms, now)
+        let entered = Entered { account: Arc::clone(self), usage };
+        if limits.rate > 0
+            && let Err(wait) = self.bucket.take(&limits, now)
         {
-            let over = Exceeded { measure: Measure::Rate, limit: terms.rate, wait: Some(wait) };
+            let over = Exceeded { measure: Measure::Rate, limit: limits.rate, wait: Some(wait) };
             return Err(self.over(over));
         }
         self.admitted.fetch_add(1, Relaxed);
         Ok(entered)
     }
 
-    /// Lets one more in although it is too much: quotas are only tried out.
+    /// Admits a call or stream regardless of the limits, for when quotas are not enforced.
     #[must_use]
-    pub fn enter_anyway(self: &Arc<Self>, what: Use) -> Entered {
-        self.open(what).fetch_add(1, Relaxed);
+    pub fn enter_anyway(self: &Arc<Self>, usage: Use) -> Entered {
+        self.open(usage).fetch_add(1, Relaxed);
         self.admitted.fetch_add(1, Relaxed);
-        Entered { account: Arc::clone(self), what }
+        Entered { account: Arc::clone(self), usage }
     }
 
-    /// Counts a call that no quota holds for.
+    /// Counts a call that is exempt from quotas.
     pub fn exempt(&self) {
         self.exempt.fetch_add(1, Relaxed);
     }
 
-    /// The numbers now.
+    /// Returns a snapshot.
     #[must_use]
     pub fn stats(&self) -> AccountStats {
         AccountStats {
-            terms: self.terms(),
+            terms: self.limits(),
             open_calls: self.open_calls.load(Relaxed),
             open_streams: self.open_streams.load(Relaxed),
             admitted: self.admitted.load(Relaxed),
@@ -172,14 +172,14 @@ impl Account {
         }
     }
 
-    /// Whether forgetting it would let nobody use more.
+    /// Whether the account can be evicted without granting anyone extra quota.
     pub(super) fn is_idle(self: &Arc<Self>, now: Duration) -> bool {
         let open = self.open_calls.load(Relaxed) > 0 || self.open_streams.load(Relaxed) > 0;
         Arc::strong_count(self) == 1 && !open && self.bucket.is_full(now)
     }
 
-    fn open(&self, what: Use) -> &AtomicU32 {
-        match what {
+    fn open(&self, usage: Use) -> &AtomicU32 {
+        match usage {
             Use::Call => &self.open_calls,
             Use::Stream => &self.open_streams,
         }
@@ -193,19 +193,19 @@ impl Account {
     }
 }
 
-/// A call or stream that was let in, until it ends.
+/// Counts an admitted call or stream as open until dropped.
 #[derive(Debug)]
 pub struct Entered {
     account: Arc<Account>,
-    what: Use,
+    usage: Use,
 }
 
 impl Entered {
-    /// It was in vain: somebody else refused it. It uses nothing up.
+    /// Refunds the quota of a call that another limit rejected.
     pub fn undo(self) {
-        let terms = self.account.terms();
-        if terms.rate > 0 {
-            self.account.bucket.put_back(&terms);
+        let limits = self.account.limits();
+        if limits.rate > 0 {
+            self.account.bucket.put_back(&limits);
         }
         self.account.admitted.fetch_sub(1, Relaxed);
     }
@@ -213,6 +213,6 @@ impl Entered {
 
 impl Drop for Entered {
     fn drop(&mut self) {
-        self.account.open(self.what).fetch_sub(1, Relaxed);
+        self.account.open(self.usage).fetch_sub(1, Relaxed);
     }
 }

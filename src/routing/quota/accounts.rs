@@ -1,62 +1,64 @@
-//! Accounts by name. Clients choose names, so there are at most [`ACCOUNTS_MAX`]; who comes when there are as
-//! many shares one account with all others of that kind.
+//! The table of accounts. Clients choose the names, so it holds at most [`ACCOUNTS_MAX`]. When it
+//! is full, new names share one overflow account.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Account, QuotaLimits, Source};
+use super::account::Account;
+use super::limits::{QuotaLimits, Source};
 
-/// Most accounts, beside those that the configuration names.
+/// Maximum number of accounts, not counting those that the configuration names.
 pub const ACCOUNTS_MAX: usize = 10_000;
-/// Name of the account of all who have none of their own.
+/// Name of the overflow account.
 pub const OTHER: &str = "other";
-/// How often a full table is searched for accounts that nobody needs any more.
+/// Minimum time between searches of a full table for idle accounts.
 const SWEEP: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// All accounts, by source and name.
 #[derive(Debug)]
 pub struct Accounts {
     limits: QuotaLimits,
-    /// Terms of those who have other ones.
+    /// Limits that override the default for specific names.
     named: BTreeMap<Box<str>, QuotaLimits>,
     by_source: BTreeMap<Source, BTreeMap<Box<str>, Arc<Account>>>,
     count: usize,
     other: Arc<Account>,
-    most: usize,
+    max: usize,
     swept: Option<Duration>,
 }
 
 impl Accounts {
-    /// None yet, of at most `most`.
+    /// Creates an empty table with capacity for `max` accounts.
     #[must_use]
-    pub fn new(most: usize) -> Self {
-        let terms = QuotaLimits::default();
+    pub fn new(max: usize) -> Self {
+        let limits = QuotaLimits::default();
         Self {
-            limits: terms,
+            limits,
             named: BTreeMap::new(),
             by_source: BTreeMap::new(),
             count: 0,
-            other: Account::new(Source::Shared, OTHER, &terms),
-            most,
+            other: Account::new(Source::Shared, OTHER, &limits),
+            max,
             swept: None,
         }
     }
 
-    /// Puts other terms in force, for all accounts: `named` for these names, `terms` for others.
-    pub fn set_limits(&mut self, terms: QuotaLimits, named: Vec<(String, QuotaLimits)>) {
-        self.limits = terms;
-        self.named = named.into_iter().map(|(name, terms)| (name.into(), terms)).collect();
+    /// Updates all accounts: the names in `named` get their own limits, and all others get
+    /// `limits`.
+    pub fn set_limits(&mut self, limits: QuotaLimits, named: Vec<(String, QuotaLimits)>) {
+        self.limits = limits;
+        self.named = named.into_iter().map(|(name, limits)| (name.into(), limits)).collect();
         for account in self.by_source.values().flat_map(BTreeMap::values) {
-            account.set_terms(self.terms_of(account.name()));
+            account.set_limits(self.limits_of(account.name()));
         }
-        self.other.set_terms(&terms);
+        self.other.set_limits(&limits);
     }
 
-    /// Whether anything is limited for anybody.
+    /// Whether any account has a limit.
     #[must_use]
     pub fn limits_anything(&self) -> bool {
-        !self.limits.is_off() || self.named.values().any(|terms| !terms.is_off())
+        !self.limits.is_off() || self.named.values().any(|limits| !limits.is_off())
     }
 
     /// The account of this name.
@@ -64,41 +66,41 @@ impl Accounts {
         if let Some(found) = self.by_source.get(&source).and_then(|names| names.get(name)) {
             return Arc::clone(found);
         }
-        if self.count >= self.most && !self.named.contains_key(name) {
+        if self.count >= self.max && !self.named.contains_key(name) {
             self.sweep(now);
-            if self.count >= self.most {
+            if self.count >= self.max {
                 return Arc::clone(&self.other);
             }
         }
-        let account = Account::new(source, name, self.terms_of(name));
+        let account = Account::new(source, name, self.limits_of(name));
         self.by_source.entry(source).or_default().insert(name.into(), Arc::clone(&account));
         self.count += 1;
         account
     }
 
-    /// How many there are.
+    /// The number of accounts.
     #[must_use]
     pub fn count(&self) -> usize {
         self.count
     }
 
-    /// What holds for names without terms of their own.
+    /// The default limits.
     #[must_use]
     pub fn limits(&self) -> QuotaLimits {
         self.limits
     }
 
-    /// All of them, and that of all others.
+    /// All accounts, including the overflow account.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Account>> {
         self.by_source.values().flat_map(BTreeMap::values).chain([&self.other])
     }
 
-    fn terms_of(&self, name: &str) -> &QuotaLimits {
+    fn limits_of(&self, name: &str) -> &QuotaLimits {
         self.named.get(name).unwrap_or(&self.limits)
     }
 
-    /// Forgets those that nobody needs. Not often: whoever invents names must not cause a search each
-    /// time.
+    /// Evicts idle accounts. It is rate limited, so that a client inventing names cannot trigger a
+    /// search with every call.
     fn sweep(&mut self, now: Duration) {
         if self.swept.is_some_and(|at| now.saturating_sub(at) < SWEEP) {
             return;

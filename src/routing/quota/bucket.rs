@@ -1,15 +1,15 @@
-//! A rate with bursts, as the generic cell rate algorithm has it: one number says when the bucket
-//! would be full again.
+//! A token bucket, implemented with the generic cell rate algorithm (GCRA).
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::QuotaLimits;
+use super::limits::QuotaLimits;
 
-/// See the module. Times are since any fixed moment.
+/// Its only state is the time at which it will be full again. Times are relative to any fixed
+/// instant.
 #[derive(Debug, Default)]
 pub(super) struct Bucket {
-    /// When it is full again, in nanoseconds: in the past if it is.
+    /// The time at which it is full again, in nanoseconds. In the past if it is full.
     full_at: AtomicU64,
 }
 
@@ -17,21 +17,21 @@ fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Nanoseconds that one call costs, and calls that fit into the bucket.
-fn shape(terms: &QuotaLimits) -> (u64, u64) {
-    // Rounded up: never more than the rate.
-    let cost = 1_000_000_000_u64.div_ceil(u64::from(terms.rate.max(1)));
-    let burst = if terms.burst == 0 { terms.rate } else { terms.burst };
+/// The cost of one call in nanoseconds, and the bucket's capacity in calls.
+fn shape(limits: &QuotaLimits) -> (u64, u64) {
+    // Rounded up, so that the rate is never exceeded.
+    let cost = 1_000_000_000_u64.div_ceil(u64::from(limits.rate.max(1)));
+    let burst = if limits.burst == 0 { limits.rate } else { limits.burst };
     (cost, u64::from(burst.max(1)))
 }
 
 impl Bucket {
-    /// Takes a call out of it.
+    /// Takes a token.
     ///
     /// # Errors
-    /// How long it takes until there is one; nothing was taken.
-    pub(super) fn take(&self, terms: &QuotaLimits, now: Duration) -> Result<(), Duration> {
-        let (cost, burst) = shape(terms);
+    /// The time until one is available.
+    pub(super) fn take(&self, limits: &QuotaLimits, now: Duration) -> Result<(), Duration> {
+        let (cost, burst) = shape(limits);
         let now = nanos(now);
         let mut wait = 0;
         let take = |full_at: u64| {
@@ -45,14 +45,14 @@ impl Bucket {
         }
     }
 
-    /// Puts a call back that was taken in vain.
-    pub(super) fn put_back(&self, terms: &QuotaLimits) {
-        let (cost, _) = shape(terms);
+    /// Returns an unused token.
+    pub(super) fn put_back(&self, limits: &QuotaLimits) {
+        let (cost, _) = shape(limits);
         let back = |full_at: u64| Some(full_at.saturating_sub(cost));
         let _always = self.full_at.fetch_update(Relaxed, Relaxed, back);
     }
 
-    /// It is full: other terms begin with that.
+    /// Refills the bucket, for when the limits change.
     pub(super) fn fill(&self) {
         self.full_at.store(0, Relaxed);
     }

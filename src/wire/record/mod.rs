@@ -4,7 +4,7 @@
 //! any order, ignores unknown properties and fills absent ones with their default.
 
 mod define;
-mod document;
+pub(crate) mod document;
 mod dynamic;
 mod property;
 

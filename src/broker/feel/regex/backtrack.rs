@@ -107,7 +107,7 @@ struct Mode {
 fn metered(pattern: &str, extended: bool) -> Option<String> {
     let (mut out, mut rest) = (TICK.to_owned(), pattern);
     let (mut mode, mut groups) = (Mode { extended, in_look_behind: false }, Vec::new());
-    // Where in `out` the item starts that a quantifier would repeat.
+    // The offset in `out` of the item that a quantifier would repeat.
     let mut atom = None;
     while !rest.is_empty() {
         let (token, after) = rest.split_at_checked(token_len(rest, mode.extended)?)?;

@@ -1,5 +1,6 @@
-//! Random schedules of polls, jobs, notifications, answers, failures, elections and clients that
-//! leave, against a model of the brokers. None may lose a wake-up, a job or the order of arrival.
+//! Runs the scheduler against a model of the brokers, with random schedules of polls, jobs,
+//! notifications, responses, failures, elections and disconnects. No schedule may lose a wake-up or
+//! a job, or break the order of arrival.
 
 mod world;
 
@@ -11,21 +12,21 @@ use rand::rngs::StdRng;
 
 use world::World;
 
-/// A defect that the simulation puts into the scheduler, to prove that it would find it.
+/// A defect injected into the scheduler, to show that the simulation detects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Flaw {
     None,
-    /// An empty answer counts for the epoch in which it arrives, so that a notification that
-    /// overtakes it is forgotten.
+    /// An empty response counts for the epoch in which it arrives, so a notification that overtakes
+    /// it is lost.
     NoEpoch,
     /// A partition that is overloaded counts as one without jobs.
     OverloadIsEmpty,
-    /// A partition that gets a leader is not asked because of that.
+    /// A partition that gains a leader is not queried.
     ElectionsAreMissed,
 }
 
-/// One life. Panics where the scheduler breaks a promise.
-fn live(seed: u64, flaw: Flaw) -> World {
+/// Runs one schedule. Panics if the scheduler breaks a guarantee.
+fn simulate(seed: u64, flaw: Flaw) -> World {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut world = World::new(flaw, &mut rng);
     for _ in 0..rng.random_range(5..60) {
@@ -43,29 +44,29 @@ fn schedules() -> u64 {
 #[test]
 fn no_schedule_loses_a_wake_up() {
     for seed in 0..schedules() {
-        if let Err(cause) = catch_unwind(|| live(seed, Flaw::None)) {
+        if let Err(cause) = catch_unwind(|| simulate(seed, Flaw::None)) {
             eprintln!("seed {seed}");
             std::panic::resume_unwind(cause);
         }
     }
 }
 
-/// The first of some schedules that shows the flaw.
+/// The first seed that exposes the flaw.
 fn found(flaw: Flaw) -> Option<u64> {
-    (0..5_000).find(|seed| catch_unwind(AssertUnwindSafe(|| live(*seed, flaw))).is_err())
+    (0..5_000).find(|seed| catch_unwind(AssertUnwindSafe(|| simulate(*seed, flaw))).is_err())
 }
 
 #[test]
 fn defects_are_found() {
     for flaw in [Flaw::NoEpoch, Flaw::OverloadIsEmpty, Flaw::ElectionsAreMissed] {
         let seed = found(flaw);
-        assert!(seed.is_some(), "{flaw:?} stays hidden");
+        assert!(seed.is_some(), "{flaw:?} was not detected");
     }
 }
 
 proptest! {
     #[test]
     fn the_same_inputs_give_the_same_outputs(seed in any::<u64>()) {
-        prop_assert_eq!(live(seed, Flaw::None).summary(), live(seed, Flaw::None).summary());
+        prop_assert_eq!(simulate(seed, Flaw::None).summary(), simulate(seed, Flaw::None).summary());
     }
 }

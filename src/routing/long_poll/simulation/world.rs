@@ -1,10 +1,11 @@
-//! Brokers, network and clients around a scheduler, as a model whose every step is chosen by chance.
+//! A model of the brokers, network and clients around a scheduler, driven by random steps.
 //!
-//! Each action checks what must hold after it; [`World::settle`] lets everything that is on its way
-//! arrive and then finds jobs that lie beside a poll which would take them.
+//! Each action checks the invariants. [`World::settle`] delivers all messages in flight, and then
+//! looks for jobs that a waiting poll should have received.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use beegate_model::{Millis, PartitionId};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 
@@ -15,19 +16,19 @@ use super::Flaw;
 const TYPES: [&str; 2] = ["t", "u"];
 /// Tenants a poll may name; a job belongs to the first or the last of `["a", "b"]`.
 const TENANTS: [&[&str]; 2] = [&["a"], &["a", "b"]];
-/// Longest pause before a failed partition is asked again, and a little more.
-const LONGEST_PAUSE: Millis = Millis(5_100);
+/// Slightly more than the maximum backoff for a failed partition.
+const LONGEST_BACKOFF: Millis = Millis(5_100);
 
-/// What a job is: the index of its type, and of its tenant.
+/// A job: the indices of its type and its tenant.
 type Kind = (usize, usize);
 
-/// A question on its way, and its answer once the broker gave it.
-struct Question {
-    ask: ActivationId,
+/// A request in flight, with its response once the broker has processed it.
+struct PendingRequest {
+    activation: ActivationId,
     queue: QueueKey,
     partition: PartitionId,
     max_jobs: i32,
-    answer: Option<(PartitionResponse, Vec<Kind>)>,
+    response: Option<(PartitionResponse, Vec<Kind>)>,
 }
 
 /// A poll that has not ended.
@@ -43,21 +44,21 @@ pub(super) struct World {
     now: Millis,
     flaw: Flaw,
     all: Vec<PartitionId>,
-    led: Vec<PartitionId>,
+    with_leader: Vec<PartitionId>,
     /// Jobs that can be activated.
     jobs: BTreeMap<PartitionId, Vec<Kind>>,
-    /// Jobs whose activation was answered, but the answer got lost. They time out later.
+    /// Jobs whose activation response was lost. They time out later.
     locked: Vec<(PartitionId, Kind)>,
-    questions: Vec<Question>,
-    /// Events that jobs of a type are available at a partition, on their way.
+    requests: Vec<PendingRequest>,
+    /// Job notifications in flight.
     notifications: Vec<(usize, PartitionId)>,
-    /// Jobs on their way to a client.
+    /// Jobs in flight to a client.
     deliveries: Vec<(PollId, PartitionId, Vec<Kind>)>,
     waiting: BTreeMap<PollId, Waiting>,
     created: usize,
     received: usize,
-    /// Questions so far.
-    asked: BTreeMap<(QueueKey, PartitionId), usize>,
+    /// Number of requests so far.
+    sent: BTreeMap<(QueueKey, PartitionId), usize>,
 }
 
 impl World {
@@ -74,26 +75,26 @@ impl World {
             polls,
             now: Millis(0),
             flaw,
-            led: all.clone(),
+            with_leader: all.clone(),
             jobs: all.iter().map(|p| (*p, Vec::new())).collect(),
             all,
             locked: Vec::new(),
-            questions: Vec::new(),
+            requests: Vec::new(),
             notifications: Vec::new(),
             deliveries: Vec::new(),
             waiting: BTreeMap::new(),
             created: 0,
             received: 0,
-            asked: BTreeMap::new(),
+            sent: BTreeMap::new(),
         }
     }
 
-    /// What this life came to, to compare two of them.
+    /// A summary for comparing two runs.
     pub(super) fn summary(&self) -> (usize, usize, usize, Millis) {
         (self.created, self.received, self.waiting.len(), self.now)
     }
 
-    /// Runs an input of the scheduler, and checks and performs what it decided.
+    /// Feeds an input to the scheduler, and checks and performs its outputs.
     fn input<T>(&mut self, run: impl FnOnce(&mut LongPolls, Millis, &mut Vec<Output>) -> T) -> T {
         let waited: BTreeSet<PollId> =
             self.polls.queues.values().flat_map(|queue| queue.parked.iter().copied()).collect();
@@ -101,14 +102,21 @@ impl World {
         let result = run(&mut self.polls, self.now, &mut out);
         for output in out {
             match output {
-                Output::Activate { activation: ask, poll, partition, max_jobs } => {
-                    let queue = self.waiting.get(&poll).expect("asks for a living poll");
+                Output::Activate { activation, poll, partition, max_jobs } => {
+                    let queue =
+                        self.waiting.get(&poll).expect("the request belongs to an open poll");
                     let queue = queue.queue.clone();
-                    assert!(max_jobs > 0 && self.led.contains(&partition));
+                    assert!(max_jobs > 0 && self.with_leader.contains(&partition));
                     self.assert_oldest(&queue, poll, &waited);
-                    let answer = None;
-                    *self.asked.entry((queue.clone(), partition)).or_default() += 1;
-                    self.questions.push(Question { ask, queue, partition, max_jobs, answer });
+                    let response = None;
+                    *self.sent.entry((queue.clone(), partition)).or_default() += 1;
+                    self.requests.push(PendingRequest {
+                        activation,
+                        queue,
+                        partition,
+                        max_jobs,
+                        response,
+                    });
                 }
                 Output::Complete { poll } | Output::Exhausted { poll } => self.ended(poll),
             }
@@ -117,11 +125,11 @@ impl World {
         result
     }
 
-    /// Of the polls that waited, none is passed over by a younger one.
+    /// A waiting poll is never overtaken by a younger one.
     fn assert_oldest(&self, queue: &QueueKey, woken: PollId, waited: &BTreeSet<PollId>) {
         let still = self.polls.queues[queue].parked.iter().find(|poll| waited.contains(poll));
         let passed_over = still.filter(|older| waited.contains(&woken) && **older < woken);
-        assert_eq!(passed_over, None, "waits while the younger {woken:?} asks");
+        assert_eq!(passed_over, None, "waits while the younger {woken:?} sends a request");
     }
 
     fn ended(&mut self, poll: PollId) {
@@ -154,28 +162,28 @@ impl World {
         // Two frontends, or two kinds of worker: only equal ones may get each other's jobs.
         let terms = u64::from(rng.random_ratio(1, 4));
         let new = NewPoll { queue: queue.clone(), terms, max_jobs, wait };
-        // The scheduler speaks of the poll before it returns its id, which is the next one.
+        // The scheduler emits outputs for the poll before it returns the id.
         let next = PollId(self.polls.peek_id());
         self.waiting.insert(next, Waiting { queue, wait, since: self.now, got: 0 });
         let id = self.input(|polls, now, out| polls.arrive(new, now, out)).unwrap();
         assert_eq!(id, next);
     }
 
-    /// The job can be activated, and the broker says so.
+    /// Makes a job available, and sends a notification.
     fn available(&mut self, partition: PartitionId, kind: Kind) {
         self.jobs.entry(partition).or_default().push(kind);
         self.notifications.push((kind.0, partition));
     }
 
-    /// The broker works on a question.
+    /// The broker processes a request.
     fn process(&mut self, index: usize, truncated: bool) {
-        let question = &mut self.questions[index];
-        if question.answer.is_some() {
+        let request = &mut self.requests[index];
+        if request.response.is_some() {
             return;
         }
-        let jobs = self.jobs.entry(question.partition).or_default();
-        let max = usize::try_from(question.max_jobs).unwrap();
-        let wanted = |kind: &Kind| takes(&question.queue, *kind);
+        let jobs = self.jobs.entry(request.partition).or_default();
+        let max = usize::try_from(request.max_jobs).unwrap();
+        let wanted = |kind: &Kind| accepts(&request.queue, *kind);
         let max = if truncated { max.min(jobs.len() / 2) } else { max };
         let mut taken = Vec::new();
         jobs.retain(|kind| {
@@ -185,42 +193,45 @@ impl World {
             }
             !take
         });
-        question.answer = Some((PartitionResponse::Jobs { count: taken.len(), truncated }, taken));
+        request.response = Some((PartitionResponse::Jobs { count: taken.len(), truncated }, taken));
     }
 
-    /// The question fails, before or after the broker worked on it.
+    /// A request fails, before or after the broker processed it.
     fn fail(&mut self, index: usize, exhausted: bool) {
-        let question = &mut self.questions[index];
-        let activated = question.answer.take().map(|(_, jobs)| jobs).unwrap_or_default();
-        question.answer = Some((PartitionResponse::Failed { exhausted }, Vec::new()));
-        let partition = question.partition;
+        let request = &mut self.requests[index];
+        let activated = request.response.take().map(|(_, jobs)| jobs).unwrap_or_default();
+        request.response = Some((PartitionResponse::Failed { exhausted }, Vec::new()));
+        let partition = request.partition;
         self.locked.extend(activated.into_iter().map(|kind| (partition, kind)));
-        self.answer(index);
+        self.response(index);
     }
 
-    /// The answer reaches the gateway.
-    fn answer(&mut self, index: usize) {
+    /// The response reaches the gateway.
+    fn response(&mut self, index: usize) {
         self.process(index, false);
-        let Question { ask, queue, partition, answer, .. } = self.questions.swap_remove(index);
-        let (mut answer, mut jobs) = answer.unwrap();
+        let PendingRequest { activation, queue, partition, response, .. } =
+            self.requests.swap_remove(index);
+        let (mut response, mut jobs) = response.unwrap();
         match self.flaw {
-            Flaw::NoEpoch => self.polls.forget_epoch_of(ask),
-            Flaw::OverloadIsEmpty if answer == (PartitionResponse::Failed { exhausted: true }) => {
-                answer = PartitionResponse::Jobs { count: 0, truncated: false };
+            Flaw::NoEpoch => self.polls.reset_epoch_of(activation),
+            Flaw::OverloadIsEmpty
+                if response == (PartitionResponse::Failed { exhausted: true }) =>
+            {
+                response = PartitionResponse::Jobs { count: 0, truncated: false };
             }
             _ => {}
         }
-        let shares = self.input(|polls, now, out| polls.responded(ask, answer, now, out));
+        let shares = self.input(|polls, now, out| polls.responded(activation, response, now, out));
         for Share { poll, count } in shares {
             assert_eq!(self.waiting[&poll].queue, queue, "jobs of another queue");
             assert!((1..=jobs.len()).contains(&count), "{count} of {}", jobs.len());
             let others = jobs.split_off(count);
             self.deliveries.push((poll, partition, std::mem::replace(&mut jobs, others)));
         }
-        self.given_back(partition, jobs);
+        self.yield_jobs(partition, jobs);
     }
 
-    fn given_back(&mut self, partition: PartitionId, jobs: Vec<Kind>) {
+    fn yield_jobs(&mut self, partition: PartitionId, jobs: Vec<Kind>) {
         for kind in jobs {
             self.available(partition, kind);
         }
@@ -228,13 +239,13 @@ impl World {
 
     fn notify(&mut self, index: usize) {
         let (job_type, partition) = self.notifications.swap_remove(index);
-        // Now and then nobody knows who sent it.
+        // Sometimes the sender is unknown.
         let at = [partition];
         let at = if self.created.is_multiple_of(5) { &[] } else { &at[..] };
         self.input(|polls, now, out| polls.notified(TYPES[job_type], at, now, out));
     }
 
-    /// The client takes the first `count` of the jobs that are on their way to it.
+    /// The client takes the first `count` jobs of a delivery.
     fn deliver(&mut self, index: usize, count: usize) {
         let (poll, partition, mut jobs) = self.deliveries.swap_remove(index);
         let of = jobs.len();
@@ -244,10 +255,10 @@ impl World {
             waiting.got += jobs.len();
         }
         self.input(|polls, now, out| polls.taken(poll, jobs.len(), of, now, out));
-        self.given_back(partition, back);
+        self.yield_jobs(partition, back);
     }
 
-    /// A client goes away. One that is just being given jobs gives them back.
+    /// A client disconnects. Jobs being delivered to it are yielded.
     fn cancel(&mut self, poll: PollId) {
         self.waiting.remove(&poll);
         self.input(|polls, now, out| polls.cancel(poll, now, out));
@@ -256,18 +267,18 @@ impl World {
             .partition::<Vec<_>, _>(|(to, ..)| *to == poll);
         self.deliveries = stay;
         for (_, partition, jobs) in gone {
-            self.given_back(partition, jobs);
+            self.yield_jobs(partition, jobs);
         }
     }
 
     /// Partitions lose their leader or get one.
-    fn elect(&mut self, led: Vec<PartitionId>) {
-        self.led.clone_from(&led);
+    fn elect(&mut self, with_leader: Vec<PartitionId>) {
+        self.with_leader.clone_from(&with_leader);
         if self.flaw == Flaw::ElectionsAreMissed {
-            self.polls.ring = led;
+            self.polls.ring = with_leader;
             return;
         }
-        self.input(|polls, now, out| polls.set_partitions(led, now, out));
+        self.input(|polls, now, out| polls.set_partitions(with_leader, now, out));
     }
 
     fn advance(&mut self, by: Millis) {
@@ -290,13 +301,13 @@ impl World {
             7..10 if !self.notifications.is_empty() => {
                 self.notify(any(rng, self.notifications.len()));
             }
-            10..13 if !self.questions.is_empty() => {
+            10..13 if !self.requests.is_empty() => {
                 let truncated = rng.random_ratio(1, 10);
-                self.process(any(rng, self.questions.len()), truncated);
+                self.process(any(rng, self.requests.len()), truncated);
             }
-            13..17 if !self.questions.is_empty() => self.answer(any(rng, self.questions.len())),
-            17 if !self.questions.is_empty() => {
-                self.fail(any(rng, self.questions.len()), rng.random_ratio(1, 2));
+            13..17 if !self.requests.is_empty() => self.response(any(rng, self.requests.len())),
+            17 if !self.requests.is_empty() => {
+                self.fail(any(rng, self.requests.len()), rng.random_ratio(1, 2));
             }
             18..20 if !self.deliveries.is_empty() => {
                 let (at, some) = (any(rng, self.deliveries.len()), rng.random_ratio(1, 8));
@@ -309,10 +320,11 @@ impl World {
             }
             21 if !self.locked.is_empty() => self.time_out(any(rng, self.locked.len())),
             22 if rng.random_ratio(1, 4) => {
-                let led = self.all.iter().filter(|_| rng.random_ratio(2, 3)).copied().collect();
-                self.elect(led);
+                let with_leader =
+                    self.all.iter().filter(|_| rng.random_ratio(2, 3)).copied().collect();
+                self.elect(with_leader);
             }
-            // Long enough for a question to become overdue, now and then.
+            // Sometimes long enough for a request to become overdue.
             23 => self.advance(Millis(rng.random_range(0..1_500))),
             _ => {}
         }
@@ -323,11 +335,11 @@ impl World {
         self.available(partition, kind);
     }
 
-    /// Everything that is on its way arrives, at once and without a fault.
+    /// Delivers all messages in flight, immediately and without faults.
     fn arrive_all(&mut self) {
         for _ in 0..10_000 {
-            if !self.questions.is_empty() {
-                self.answer(0);
+            if !self.requests.is_empty() {
+                self.response(0);
             } else if let Some((_, _, jobs)) = self.deliveries.first() {
                 let count = jobs.len();
                 self.deliver(0, count);
@@ -337,21 +349,21 @@ impl World {
                 return;
             }
         }
-        panic!("the scheduler never comes to rest");
+        panic!("the scheduler never becomes idle");
     }
 
-    /// Brings the world to rest and checks that no job lies beside a poll that would take it.
+    /// Runs until quiescent, and checks that no poll is waiting for a job that is available.
     pub(super) fn settle(&mut self) {
-        if self.led != self.all {
+        if self.with_leader != self.all {
             self.elect(self.all.clone());
         }
         while !self.locked.is_empty() {
             self.time_out(0);
         }
         self.arrive_all();
-        // Time stands still: no timer and no probe helps, only a pause after a failure excuses.
+        // Time is frozen, so no timer or probe can help. Only a backoff excuses a waiting poll.
         self.assert_served(self.now);
-        let end = self.now + LONGEST_PAUSE;
+        let end = self.now + LONGEST_BACKOFF;
         while let Some(at) = self.polls.next_deadline().filter(|at| *at <= end) {
             self.advance(at - self.now);
             self.arrive_all();
@@ -363,29 +375,31 @@ impl World {
         self.one_more_job();
     }
 
-    /// Nothing is on its way. One more job is worth one question to each partition, however many
-    /// polls wait; and one more to the partition that had it, if it may have had more than that.
+    /// With nothing in flight, one more job must cost one request per partition however many polls
+    /// wait, plus one to its own partition, which may have had more.
     fn one_more_job(&mut self) {
-        self.asked.clear();
+        self.sent.clear();
         let had_it = self.all[0];
         self.created += 1;
         self.available(had_it, (0, 0));
         self.arrive_all();
-        for ((queue, partition), asked) in &self.asked {
-            let most = 1 + usize::from(*partition == had_it);
-            assert!(*asked <= most, "{asked} questions to {partition:?} for one job, {queue:?}");
+        for ((queue, partition), sent) in &self.sent {
+            let max = 1 + usize::from(*partition == had_it);
+            assert!(*sent <= max, "{sent} requests to {partition:?} for one job, {queue:?}");
         }
     }
 
-    /// Panics where a poll waits for jobs that are there, unless their partition failed and is to
-    /// be asked again after `at`.
+    /// Panics if a poll waits for available jobs, unless their partition's backoff ends after `at`.
     fn assert_served(&self, at: Millis) {
         for (key, queue) in self.polls.queues.iter().filter(|(_, q)| !q.parked.is_empty()) {
             for (partition, jobs) in &self.jobs {
                 let pauses = queue.partitions.get(partition).is_some_and(|k| k.retry_at > at);
-                let missed = jobs.iter().find(|kind| takes(key, **kind));
+                let missed = jobs.iter().find(|kind| accepts(key, **kind));
                 let poll = queue.parked.first();
-                assert!(pauses || missed.is_none(), "{poll:?} waits beside a job on {partition:?}");
+                assert!(
+                    pauses || missed.is_none(),
+                    "{poll:?} waits despite a job on {partition:?}"
+                );
             }
         }
     }
@@ -395,7 +409,7 @@ fn any_type(rng: &mut StdRng) -> usize {
     rng.random_range(0..TYPES.len())
 }
 
-/// Whether polls of this queue take such a job.
-fn takes(queue: &QueueKey, (job_type, tenant): Kind) -> bool {
+/// Whether polls of this queue accept such a job.
+fn accepts(queue: &QueueKey, (job_type, tenant): Kind) -> bool {
     *queue.job_type == *TYPES[job_type] && tenant < queue.tenant_ids.len()
 }

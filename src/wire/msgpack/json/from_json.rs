@@ -6,15 +6,16 @@
 
 use bytes::Bytes;
 
+use super::dialect::JsonDialect;
 use super::duplicates::remove_duplicates;
+use super::error::JsonError;
 use super::literal::{self, NUMBER_MAX, Number, Stop};
 use super::output::{Output, WINDOW, Window};
 use super::patch::{EMPTY_MAP, Patches};
 use super::scan::{BLOCK, plain_in, plain_prefix};
 use super::text::{Fault, unescape};
-use super::{JsonDialect, JsonError};
 use crate::msgpack::writer::{MAX_STR_HEADER, put_str_header};
-use crate::record::Document;
+use crate::record::document::Document;
 
 /// Maximum input size in bytes, because offsets are 32 bits. Far above the frontends' limits.
 const MAX_TEXT: usize = 1 << 30;

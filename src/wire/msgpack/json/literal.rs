@@ -2,7 +2,7 @@
 
 use bytes::BufMut;
 
-use super::JsonError;
+use super::error::JsonError;
 use super::text::Fault;
 use crate::msgpack::writer::{put_int, put_uint};
 

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::JsonDialect;
 use super::any_value::AnyValue;
+use super::dialect::JsonDialect;
 use super::output::{Output, WINDOW};
 use super::patch::EMPTY_MAP;
 use super::printer::{self, ENTRY, ENTRY_SPACE, Nesting, Open, Pause};

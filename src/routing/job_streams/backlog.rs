@@ -1,21 +1,21 @@
-//! The room for pushed jobs that wait for a client.
+//! The byte limit for pushed jobs that wait for a client.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// Most bytes of such jobs, of all streams.
+/// Maximum total size of queued jobs, across all streams.
 pub(super) const WAITING_BYTES: usize = 64 << 20;
 
-/// What one registry holds of the room, until it is dropped.
+/// One registry's share of the limit, released on drop.
 #[derive(Debug, Default)]
-pub(super) struct WaitingRoom {
+pub(super) struct Backlog {
     pub(super) held: usize,
-    /// Of all registries.
+    /// The total of all registries.
     pub(super) total: Arc<AtomicUsize>,
 }
 
-impl WaitingRoom {
-    /// False if there is no room for so many bytes.
+impl Backlog {
+    /// Reserves `bytes`. Returns `false` if that would exceed the limit.
     pub(super) fn enter(&mut self, bytes: usize) -> bool {
         let fits = |total: usize| Some(total + bytes).filter(|&sum| sum <= WAITING_BYTES);
         let entered = self.total.fetch_update(Relaxed, Relaxed, fits).is_ok();
@@ -31,7 +31,7 @@ impl WaitingRoom {
     }
 }
 
-impl Drop for WaitingRoom {
+impl Drop for Backlog {
     fn drop(&mut self) {
         self.leave(self.held);
     }

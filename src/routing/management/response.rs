@@ -1,14 +1,14 @@
-//! Who is asked, and what comes back.
+//! The targets of a management operation, and their responses.
 
 use beegate_model::management::{ManagementOutcome, PartitionBackup};
 use beegate_model::{BrokerId, MemberId, PartitionId};
 
-/// One of those to ask.
+/// A recipient of a management request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// A broker that plans changes of the configuration, at its internal address.
+    /// The broker that coordinates configuration changes, at its internal address.
     Coordinator(MemberId),
-    /// Whoever leads the partition when it is asked, at its command address.
+    /// The partition's current leader, at its command address.
     Leader(PartitionId),
     /// A broker's replica of the partition, at its command address.
     Replica(PartitionId, BrokerId),
@@ -24,22 +24,22 @@ impl std::fmt::Display for Target {
     }
 }
 
-/// What one target answered.
+/// The response of one target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BrokerResponse {
-    /// It did it.
+    /// The operation succeeded.
     Done,
-    /// Its limits, as JSON.
+    /// The flow control limits, as JSON.
     FlowControl(String),
-    /// The coordinator's answer is the outcome.
+    /// The coordinator's response, which is the outcome of the operation.
     Outcome(Box<ManagementOutcome>),
-    /// It took the backup, or knows one with an id as high.
+    /// The partition started the backup, or already has one with at least that id.
     Checkpoint {
-        /// Whether it took it.
+        /// Whether it started the backup.
         created: bool,
-        /// Its newest id.
+        /// Its highest backup id.
         id: i64,
     },
-    /// What it knows of one or all backups, each with its id.
+    /// The status of one or all of its backups, each with its id.
     Backups(Vec<(i64, PartitionBackup)>),
 }
