@@ -27,7 +27,7 @@ pub mod management;
 mod paths;
 pub mod request_table;
 pub mod runtime;
-pub mod session;
+mod session;
 pub mod shared;
 pub mod submitter;
 #[cfg(test)]

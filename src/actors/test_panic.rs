@@ -7,7 +7,6 @@ use crate::jobs::polling::JobActivation;
 use crate::jobs::streams::JobStreamActor;
 use crate::leader::LeaderConnection;
 use crate::runtime::mailbox::Mail;
-use crate::session::Session;
 use crate::topology::Topology;
 
 /// Makes the receiver panic.
@@ -31,7 +30,7 @@ macro_rules! panics {
     )*};
 }
 
-panics!(Dispatcher, JobActivation, JobStreamActor, LeaderConnection, Session, Topology);
+panics!(Dispatcher, JobActivation, JobStreamActor, LeaderConnection, Topology);
 
 impl Handler<Mail<PanicLeaders>> for Dispatcher {
     type Result = ();

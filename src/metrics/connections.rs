@@ -39,11 +39,13 @@ pub enum Reason {
     Idle,
     /// Others of the fleet have fewer.
     FleetBalance,
+    /// An operator ended its session.
+    Operator,
 }
 
 impl Reason {
     /// All reasons.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Full,
         Self::AddressFull,
         Self::TooManyPings,
@@ -58,6 +60,7 @@ impl Reason {
         Self::Age,
         Self::Idle,
         Self::FleetBalance,
+        Self::Operator,
     ];
 
     /// Its name in metrics and logs, and to clients.
@@ -78,11 +81,12 @@ impl Reason {
             Self::Age => "max_connection_age",
             Self::Idle => "max_connection_idle",
             Self::FleetBalance => "fleet_balance",
+            Self::Operator => "operator",
         }
     }
 
     fn is_fault(self) -> bool {
-        !matches!(self, Self::Age | Self::Idle | Self::FleetBalance)
+        !matches!(self, Self::Age | Self::Idle | Self::FleetBalance | Self::Operator)
     }
 }
 

@@ -195,6 +195,8 @@ fn sessions_tell_what_their_clients_wait_for() {
             let other = SessionInfo { frontend: Frontend::Rest, peer: None, principal: None };
             let _idle = gateway.open_session(other).expect("a session");
             let poll = session.activate_jobs(poll());
+            let is_open = || gateway.actors().iter().any(|actor| actor.observed["open_polls"] == 1);
+            harness::eventually("the session has opened the poll", is_open).await;
             let shown = get(to, "/sessions").await.json();
             assert_eq!((&shown["total"], &shown["open_polls"]), (&2.into(), &1.into()), "{shown}");
             let first = &shown["sessions"][0];

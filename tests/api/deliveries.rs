@@ -2,4 +2,5 @@
 
 mod breaking;
 mod limits;
+mod sessions;
 mod streams;

@@ -7,17 +7,10 @@ use std::sync::atomic::Ordering::{AcqRel, Relaxed};
 use tokio::sync::watch;
 
 use super::board::{Board, Listeners};
-use crate::runtime::counter::Counted;
 use crate::shared::Shared;
 use beegate_config::{Advertised, BrokerRacks};
 use beegate_fleet::{self as fleet, FleetView, PartitionMapping};
 use beegate_model::{BrokerId, BrokerView, Millis};
-
-/// A client's connection that was told to go, until this is dropped: it is no load that stays.
-#[derive(Debug)]
-pub struct Leaving {
-    _counted: Counted,
-}
 
 /// The fleet, for frontends. Cheap to clone; never waits for the actor.
 #[derive(Clone)]
@@ -63,12 +56,6 @@ impl FleetHandle {
     #[must_use]
     pub fn connections(&self) -> u32 {
         self.shared.usage().staying()
-    }
-
-    /// One of them is about to go.
-    #[must_use]
-    pub fn leaving(&self) -> Leaving {
-        Leaving { _counted: Counted::count(&self.shared.usage().leaving) }
     }
 
     /// The wall clock that the view's times are by.

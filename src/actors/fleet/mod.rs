@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering::{AcqRel, Relaxed};
 use actix::{Actor, Context, Handler, Supervised};
 
 pub use board::Listeners;
-pub use handle::{FleetHandle, Leaving};
+pub use handle::FleetHandle;
 
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};

@@ -2,16 +2,35 @@
 
 use std::sync::Arc;
 
-use crate::jobs::caller::{DeliverySender, JobCaller};
-use crate::jobs::deliveries::Server;
 use crate::jobs::give_back::GiveBack;
-use crate::jobs::polling::{self, Activate, JobsAvailable};
-use crate::jobs::streams::{self, Open, Recreate};
+use crate::jobs::polling::{self, Activate, JobActivation, JobsAvailable};
+use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
+use crate::jobs::streams::{self, JobStreamActor, Open, Recreate};
+use crate::runtime::mailbox::Mailbox;
 use crate::shared::{Retire, Shared};
 use crate::submitter::Submitter;
 use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
+
+/// How many deliveries of a poll may wait for its client.
+const POLL_CAPACITY: usize = 16;
+
+/// The actor that serves a poll or job stream.
+#[derive(Debug)]
+pub(crate) enum JobActor {
+    Polling(Mailbox<JobActivation>),
+    Streams(Mailbox<JobStreamActor>),
+}
+
+impl JobActor {
+    pub(crate) fn notify_caller_left(&self) {
+        match self {
+            Self::Polling(actor) => actor.send(CallerLeft),
+            Self::Streams(actor) => actor.send(CallerLeft),
+        }
+    }
+}
 
 /// The job actors. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -103,19 +122,28 @@ impl Jobs {
         self.streams.all().for_each(|one| one.send(retire));
     }
 
-    /// Begins a poll of a client on this data thread. It is over when the sender is dropped, given up when it is
-    /// closed.
-    pub(crate) fn activate(&self, poll: ActivateJobs, thread: usize, to: DeliverySender) -> Server {
-        let caller = JobCaller::new(to, polling::KIND);
+    /// Starts a poll for a client on data thread `thread`.
+    pub(crate) fn activate(
+        &self,
+        poll: ActivateJobs,
+        thread: usize,
+        queue: DeliveryQueue,
+    ) -> JobActor {
         let actor = self.activation.of(&poll.job_type);
+        let caller = JobCaller::new(queue, POLL_CAPACITY, polling::KIND);
         actor.send(Activate { poll, thread, caller });
-        Server::Activation(actor.clone())
+        JobActor::Polling(actor.clone())
     }
 
-    /// Opens a stream of pushed jobs. It is over when the sender is closed.
-    pub(crate) fn stream(&self, stream: StreamJobs, to: DeliverySender) -> Server {
+    /// Opens a job stream for which up to `window` jobs may be queued.
+    pub(crate) fn stream(
+        &self,
+        stream: StreamJobs,
+        window: usize,
+        queue: DeliveryQueue,
+    ) -> JobActor {
         let actor = self.streams.of(&stream.job_type);
-        actor.send(Open { stream, caller: JobCaller::new(to, streams::KIND) });
-        Server::Streams(actor.clone())
+        actor.send(Open { stream, caller: JobCaller::new(queue, window, streams::KIND) });
+        JobActor::Streams(actor.clone())
     }
 }

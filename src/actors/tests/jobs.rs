@@ -7,8 +7,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::broker::{endpoint, view};
 use super::*;
-use crate::gateway::JobDeliveries;
+use crate::gateway::{EndReason, JobDeliveries};
 use crate::test_panic::Panic;
+use beegate_model::Millis;
 use beegate_model::{ActorState, StreamErrorCode, StreamJobs};
 use beegate_net::{
     Handlers, Listener, Message as Inbound, Messenger, MessengerOptions, Responder, ServeOptions,
@@ -236,6 +237,51 @@ async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
     let taken = async { again.next().await.unwrap().unwrap().delivered() };
     let (reply, ()) = tokio::join!(stage.push(id, 9), taken);
     assert!(PushStreamResponse::decode(&reply).is_ok());
+}
+
+/// Opens a stream and has a job accepted for it that its client does not fetch.
+async fn stream_with_queued_job(stage: &Stage, stream: JobDeliveries) -> (JobDeliveries, i64) {
+    eventually("added", || stage.added.lock().unwrap().len() == 1).await;
+    let (id, Key(key)) = (stage.added.lock().unwrap()[0].id, Key::new(PartitionId(1), 7));
+    assert!(PushStreamResponse::decode(&stage.push(id, key).await).is_ok());
+    (stream, key)
+}
+
+#[tokio::test]
+async fn revoked_credentials_end_a_stream_and_return_its_queued_job() {
+    let mut stage = stage().await;
+    let (revoke, revoked) = tokio::sync::oneshot::channel();
+    let stream = stage.open("w").end_when(Some(Box::pin(async { revoked.await.unwrap() })));
+    let (mut stream, key) = stream_with_queued_job(&stage, stream).await;
+    let reason = EndReason::Unauthenticated("revoked".to_owned());
+    revoke.send(reason.clone()).unwrap();
+    assert_eq!(tokio::time::timeout(PATIENCE, stage.given_back.recv()).await, Ok(Some(key)));
+    eventually("removed", || stage.removed.lock().unwrap().len() == 1).await;
+    assert!(stream.next().await.is_none());
+    assert_eq!(stream.end_reason(), Some(reason));
+}
+
+#[tokio::test]
+async fn a_session_that_panics_returns_queued_jobs_without_its_frontend() {
+    let mut stage = stage().await;
+    let (mut stream, key) = stream_with_queued_job(&stage, stage.open("w")).await;
+    assert!(stage.gateway.inject_session_panic(stage.session.id()));
+    assert_eq!(tokio::time::timeout(PATIENCE, stage.given_back.recv()).await, Ok(Some(key)));
+    eventually("removed", || stage.removed.lock().unwrap().len() == 1).await;
+    assert!(stream.next().await.is_none());
+    assert!(matches!(stream.end_reason(), Some(EndReason::Unavailable(_))));
+    assert!(stage.open("w").next().await.is_none(), "a failed session opens no stream");
+}
+
+#[tokio::test]
+async fn expired_credentials_end_only_their_own_stream() {
+    let mut stage = stage().await;
+    let mut lasting = stage.open("w");
+    stage.session = stage.session.clone().with_expiry(Some(stage.gateway.now() + Millis(50)));
+    let mut expiring = stage.open("w");
+    assert!(tokio::time::timeout(PATIENCE, expiring.next()).await.unwrap().is_none());
+    assert!(matches!(expiring.end_reason(), Some(EndReason::Unauthenticated(_))));
+    assert!(futures::poll!(std::pin::pin!(lasting.next())).is_pending());
 }
 
 const TYPES: usize = 24;

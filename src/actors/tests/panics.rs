@@ -112,7 +112,7 @@ async fn a_session_that_panics_ends_alone() {
             tokio::spawn(async move { execute(&failing, keyed(1, n)).await })
         })
         .collect();
-    failing.mailbox().send(Panic);
+    assert!(gateway.inject_session_panic(failing.id()));
     let restarted = GatewayError::ActorRestarted { actor: "session", partition: None };
     for call in calls {
         let answer = call.await.unwrap();

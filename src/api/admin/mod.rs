@@ -154,6 +154,7 @@ const INDEX: &[(&str, &str)] = &[
     ("/gateway", "this process: version, uptime, limits and what is in use of them"),
     ("/partitions", "each partition: leader, requests in flight, latency, errors"),
     ("/sessions", "clients' connections with what they wait for, the busiest first"),
+    ("/sessions/{id}", "DELETE ends this session and closes its connection"),
     ("/quotas", "what clients and tenants use of their quotas, who is refused most first"),
     ("/cluster", "members, partitions and leaders, each with the age and source of the fact"),
     ("/cluster/gateways", "the fleet as clients are told: ?client=, ?rack=, ?format=plain"),
@@ -190,6 +191,9 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
     }
     if request.path().starts_with("/actuator") {
         return Miss::NotFound.response(&request);
+    }
+    if let Some(response) = sessions::handle(&request, gateway) {
+        return response;
     }
     let path = request.path();
     if path == "/drain" && *request.method() == Method::POST {

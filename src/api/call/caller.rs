@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
+use beegate_actors::gateway::EndReason;
 use beegate_auth::{Identity, Lease, Refusal};
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
@@ -137,8 +138,12 @@ impl Caller {
 
     /// Resolves when the cluster withdraws the caller's access; `None` if that cannot happen.
     #[must_use]
-    pub fn revoked(&self) -> Option<BoxFuture<'static, Refusal>> {
-        self.lease.clone().map(|lease| lease.revoked().boxed())
+    pub fn revoked(&self) -> Option<BoxFuture<'static, EndReason>> {
+        let reason = |refusal: Refusal| match refusal.is_overload() {
+            true => EndReason::Unavailable(refusal.grpc_message().to_string()),
+            false => EndReason::Unauthenticated(refusal.grpc_message().to_string()),
+        };
+        self.lease.clone().map(|lease| lease.revoked().map(reason).boxed())
     }
 
     /// An unauthenticated caller in front of the embedded broker, who may use every tenant.

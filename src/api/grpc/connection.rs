@@ -33,7 +33,6 @@ use beegate_error::GatewayError;
 use beegate_metrics::grpc::GrpcMetrics;
 use beegate_model::Frontend;
 use beegate_request_log::{Operation, note};
-use beegate_runtime::clock::Clock;
 
 /// What all connections have in common.
 pub struct Common {
@@ -56,8 +55,6 @@ pub struct Common {
     pub calls_max: usize,
     /// How long a client may take to send its message.
     pub body_timeout: Duration,
-    /// Whether job streams end with the token of their caller.
-    pub end_streams: bool,
 }
 
 /// Shared by the calls of one connection.
@@ -130,7 +127,7 @@ impl Connection {
         };
         let entry =
             gateway.request_log().begin(client, Frontend::Grpc, operation, head.request_log);
-        let (open, bytes) = (self.socket.activity().begin(), gateway.request_bytes(purpose));
+        let (open, bytes) = (self.scope.session.activity().begin(), gateway.request_bytes(purpose));
         let call = Call { request, head, rpc, others: open.others(), bytes };
         (call, Response::new(back, entry, metrics.begin(path), open))
     }
@@ -186,19 +183,14 @@ impl Connection {
                 let message = reply.and_then(|reply| answer(&reply, compatibility));
                 Content::Message(message.map_err(|e| self.status(&e))?)
             }
-            Action::Poll => Content::Jobs(
-                session.activate_jobs(input.poll(limit)?),
-                Form::Poll,
-                Arc::clone(gateway.group()),
-            ),
+            Action::Poll => {
+                let deliveries =
+                    session.activate_jobs(input.poll(limit)?).end_when(caller.revoked());
+                Content::Jobs(deliveries, Form::Poll, Arc::clone(gateway.group()))
+            }
             Action::Stream => {
-                let end = caller.expires().filter(|_| self.common.end_streams);
-                let form = Form::Stream { good_for: end.map(|at| Clock::system().until(at)) };
-                Content::Jobs(
-                    session.stream_jobs(input.stream()?),
-                    form,
-                    Arc::clone(gateway.group()),
-                )
+                let deliveries = session.stream_jobs(input.stream()?).end_when(caller.revoked());
+                Content::Jobs(deliveries, Form::Stream, Arc::clone(gateway.group()))
             }
             Action::Topology => {
                 let pb::TopologyRequest {} = input.request()?;

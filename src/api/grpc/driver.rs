@@ -5,7 +5,6 @@
 
 use std::future::{pending, poll_fn};
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Poll, ready};
@@ -23,8 +22,7 @@ use super::response::SEND_BUFFER;
 use super::transport::{ClientIo, ClientSocket};
 use crate::limits::flood::FloodWatch;
 use crate::limits::frame_guard::FrameGuard;
-use crate::limits::lifetime::{Lifetime, Verdict};
-use crate::limits::shedding::Place;
+use beegate_actors::gateway::{Activity, ConnectionControl};
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_runtime::task;
 
@@ -55,10 +53,10 @@ pub struct Drive {
     pub io: ClientIo,
     /// Its client.
     pub peer: SocketAddr,
-    /// How long it may stay.
-    pub lifetime: Lifetime,
-    /// Whether it is to go because others have fewer.
-    pub place: Place,
+    /// The decisions of its session.
+    pub control: ConnectionControl,
+    /// The activity counters of its session.
+    pub activity: Arc<Activity>,
     /// What its client may send.
     pub watch: FloodWatch,
     /// Where ends are counted.
@@ -76,61 +74,33 @@ pub async fn serve(drive: Drive, calls: Rc<Connection>) {
     socket.closed(peer).await;
 }
 
-/// Decides how long the connection stays. HTTP/2 has a task of its own, so no call pays for this.
+/// Runs until the connection must close. HTTP/2 has its own task, so calls do not poll any of this.
 async fn run(drive: Drive, calls: Rc<Connection>) {
-    let Drive { socket, io, peer, mut lifetime, mut place, watch, ended, shutdown, abort } = drive;
-    let activity = Arc::clone(socket.activity());
-    let offence = {
+    let Drive { socket, io, peer, control, activity, watch, ended, shutdown, abort } = drive;
+    let on_abuse = {
         let ended = Arc::clone(&ended);
         Box::new(move |reason| ended.ended(reason, peer))
     };
-    let io = FrameGuard::new(io, watch, Arc::clone(&activity), offence);
+    let io = FrameGuard::new(io, watch, activity, on_abuse);
     let ((leave, leaving), (greeted, pings)) = (mpsc::channel(1), oneshot::channel());
-    // It fails when it was said before, or the connection is gone.
-    let say_goodbye = || _ = leave.try_send(());
+    // Fails only if the connection has already closed.
+    let go_away = || _ = leave.try_send(());
     let http = speak_http2(io, Rc::clone(&socket), calls, leaving, greeted);
-    let mut http = AbortOnDropHandle::new(task::spawn_here(http));
-    let mut dead = pin!(stops_answering(pings, &socket));
-    let (mut draining, mut told) = (false, false);
-    loop {
-        tokio::select! {
-            outcome = &mut http => {
-                if let Ok(Err(e)) = outcome {
-                    if is_abuse(&e) {
-                        ended.ended(Reason::Http2Abuse, peer);
-                    }
-                    log::debug!("event=grpc_connection_ended peer={peer} cause=\"{e}\"");
+    let http = AbortOnDropHandle::new(task::spawn_here(http));
+    tokio::select! {
+        outcome = http => {
+            if let Ok(Err(e)) = outcome {
+                if is_abuse(&e) {
+                    ended.ended(Reason::Http2Abuse, peer);
                 }
-                return;
+                log::debug!("event=grpc_connection_ended peer={peer} cause=\"{e}\"");
             }
-            () = shutdown.cancelled(), if !draining => {
-                draining = true;
-                say_goodbye();
-            }
-            () = &mut dead => {
-                return log::debug!("event=grpc_connection_ended peer={peer} cause=\"no pong\"");
-            }
-            () = abort.cancelled() => return,
-            () = place.told(), if !told => {
-                told = true;
-                if lifetime.send_away(activity.age(), Reason::FleetBalance) {
-                    ended.ended(Reason::FleetBalance, peer);
-                    place.leaves();
-                    say_goodbye();
-                }
-            }
-            verdict = lifetime.verdict(&activity, true) => match verdict {
-                Verdict::Leave(reason) => {
-                    ended.ended(reason, peer);
-                    place.leaves();
-                    say_goodbye();
-                }
-                Verdict::Cut(reason) => {
-                    ended.ended(reason, peer);
-                    return;
-                }
-            },
         }
+        () = stops_answering(pings, &socket) => {
+            log::debug!("event=grpc_connection_ended peer={peer} cause=\"no pong\"");
+        }
+        () = control.run(shutdown.cancelled(), go_away) => {}
+        () = abort.cancelled() => {}
     }
 }
 
@@ -196,6 +166,8 @@ fn is_abuse(error: &h2::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+
     use tokio::net::{TcpListener, TcpStream};
 
     use super::*;

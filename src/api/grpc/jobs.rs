@@ -3,13 +3,11 @@
 //! Nothing more is taken until what was sent has left. So a client that does not read holds one burst,
 //! which goes back to the brokers when its call ends.
 
-use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::Poll;
-use std::time::Duration;
 
+use futures::FutureExt as _;
 use tonic::Status;
 
 use super::convert::activated;
@@ -17,7 +15,7 @@ use super::framing::{self, PREFIX};
 use super::response::{Response, Stop};
 use super::status::status;
 use super::transport::ClientSocket;
-use beegate_actors::gateway::{ActivatedJob, JobDeliveries, JobDelivery, Returned};
+use beegate_actors::gateway::{ActivatedJob, EndReason, JobDeliveries, JobDelivery, Returned};
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
 use beegate_model::Millis;
@@ -34,8 +32,8 @@ const OVERSIZED_PAUSE: Millis = Millis(10_000);
 pub enum Form {
     /// ActivateJobs: a message for each delivery.
     Poll,
-    /// StreamActivatedJobs: a message for each job, for as long as the caller's token is good.
-    Stream { good_for: Option<Duration> },
+    /// StreamActivatedJobs: a message for each job.
+    Stream,
 }
 
 /// The jobs of one call.
@@ -59,26 +57,22 @@ struct Outgoing {
 impl Jobs {
     /// Sends jobs until the call is over.
     pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
-        let mut expiry = None;
-        if let Form::Stream { good_for } = self.form {
+        if let Form::Stream = self.form {
             response.begin()?;
-            expiry = good_for.map(|time| Box::pin(tokio::time::sleep(time)));
         }
         loop {
-            let next = poll_fn(|cx| {
-                if expiry.as_mut().is_some_and(|end| end.as_mut().poll(cx).is_ready()) {
-                    log::debug!("event=grpc_stream_ended cause=\"the token has expired\"");
-                    let status = Status::unauthenticated("The token of this stream has expired");
-                    return Poll::Ready(Err(status.into()));
-                }
-                self.deliveries.poll_next(cx).map(Ok)
-            });
-            // Boxed, so that a call that waits has no room for it.
-            let burst = match response.wait(pin!(next)).await? {
+            let next = response.wait(pin!(self.deliveries.next().map(Ok))).await?;
+            // Boxed, to keep the future of a waiting call small.
+            let burst = match next {
                 Some(first) => Box::pin(self.send_burst(first, response)),
-                None => return Ok(()),
+                None => break,
             };
             burst.await?;
+        }
+        match (self.form, self.deliveries.end_reason()) {
+            (Form::Poll, _) | (_, None) => Ok(()),
+            (_, Some(EndReason::Unauthenticated(why))) => Err(Status::unauthenticated(why).into()),
+            (_, Some(EndReason::Unavailable(why))) => Err(Status::unavailable(why).into()),
         }
     }
 
@@ -124,7 +118,7 @@ impl Jobs {
         out.reserve(PREFIX + jobs.iter().map(activated::size_hint).sum::<usize>());
         let (returned, reason) = match self.form {
             Form::Poll => self.write_batch(&jobs, out)?,
-            Form::Stream { .. } => self.write_pushed(&jobs, out),
+            Form::Stream => self.write_pushed(&jobs, out),
         };
         Ok(Outgoing { delivery, returned, reason })
     }

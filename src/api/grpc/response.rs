@@ -18,7 +18,7 @@ use tonic::{Code, Status};
 
 use super::framing;
 use super::transport::ClientSocket;
-use crate::limits::activity::OpenCall;
+use beegate_actors::gateway::ActiveCall;
 use beegate_metrics::grpc::RunningCall;
 use beegate_request_log::{self as request_log, Call, Note};
 
@@ -64,7 +64,7 @@ pub struct Response {
     counted: Option<RunningCall>,
     deadline: Option<Pin<Box<Sleep>>>,
     gzip: bool,
-    _open: OpenCall,
+    _open: ActiveCall,
 }
 
 impl Response {
@@ -72,7 +72,7 @@ impl Response {
         head: SendResponse<Bytes>,
         entry: Call,
         counted: Option<RunningCall>,
-        open: OpenCall,
+        open: ActiveCall,
     ) -> Self {
         Self { head, body: None, entry, counted, deadline: None, gzip: false, _open: open }
     }

@@ -26,11 +26,9 @@ use crate::addresses::{Addresses, Counted};
 use crate::call::{Caller, Guard};
 use crate::fleet::Fleet;
 use crate::limits::flood::{Allowance, FloodWatch};
-use crate::limits::lifetime::{Lifetime, Terms};
-use crate::limits::shedding::Pool;
 use crate::listeners;
 use crate::proxies::{self, Opening, Proxies};
-use beegate_actors::gateway::{Gateway, SessionInfo};
+use beegate_actors::gateway::{ConnectionLimits, Gateway, SessionInfo};
 use beegate_auth::Authenticator;
 use beegate_config::{self as config, Config};
 use beegate_metrics::connections::{Connections, Reason};
@@ -148,7 +146,6 @@ pub fn serve_guarded(
     let closed = CancellationToken::new();
     let acceptor = Arc::new(Acceptor {
         handshake,
-        pool: Pool::new(gateway.fleet().clone()),
         common: Arc::new(common(config, gateway, authenticator, health, &closed)?),
         config: config.clone(),
         allowance: Allowance::new(&config.grpc, &config.abuse, config.compatibility),
@@ -210,7 +207,6 @@ fn common(
         compatibility: config.compatibility,
         calls_max: config.limits.calls_per_connection,
         body_timeout: config.abuse.body_timeout,
-        end_streams: config.authentication.end_streams_at_expiry && !exact,
     })
 }
 
@@ -226,7 +222,6 @@ struct Shaken {
 struct Acceptor {
     common: Arc<Common>,
     handshake: Handshake,
-    pool: Arc<Pool>,
     config: Config,
     allowance: Allowance,
     ended: Arc<Connections>,
@@ -248,7 +243,7 @@ impl Acceptor {
         serving: watch::Sender<bool>,
         grace: Duration,
     ) {
-        let balance = Arc::clone(&self.pool).balance(self.config.clone(), self.shutdown.clone());
+        let balance = self.common.gateway.clone().balance_connections(self.config.clone());
         let balancing = task::spawn(balance);
         loop {
             let accepted = tokio::select! {
@@ -342,17 +337,16 @@ impl Acceptor {
                 return;
             }
         };
-        let Config { grpc, abuse, .. } = &self.config;
-        let number = session.id();
-        let lifetime = Lifetime::new(Terms::new(grpc, abuse, number));
+        let limits = ConnectionLimits::grpc(&self.config.grpc, &self.config.abuse);
+        let control = session.attach(limits, Arc::clone(&self.ended));
+        let activity = Arc::clone(session.activity());
         let calls = Connection::new(Arc::clone(&self.common), Rc::clone(&socket), session);
-        let place = self.pool.enter(number, Arc::clone(socket.activity()));
         let drive = Drive {
-            place,
             socket,
             io,
             peer,
-            lifetime,
+            control,
+            activity,
             watch: FloodWatch::new(&self.allowance),
             ended: Arc::clone(&self.ended),
             shutdown: self.closed.clone(),

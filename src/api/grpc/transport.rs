@@ -15,7 +15,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
@@ -25,7 +24,6 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
-use crate::limits::activity::Activity;
 use beegate_actors::gateway::Recall;
 
 /// How long delivered jobs are remembered of which no sign of receipt came.
@@ -47,7 +45,6 @@ thread_local! {
 #[derive(Debug)]
 pub struct ClientSocket {
     tcp: TcpStream,
-    activity: Arc<Activity>,
     /// When HTTP/2 last read something.
     heard: Cell<Instant>,
     reset: Cell<bool>,
@@ -84,7 +81,6 @@ impl ClientSocket {
     pub fn new(tcp: TcpStream) -> Rc<Self> {
         Rc::new(Self {
             tcp,
-            activity: Activity::new(),
             heard: Cell::new(Instant::now()),
             reset: Cell::new(false),
             corked: Cell::new(false),
@@ -162,12 +158,6 @@ impl ClientSocket {
             }
         }
         Poll::Ready(Ok(()))
-    }
-
-    /// What the connection is doing.
-    #[must_use]
-    pub fn activity(&self) -> &Arc<Activity> {
-        &self.activity
     }
 
     /// The next flush. There will be one if HTTP/2 was just given something to send.

@@ -27,15 +27,15 @@ use super::upgrade::WithoutOffers;
 use crate::addresses::{Addresses, Counted};
 use crate::handshakes::HttpTls;
 use crate::lifecycle::Lifecycle;
-use crate::limits::activity::Activity;
-use crate::limits::farewell::{CloseSignal, Farewell};
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::limits::frame_guard::FrameGuard;
-use crate::limits::lifetime::{Lifetime, Stay, Terms, Verdict};
+use crate::limits::goaway::{CloseSignal, GoAwayIo};
 use crate::listeners::finish_handshake;
 use crate::pages::Arrived;
 use crate::proxies::{self, Early, Opening, Proxies, Refused};
-use beegate_actors::gateway::{Gateway, SessionHandle, SessionInfo};
+use beegate_actors::gateway::{
+    ConnectionControl, ConnectionLimits, Gateway, SessionHandle, SessionInfo,
+};
 use beegate_config::{Abuse, Config};
 use beegate_error::GatewayError;
 use beegate_metrics::connections::{Connections, Reason};
@@ -47,6 +47,8 @@ use beegate_tls as tls;
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The code of HTTP/2 for clients that overdo something (RFC 9113, 7).
 const ENHANCE_YOUR_CALM: u32 = 11;
+/// How long a connection without a session stays open to receive the reason.
+const REFUSED_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What all connections of the frontend share.
 #[derive(Clone)]
@@ -58,7 +60,7 @@ pub(super) struct ConnectionContext {
     limit: usize,
     places: Arc<Semaphore>,
     addresses: Arc<Addresses>,
-    stay: Stay,
+    limits: ConnectionLimits,
     abuse: Arc<Abuse>,
     allowance: Arc<Allowance>,
     ended: Arc<Connections>,
@@ -92,7 +94,7 @@ impl ConnectionContext {
             limit,
             places: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
             addresses: Addresses::new(config.limits.connections_per_address),
-            stay: (&config.rest).into(),
+            limits: ConnectionLimits::rest(&config.rest, &config.abuse),
             abuse: Arc::new(config.abuse.clone()),
             allowance: Arc::new(Allowance::of_rest(&config.abuse)),
             ended,
@@ -159,7 +161,10 @@ impl ConnectionContext {
             self.ended.ended(reason, client);
             error
         });
-        let number = session.as_ref().map_or(0, SessionHandle::id);
+        // actix-http enforces the idle limit of HTTP/1.1 itself.
+        let limits =
+            if protocol == Protocol::Http2 { self.limits } else { self.limits.without_idle() };
+        let control = session.as_ref().ok().map(|one| one.attach(limits, Arc::clone(&self.ended)));
         let last_word = HalfClose::new(protocol == Protocol::Http1 && self.tls.is_none());
         let connection = Connection::new(session, client, arrived, last_word, place.zip(counted));
         let (activity, parting) =
@@ -169,7 +174,7 @@ impl ConnectionContext {
             let offence = Box::new(move |reason| ended.ended(reason, client));
             let watch = FloodWatch::new(&self.allowance);
             let guard = FrameGuard::new(io, watch, Arc::clone(&activity), offence);
-            Box::new(Farewell::new(guard, parting.clone()))
+            Box::new(GoAwayIo::new(guard, parting.clone()))
         } else {
             // What it owes actix-http knows.
             activity.set_incomplete(false);
@@ -177,9 +182,8 @@ impl ConnectionContext {
             let io = WithoutOffers::new(io, Arc::clone(&activity));
             Box::new(Timeouts::new(io, Rc::clone(&connection.timeouts), late))
         };
-        let lifetime = Lifetime::new(Terms::new(self.stay, &self.abuse, number));
         let io = ClientIo::new(io, connection);
-        Admitted { io, client, protocol, lifetime, activity, parting }
+        Admitted { io, client, protocol, control, parting }
     }
 }
 
@@ -188,8 +192,8 @@ struct Admitted {
     io: ClientIo,
     client: SocketAddr,
     protocol: Protocol,
-    lifetime: Lifetime,
-    activity: Arc<Activity>,
+    /// `None` if the connection was refused a session.
+    control: Option<ConnectionControl>,
     parting: CloseSignal,
 }
 
@@ -285,41 +289,34 @@ where
     let place = Arc::clone(&door.places).try_acquire_owned().ok();
     let opened = finish_handshake(pin!(door.open(stream, peer)), door.lifecycle.drains()).await;
     let Some(opened) = opened else { return };
-    let Admitted { io, client, protocol, mut lifetime, activity, parting } =
-        door.admit(opened, thread, place);
+    let Admitted { io, client, protocol, control, parting } = door.admit(opened, thread, place);
     // A task of its own: no request pays for the loop below, and it runs only when it is woken itself. For
     // answers with jobs each run is a sign of the client, see `jobs_body`.
     let connection = task::spawn_here(http.call((io, protocol, Some(client))));
-    let mut connection = AbortOnDropHandle::new(connection);
-    let mut drains = pin!(door.lifecycle.drains());
-    let mut draining = false;
-    loop {
-        tokio::select! {
-            outcome = &mut connection => {
-                if let Ok(Err(error)) = outcome {
-                    if let Some(reason) = fault(&error) {
-                        door.ended.ended(reason, client);
-                    }
-                    log::debug!("event=rest_connection_ended peer={client} cause=\"{error}\"");
-                }
-                return;
-            }
-            () = drains.as_mut(), if !draining => {
-                draining = true;
-                parting.request();
-            }
-            // Whether HTTP/1.1 is idle actix-http knows.
-            verdict = lifetime.verdict(&activity, protocol == Protocol::Http2) => match verdict {
-                Verdict::Leave(reason) => {
-                    door.ended.ended(reason, client);
+    let session = async {
+        let drain = door.lifecycle.drains();
+        match control {
+            Some(control) => control.run(drain, || parting.request()).await,
+            None => {
+                let drained = async {
+                    drain.await;
                     parting.request();
-                }
-                Verdict::Cut(reason) => {
-                    door.ended.ended(reason, client);
-                    return;
-                }
-            },
+                    std::future::pending::<()>().await;
+                };
+                let _elapsed = tokio::time::timeout(REFUSED_TIMEOUT, drained).await;
+            }
         }
+    };
+    tokio::select! {
+        outcome = AbortOnDropHandle::new(connection) => {
+            if let Ok(Err(error)) = outcome {
+                if let Some(reason) = fault(&error) {
+                    door.ended.ended(reason, client);
+                }
+                log::debug!("event=rest_connection_ended peer={client} cause=\"{error}\"");
+            }
+        }
+        () = session => {}
     }
 }
 

@@ -256,7 +256,7 @@ impl Call<'_> {
     /// Jobs that come after that are given back.
     async fn activate_jobs(self) -> Result<HttpResponse, Problem> {
         let poll = self.read(CommandKind::ActivateJobs, v2::jobs::activation)?;
-        let mut coming = self.session()?.activate_jobs(poll);
+        let mut coming = self.session()?.activate_jobs(poll).end_when(self.caller.revoked());
         let (mut deliveries, mut room) = (Vec::new(), self.frontend.jobs_max);
         let last_word = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.half_close));
         let last_word = last_word.unwrap_or_default();

@@ -11,10 +11,9 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 use super::turn::Turn;
 use crate::addresses::Counted;
-use crate::limits::activity::Activity;
-use crate::limits::farewell::CloseSignal;
+use crate::limits::goaway::CloseSignal;
 use crate::pages::Arrived;
-use beegate_actors::gateway::SessionHandle;
+use beegate_actors::gateway::{Activity, SessionHandle};
 use beegate_error::GatewayError;
 use beegate_request_log::Client;
 
@@ -133,16 +132,15 @@ impl Connection {
         last_word: HalfClose,
         place: Option<(OwnedSemaphorePermit, Counted)>,
     ) -> Self {
-        let client = match &session {
-            Ok(session) => Arc::clone(session.client()),
-            Err(_refused) => Client::new(0, Some(peer), None),
+        let (client, activity) = match &session {
+            Ok(session) => (Arc::clone(session.client()), Arc::clone(session.activity())),
+            Err(_refused) => (Client::new(0, Some(peer), None), Activity::new()),
         };
-        let (activity, parting) = (Activity::new(), CloseSignal::default());
         Self {
             session,
             client,
             activity,
-            close_signal: parting,
+            close_signal: CloseSignal::default(),
             timeouts: Rc::default(),
             half_close: Rc::new(last_word),
             turn: Rc::default(),

@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::limits::activity::Activity;
+use beegate_actors::gateway::Activity;
 
 /// A connection of HTTP/1.1 whose offers are blanked out before anybody reads them.
 pub(super) struct WithoutOffers<T> {

@@ -12,9 +12,9 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::activity::Activity;
 use super::flood::FloodWatch;
 use super::frames::{FrameHead, Scanner, kind};
+use beegate_actors::gateway::Activity;
 use beegate_metrics::connections::Reason;
 
 /// The code for clients that should calm down (RFC 9113, 7).

@@ -1,18 +1,12 @@
-//! What one connection may do beside making calls, and for how long.
+//! HTTP/2 at the frame level: flood protection, and GOAWAY for a library that cannot send it.
 //!
-//! [`frame_guard`] stands between the socket and HTTP/2 and shows each frame's head to [`flood`],
-//! which counts; [`lifetime`] says when a connection must go for its age, its idleness, or because it
-//! does not finish what it began, and [`shedding`] because other gateways of the fleet have fewer.
-//! [`activity`] is what they and the calls share. [`streams`] knows
-//! which calls of an HTTP/2 connection are open, and [`farewell`] uses that to end one whose library
-//! cannot be asked to. [`frames`], [`flood`], [`streams`] and [`lifetime`] are pure: bytes and time in,
-//! decisions out.
+//! [`frame_guard`] sits between the socket and the HTTP/2 library and passes each frame header to
+//! [`flood`], which enforces rate limits. [`streams`] tracks the open streams of a connection,
+//! which [`goaway`] needs to close it gracefully. [`frames`], [`flood`] and [`streams`] are sans-IO.
+//! How long a connection may live is decided by its session actor.
 
-pub mod activity;
-pub mod farewell;
 pub mod flood;
 pub mod frame_guard;
 pub mod frames;
-pub mod lifetime;
-pub mod shedding;
+pub mod goaway;
 pub mod streams;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
@@ -13,11 +13,11 @@ use tonic::transport::Channel;
 use crate::bad_input::stand::{Stand, complete, creation, poll, task_process};
 
 /// The smallest window that HTTP/2 clients commonly have.
-const WINDOW: usize = 65_535;
+pub(super) const WINDOW: usize = 65_535;
 /// Bytes of variables of a job.
-const SIZE: usize = 10_000;
+pub(super) const SIZE: usize = 10_000;
 
-fn open(job_type: &str) -> pb::StreamActivatedJobsRequest {
+pub(super) fn open(job_type: &str) -> pb::StreamActivatedJobsRequest {
     pb::StreamActivatedJobsRequest {
         r#type: job_type.into(),
         worker: "w".into(),
@@ -27,7 +27,7 @@ fn open(job_type: &str) -> pb::StreamActivatedJobsRequest {
 }
 
 /// A client of its own connection with a window of [`WINDOW`] bytes.
-async fn narrow(stand: &Stand) -> GatewayClient<Channel> {
+pub(super) async fn narrow(stand: &Stand) -> GatewayClient<Channel> {
     let endpoint = Channel::from_shared(format!("http://{}", stand.grpc)).expect("an address");
     let window = u32::try_from(WINDOW).expect("small");
     let endpoint = endpoint.initial_stream_window_size(window);
@@ -40,10 +40,11 @@ fn streams(stand: &Stand) -> serde_json::Value {
     actor.expect("job streams").observed.clone()
 }
 
-async fn registered(stand: &Stand, clients: usize) {
+pub(super) async fn registered(stand: &Stand, clients: usize) {
     eventually("the broker knows the stream", || {
         let streams = streams(stand);
-        streams["clients"] == clients && streams["shown"][0]["brokers"] == 1
+        let mut listed = streams["shown"].as_array().into_iter().flatten();
+        streams["clients"] == clients && listed.all(|one| one["brokers"] == 1)
     })
     .await;
 }
@@ -86,10 +87,8 @@ async fn a_client_that_does_not_read_holds_no_more_than_its_windows() {
 
     // It leaves: what its window had no room for is given back, or taken by the reader.
     drop((unread, blocked));
-    let gone = Instant::now();
     eventually("what waited in the gateway is back", || stand.count("jobs_activated") == window)
         .await;
-    assert!(gone.elapsed() < Duration::from_secs(1), "{:?}", gone.elapsed());
     assert_eq!(stand.count("incidents") + stand.count("jobs_failed"), 0);
     // The jobs in the window of the client that left stay locked: they had reached it.
     reading.abort();

@@ -113,6 +113,10 @@ class Browser:
             held = []
         self._do("actions", actions=[{"type": "key", "id": "keyboard", "actions": actions}])
 
+    def dialog(self, answer: str) -> None:
+        """Closes the open confirmation dialog with "accept" or "dismiss"."""
+        self._do(f"alert/{answer}")
+
     def write(self, text: str) -> None:
         self.press(*text)
 

@@ -156,6 +156,29 @@ def levels(page: Page) -> None:
     eventually("its row changes it, too", lambda: level() == "WARN")
 
 
+def end_session(page: Page) -> None:
+    options = [("grpc.primary_user_agent", "to-be-ended")]
+    with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"], options) as channel:
+        request = pb.StreamActivatedJobsRequest(type="ended", worker="ended", timeout=1000)
+        stream = GatewayStub(channel).StreamActivatedJobs(request, timeout=120)
+        eventually("a new session is listed", lambda: "to-be-ended" in page.text("session-rows"))
+        sessions = fetch(f"{ADMIN}/sessions")[1]["sessions"]
+        number = next(one["id"] for one in sessions if "to-be-ended" in (one["user_agent"] or ""))
+
+        def press_end(answer: str) -> None:
+            page.focus(f"#session-rows tr[data-key='{number}'] button")
+            page.browser.press("ENTER")
+            page.browser.dialog(answer)
+
+        press_end("dismiss")
+        check(page.text("session-state") == "" and not stream.done(), "ending needs a confirmation")
+        press_end("accept")
+        eventually("the page reports the end", lambda: "was ended" in page.text("session-state"))
+        check(stream.code() == grpc.StatusCode.UNAVAILABLE, "its job stream ends", stream.details())
+        eventually("its row disappears", lambda: "to-be-ended" not in page.text("session-rows"))
+        check(HOSTILE in page.text("session-rows"), "other sessions stay")
+
+
 def keyboard(page: Page) -> None:
     browser = page.browser
     browser.open(f"{ADMIN}/")
@@ -312,7 +335,7 @@ def main() -> None:
         browser.open(f"{ADMIN}/")
         try:
             filled(page)
-            for step in (lambda p: tap(p, load), levels, keyboard, refreshes, accessible, themes, sizes):
+            for step in (lambda p: tap(p, load), levels, end_session, keyboard, refreshes, accessible, themes, sizes):
                 step(page)
                 page.quiet("after this step")
             away(page)

@@ -13,8 +13,8 @@ use uuid::Uuid;
 use super::delivery::{Pushed, delivery};
 use super::ids::fresh_id;
 use super::messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure, gone};
-use crate::jobs::caller::{CallerLeft, JobCaller};
 use crate::jobs::give_back::{GiveBack, NOT_SENT, Owed, Why};
+use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::counter::Counted;
 use crate::runtime::mailbox::{Mail, Mailbox};
@@ -202,7 +202,7 @@ impl JobStreamActor {
         let client = self.streams.open(
             open.stream,
             fresh_id(self.parts.shared.group(), self.parts.shard),
-            Window { jobs: open.caller.room(), bytes: limits.pushed_bytes },
+            Window { jobs: open.caller.capacity(), bytes: limits.pushed_bytes },
             self.now(),
             &mut out,
         );

@@ -75,7 +75,7 @@ enum Phase {
 
 /// See the module.
 #[derive(Debug)]
-pub struct Farewell<T> {
+pub struct GoAwayIo<T> {
     inner: T,
     wish: CloseSignal,
     phase: Phase,
@@ -106,7 +106,7 @@ fn ping() -> Vec<u8> {
     frame
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> Farewell<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> GoAwayIo<T> {
     /// A connection over `inner` that ends when `wish` says so.
     pub fn new(inner: T, wish: CloseSignal) -> Self {
         Self {
@@ -204,7 +204,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Farewell<T> {
     }
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for Farewell<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for GoAwayIo<T> {
     fn poll_read(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -236,7 +236,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for Farewell<T> {
     }
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Farewell<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> AsyncWrite for GoAwayIo<T> {
     fn poll_write(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -294,10 +294,10 @@ mod tests {
     const RESPONSE: [u8; 10] = [0, 0, 1, kind::HEADERS, 5, 0, 0, 0, 7, 0x88];
 
     /// A connection after both sides greeted.
-    async fn greeted() -> (Farewell<DuplexStream>, DuplexStream, CloseSignal) {
+    async fn greeted() -> (GoAwayIo<DuplexStream>, DuplexStream, CloseSignal) {
         let (mut client, server) = tokio::io::duplex(4096);
         let wish = CloseSignal::default();
-        let mut server = Farewell::new(server, wish.clone());
+        let mut server = GoAwayIo::new(server, wish.clone());
         client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("sends");
         let mut preface = [0; 24];
         server.read_exact(&mut preface).await.expect("reads");
@@ -307,7 +307,7 @@ mod tests {
     }
 
     /// What HTTP/2 reads now, without waiting.
-    fn reads(server: &mut Farewell<DuplexStream>) -> Option<Vec<u8>> {
+    fn reads(server: &mut GoAwayIo<DuplexStream>) -> Option<Vec<u8>> {
         let mut buffer = [0; 100];
         let mut buffer = ReadBuf::new(&mut buffer);
         let mut cx = Context::from_waker(futures::task::noop_waker_ref());
@@ -371,7 +371,7 @@ mod tests {
     async fn nothing_is_said_within_a_frame_or_before_the_greeting() {
         let (client, server) = tokio::io::duplex(4096);
         let wish = CloseSignal::default();
-        let mut early = Farewell::new(server, wish.clone());
+        let mut early = GoAwayIo::new(server, wish.clone());
         wish.request();
         assert_eq!(reads(&mut early), None);
         drop(early);

@@ -1,0 +1,222 @@
+//! The queue of deliveries between a job actor and the client of one poll or stream.
+//!
+//! It has three users: the job actor fills it through a [`JobCaller`], the frontend empties it,
+//! and the session may cancel it. A channel would not do, because cancelling must also take back
+//! the deliveries that a blocked frontend has not fetched. The client sees exactly one end, even if
+//! an actor panics.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+
+use super::delivery::JobDelivery;
+use beegate_error::GatewayError;
+
+/// Notifies a job actor that a call was cancelled. The actor then checks all its callers, at most
+/// once per second, so it needs no timer while they wait.
+#[derive(Clone, Copy, Debug)]
+pub struct CallerLeft;
+
+/// Why a session ended a poll or job stream.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EndReason {
+    /// The caller's credentials are no longer valid.
+    Unauthenticated(String),
+    /// The client should open the call again, on a new connection if necessary.
+    Unavailable(String),
+}
+
+/// A handle to the queue. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct DeliveryQueue(Arc<Mutex<Inner>>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    deliveries: VecDeque<JobDelivery>,
+    /// Follows the deliveries. Boxed, because thousands of calls wait without one.
+    error: Option<Box<GatewayError>>,
+    /// Whether the job actor is done with the call.
+    finished: bool,
+    cancelled: bool,
+    reason: Option<EndReason>,
+    receiver: Option<Waker>,
+}
+
+impl DeliveryQueue {
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes the queue and wakes the frontend. Deliveries run callbacks when they are dropped, so
+    /// `change` returns them and they are dropped outside the lock.
+    fn update<T>(&self, change: impl FnOnce(&mut Inner) -> T) -> T {
+        let mut inner = self.lock();
+        let (result, receiver) = (change(&mut inner), inner.receiver.take());
+        drop(inner);
+        receiver.into_iter().for_each(Waker::wake);
+        result
+    }
+
+    /// Takes the next delivery or the error; `None` once the call has ended.
+    pub fn poll_next(&self, cx: &Context<'_>) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
+        let mut inner = self.lock();
+        let next = inner.pop();
+        if next.is_none() && !inner.finished && !inner.cancelled {
+            inner.receiver = Some(cx.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(next)
+    }
+
+    /// Takes the next delivery or the error, if one is ready.
+    pub fn try_next(&self) -> Option<Result<JobDelivery, GatewayError>> {
+        self.lock().pop()
+    }
+
+    /// Ends the call and returns its queued jobs to the brokers. The first reason counts.
+    pub fn cancel(&self, reason: Option<EndReason>) {
+        let _undelivered = self.update(|inner| {
+            if !std::mem::replace(&mut inner.cancelled, true) {
+                inner.reason = reason;
+            }
+            std::mem::take(&mut inner.deliveries)
+        });
+    }
+
+    pub fn is_cancelled(&self) -> bool {
+        self.lock().cancelled
+    }
+
+    /// Why the session ended the call, if it did.
+    pub fn end_reason(&self) -> Option<EndReason> {
+        self.lock().reason.clone()
+    }
+
+    /// Whether the job actor is done with the call.
+    pub fn is_finished(&self) -> bool {
+        self.lock().finished
+    }
+
+    /// Ends the call after the queued deliveries.
+    pub fn finish(&self, error: Option<GatewayError>) {
+        self.update(|inner| {
+            inner.finished = true;
+            inner.error = error.filter(|_| !inner.cancelled).map(Box::new);
+        });
+    }
+}
+
+impl Inner {
+    fn pop(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
+        self.deliveries.pop_front().map(Ok).or_else(|| self.error.take().map(|error| Err(*error)))
+    }
+}
+
+/// The client of a poll or stream, as a job actor sees it.
+#[derive(Debug)]
+pub struct JobCaller {
+    queue: DeliveryQueue,
+    capacity: usize,
+    /// The kind of actor that serves the call.
+    actor: &'static str,
+    /// Whether dropping it, as a panic of its actor does, fails the call.
+    fails_on_drop: bool,
+}
+
+impl JobCaller {
+    pub(super) fn new(queue: DeliveryQueue, capacity: usize, actor: &'static str) -> Self {
+        Self { queue, capacity: capacity.max(1), actor, fails_on_drop: true }
+    }
+
+    /// Queues a delivery. If the call was cancelled or the queue is full, the delivery is dropped,
+    /// which returns its jobs.
+    pub fn send(&self, delivery: JobDelivery) {
+        let _rejected = self.queue.update(|inner| {
+            if inner.cancelled || inner.deliveries.len() >= self.capacity {
+                return Some(delivery);
+            }
+            inner.deliveries.push_back(delivery);
+            None
+        });
+    }
+
+    /// How many deliveries the queue holds.
+    #[must_use]
+    pub fn capacity(&self) -> usize {
+        self.capacity
+    }
+
+    /// From now on, dropping it ends the call without an error. Clients lose the jobs of a poll
+    /// that fails after delivering some (the Go client drops them).
+    pub fn may_end_early(&mut self) {
+        self.fails_on_drop = false;
+    }
+
+    /// Ends the call without an error.
+    pub fn complete(mut self) {
+        self.fails_on_drop = false;
+    }
+
+    /// Ends the call with an error.
+    pub fn fail(mut self, error: GatewayError) {
+        self.fails_on_drop = false;
+        self.queue.finish(Some(error));
+    }
+
+    /// Whether the client or its session has cancelled the call.
+    #[must_use]
+    pub fn is_gone(&self) -> bool {
+        self.queue.is_cancelled()
+    }
+}
+
+impl Drop for JobCaller {
+    fn drop(&mut self) {
+        if !self.queue.is_finished() {
+            let restarted = || GatewayError::ActorRestarted { actor: self.actor, partition: None };
+            self.queue.finish(self.fails_on_drop.then(restarted));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+    use crate::jobs::delivery::Delivered;
+
+    /// A queue with capacity for one delivery, after two were sent, and their outcomes.
+    fn overfilled() -> (DeliveryQueue, JobCaller, mpsc::Receiver<Delivered>) {
+        let (queue, (report, outcomes)) = (DeliveryQueue::default(), mpsc::channel());
+        let caller = JobCaller::new(queue.clone(), 1, "test");
+        for report in [report.clone(), report] {
+            let on_delivered = Box::new(move |outcome| report.send(outcome).unwrap());
+            caller.send(JobDelivery::new(Vec::new(), on_delivered));
+        }
+        assert_eq!(outcomes.try_iter().collect::<Vec<_>>(), [Delivered::Nothing]);
+        (queue, caller, outcomes)
+    }
+
+    #[test]
+    fn a_full_queue_returns_jobs_and_still_accepts_the_error() {
+        let (queue, caller, _outcomes) = overfilled();
+        caller.fail(GatewayError::ShuttingDown);
+        assert!(queue.try_next().unwrap().is_ok());
+        assert!(matches!(queue.try_next(), Some(Err(GatewayError::ShuttingDown))));
+    }
+
+    #[test]
+    fn cancelling_returns_queued_jobs_without_the_frontend() {
+        let (queue, caller, outcomes) = overfilled();
+        let reason = EndReason::Unavailable("first".to_owned());
+        queue.cancel(Some(reason.clone()));
+        queue.cancel(None);
+        assert_eq!(outcomes.try_recv(), Ok(Delivered::Nothing));
+        assert!(caller.is_gone());
+        drop(caller);
+        let next = queue.poll_next(&Context::from_waker(Waker::noop()));
+        assert!(matches!(next, Poll::Ready(None)), "{next:?}");
+        assert_eq!(queue.end_reason(), Some(reason));
+    }
+}

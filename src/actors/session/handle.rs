@@ -1,0 +1,343 @@
+//! A session as its frontend uses it.
+//!
+//! Commands are admitted here and go straight to the dispatcher. Polls and job streams go to the
+//! session actor, which owns them.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use futures::future::BoxFuture;
+use tokio::sync::oneshot;
+
+use super::activity::Activity;
+use super::actor::{JobRequest, KIND, Message, OpenJobCall, Session};
+use super::control::ConnectionControl;
+use super::job_call::JobCall;
+use super::lifetime::{CallId, ConnectionLimits};
+use super::registry::Sessions;
+use super::state::SessionState;
+use crate::admission::budget::Purpose;
+use crate::admission::permits::Permits;
+use crate::admission::quotas::{Held, Wanted};
+use crate::client::SessionInfo;
+use crate::dispatcher::Dispatch;
+use crate::jobs::delivery::JobDelivery;
+use crate::jobs::queue::{DeliveryQueue, EndReason};
+use crate::paths::DataPath;
+use crate::runtime::mailbox::Mailbox;
+use crate::ticket::{Answered, Holder, ReplyTo, Ticket};
+use beegate_error::GatewayError;
+use beegate_metrics::connections::Connections;
+use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJobs};
+use beegate_request_log::Client;
+use beegate_routing::IdempotencyKey;
+use beegate_routing::quota::Use;
+
+/// A client's session. Cheap to clone, and usable from any thread.
+#[derive(Clone, Debug)]
+pub struct SessionHandle {
+    inner: Arc<OpenSession>,
+    /// The actors of the partition group that its calls are for, if not the default one.
+    other_group: Option<Arc<DataPath>>,
+    /// The authenticated caller, if any.
+    caller: Option<Arc<str>>,
+    /// When the caller's credentials expire, in wall-clock time.
+    expires: Option<Millis>,
+}
+
+/// Stops the actor when the last handle is dropped.
+#[derive(Debug)]
+struct OpenSession {
+    path: Arc<DataPath>,
+    sessions: Arc<Sessions>,
+    mailbox: Mailbox<Session>,
+    state: Arc<SessionState>,
+    next_call: AtomicU64,
+}
+
+impl Drop for OpenSession {
+    fn drop(&mut self) {
+        self.mailbox.send(Message::Stop);
+        self.sessions.remove(self.state.id);
+        self.path.shared.registry().remove(self.mailbox.cell());
+    }
+}
+
+impl SessionHandle {
+    /// Admits a session and starts its actor on a data thread.
+    pub(crate) fn open(
+        path: Arc<DataPath>,
+        sessions: Arc<Sessions>,
+        info: SessionInfo,
+        thread: usize,
+    ) -> Result<Self, GatewayError> {
+        let state = SessionState::admit(&path.shared, sessions.next_id(), info, thread)?;
+        let mailbox = Session::start(&path.shared, Arc::clone(&state));
+        sessions.insert(mailbox.clone(), Arc::clone(&state));
+        let next_call = AtomicU64::new(0);
+        let inner = Arc::new(OpenSession { path, sessions, mailbox, state, next_call });
+        Ok(Self { inner, other_group: None, caller: None, expires: None })
+    }
+
+    /// Puts the session in charge of its connection. `metrics` counts why connections end.
+    #[must_use]
+    pub fn attach(&self, limits: ConnectionLimits, metrics: Arc<Connections>) -> ConnectionControl {
+        ConnectionControl::attach(self.inner.mailbox.clone(), limits, metrics)
+    }
+
+    /// Returns a handle whose calls count against the quotas of `caller`.
+    #[must_use]
+    pub fn with_caller(&self, caller: Option<Arc<str>>) -> Self {
+        let other_group = self.other_group.clone();
+        Self { inner: Arc::clone(&self.inner), other_group, caller, expires: None }
+    }
+
+    /// Returns a handle whose polls and job streams end when the caller's credentials expire.
+    #[must_use]
+    pub fn with_expiry(self, expires: Option<Millis>) -> Self {
+        Self { expires, ..self }
+    }
+
+    pub(crate) fn with_path(&self, path: Arc<DataPath>) -> Self {
+        Self { other_group: Some(path), ..self.clone() }
+    }
+
+    /// The actors that serve its calls.
+    fn path(&self) -> &Arc<DataPath> {
+        self.other_group.as_ref().unwrap_or(&self.inner.path)
+    }
+
+    /// Sends a command and waits for its response. Dropping the future abandons the command, which
+    /// may still be executed.
+    ///
+    /// # Errors
+    /// Any [`GatewayError`].
+    pub async fn execute(&self, command: Command) -> Result<Reply, GatewayError> {
+        self.execute_traced(command, None).await.0
+    }
+
+    /// Like [`Self::execute`], but charges `tenant`'s quota and reports how the command was
+    /// dispatched.
+    pub async fn execute_traced(
+        &self,
+        command: Command,
+        tenant: Option<&str>,
+    ) -> (Result<Reply, GatewayError>, DispatchInfo) {
+        let (_held, permits) = match self.admit(&command, tenant) {
+            Ok(admitted) => admitted,
+            Err(error) => return (Err(error), DispatchInfo::default()),
+        };
+        let (caller, response) = oneshot::channel();
+        self.submit(command, permits, caller);
+        // A ticket responds even when it is dropped, so a closed channel is a bug.
+        let bug = GatewayError::ActorRestarted { actor: "gateway", partition: None };
+        response.await.unwrap_or((Err(bug), DispatchInfo::default()))
+    }
+
+    /// Executes a creation at most once per idempotency key. Without `idempotency.enabled` the key
+    /// is ignored.
+    pub async fn execute_once(
+        &self,
+        key: &[u8],
+        principal: Option<&str>,
+        command: Command,
+        tenant: Option<&str>,
+    ) -> (Result<Reply, GatewayError>, DispatchInfo) {
+        let creations = &self.path().creations;
+        if !creations.is_enabled() {
+            return self.execute_traced(command, tenant).await;
+        }
+        let admitted = IdempotencyKey::new(principal, key)
+            .and_then(|key| Ok((key, self.admit(&command, tenant)?)));
+        let response = match admitted {
+            Ok((key, (_held, permits))) => creations.create(key, command, permits).await,
+            Err(error) => Err(error),
+        };
+        let partition = response.as_ref().ok().map(|reply| reply.partition);
+        (response, DispatchInfo { partition, ..DispatchInfo::default() })
+    }
+
+    /// The session's id, as in the actor's name.
+    #[must_use]
+    pub fn id(&self) -> u64 {
+        self.inner.state.id
+    }
+
+    /// The client as it appears in the request log.
+    #[must_use]
+    pub fn client(&self) -> &Arc<Client> {
+        &self.inner.state.client
+    }
+
+    /// The counters in which the frontend records the connection's activity.
+    #[must_use]
+    pub fn activity(&self) -> &Arc<Activity> {
+        &self.inner.state.activity
+    }
+
+    /// Whether the session accepts commands, which it does until its actor fails.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.inner.mailbox.is_open()
+    }
+
+    /// Polls for jobs. The deliveries end when the poll is complete.
+    #[must_use]
+    pub fn activate_jobs(&self, poll: ActivateJobs) -> JobDeliveries {
+        let tenants = poll.tenant_ids.iter().map(String::as_str);
+        let held = self.quota(Wanted::Work(Use::Call), tenants);
+        self.open_job_call(JobRequest::Poll(poll), held)
+    }
+
+    /// Opens a job stream.
+    #[must_use]
+    pub fn stream_jobs(&self, stream: StreamJobs) -> JobDeliveries {
+        let tenants = stream.tenant_ids.iter().map(String::as_str);
+        let held = self.quota(Wanted::Work(Use::Stream), tenants);
+        self.open_job_call(JobRequest::Stream(stream), held)
+    }
+
+    /// Admits a call that no broker receives. It counts against its caller's quota until the
+    /// returned guard is dropped.
+    ///
+    /// # Errors
+    /// [`GatewayError::QuotaExceeded`].
+    pub fn enter(&self) -> Result<OpenCall, GatewayError> {
+        let held = self.quota(Wanted::Work(Use::Call), std::iter::empty())?;
+        Ok(OpenCall { _held: held })
+    }
+
+    /// Acquires what a call needs from the quotas of its caller and its tenants.
+    fn quota<'t>(
+        &self,
+        wanted: Wanted,
+        tenants: impl Iterator<Item = &'t str>,
+    ) -> Result<Held, GatewayError> {
+        let OpenSession { path, state, .. } = &*self.inner;
+        let quotas = path.shared.quotas();
+        let caller = self.caller.as_deref();
+        let held = match &self.other_group {
+            None => quotas.admit(&state.seat, &state.info, caller, tenants, wanted),
+            // Tenants of different groups may have the same name.
+            Some(other) => {
+                let tenants: Vec<_> =
+                    tenants.map(|one| format!("{}/{one}", other.shared.group())).collect();
+                let tenants = tenants.iter().map(String::as_str);
+                quotas.admit(&state.seat, &state.info, caller, tenants, wanted)
+            }
+        };
+        held.inspect_err(|_| {
+            state.refused.fetch_add(1, Relaxed);
+        })
+    }
+
+    fn open_job_call(
+        &self,
+        request: JobRequest,
+        held: Result<Held, GatewayError>,
+    ) -> JobDeliveries {
+        let (session, queue) = (Arc::clone(&self.inner), DeliveryQueue::default());
+        let id = session.next_call.fetch_add(1, Relaxed);
+        let held = match held {
+            Ok(_) if session.path.shared.admission().is_stopping() => {
+                Err(GatewayError::ShuttingDown)
+            }
+            held => held,
+        };
+        let _held = match held {
+            Ok(held) => {
+                let (call, path) = (JobCall::new(queue.clone()), Arc::clone(self.path()));
+                let open = OpenJobCall { id, call, request, path, expires: self.expires };
+                session.mailbox.send(Message::Open(open));
+                held
+            }
+            Err(error) => {
+                queue.finish(Some(error));
+                Held::default()
+            }
+        };
+        JobDeliveries { session, id, queue, _held }
+    }
+
+    /// Admits a command. It holds the returned quota and permits until its response.
+    fn admit(
+        &self,
+        command: &Command,
+        tenant: Option<&str>,
+    ) -> Result<(Held, Permits), GatewayError> {
+        let OpenSession { path, mailbox, state, .. } = &*self.inner;
+        if !mailbox.is_open() {
+            return Err(GatewayError::ActorRestarted { actor: KIND, partition: None });
+        }
+        let held = self.quota(Wanted::of(command.kind), tenant.into_iter())?;
+        let (bytes, purpose) = (Ticket::bytes_of(command), Purpose::of(command.kind));
+        let admission = path.shared.admission();
+        let permits = admission.admit(bytes, &state.in_flight, purpose).inspect_err(|_| {
+            state.refused.fetch_add(1, Relaxed);
+        })?;
+        Ok((held, permits))
+    }
+
+    fn submit(&self, command: Command, permits: Permits, caller: oneshot::Sender<Answered>) {
+        let submitter = &self.path().submitter;
+        let mut ticket = submitter.ticket(command, permits, ReplyTo::Caller(caller));
+        let OpenSession { mailbox, state, .. } = &*self.inner;
+        state.commands.fetch_add(1, Relaxed);
+        mailbox.cell().passed_on();
+        ticket.held_by(Holder::Dispatcher);
+        submitter.dispatcher(state.thread).send(Dispatch(ticket));
+    }
+}
+
+/// Counts an admitted call against its caller's quota until it is dropped.
+#[derive(Debug)]
+pub struct OpenCall {
+    _held: Held,
+}
+
+/// The deliveries of one poll or job stream. Dropping it cancels the call.
+#[derive(Debug)]
+pub struct JobDeliveries {
+    session: Arc<OpenSession>,
+    id: CallId,
+    queue: DeliveryQueue,
+    _held: Held,
+}
+
+impl JobDeliveries {
+    /// Has the session end the call when `revoked` resolves, for credentials that can become
+    /// invalid before they expire.
+    #[must_use]
+    pub fn end_when(self, revoked: Option<BoxFuture<'static, EndReason>>) -> Self {
+        if let Some(revoked) = revoked {
+            self.session.mailbox.send(Message::EndWhen(self.id, revoked));
+        }
+        self
+    }
+
+    /// Waits for the next delivery; `None` once the call has ended.
+    pub fn next(&mut self) -> impl Future<Output = Option<Result<JobDelivery, GatewayError>>> {
+        poll_fn(|cx| self.queue.poll_next(cx))
+    }
+
+    /// Returns the next delivery if it is ready.
+    pub fn try_next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
+        self.queue.try_next()
+    }
+
+    /// Why the session ended the call, if it did. A stream reports this to its client. A poll just
+    /// ends, because clients drop the jobs of a failed poll, and the next one gets the error.
+    #[must_use]
+    pub fn end_reason(&self) -> Option<EndReason> {
+        self.queue.end_reason()
+    }
+}
+
+impl Drop for JobDeliveries {
+    fn drop(&mut self) {
+        // Not left to the actor: no job may be activated for this call from now on.
+        self.queue.cancel(None);
+        self.session.mailbox.send(Message::Ended(self.id));
+    }
+}

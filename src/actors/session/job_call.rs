@@ -1,0 +1,43 @@
+//! A poll or job stream, as its session actor holds it.
+
+use std::time::Duration;
+
+use actix::SpawnHandle;
+
+use crate::jobs::JobActor;
+use crate::jobs::queue::{DeliveryQueue, EndReason};
+use crate::runtime::counter::Counted;
+
+/// An open poll or job stream. Dropping it, as a panic of the session does, ends the call and
+/// returns its queued jobs to the brokers.
+#[derive(Debug)]
+pub(crate) struct JobCall {
+    pub(super) queue: DeliveryQueue,
+    /// The actor that serves it, once it has been forwarded.
+    pub(super) actor: Option<JobActor>,
+    /// The connection age at which its credentials expire.
+    pub(super) expiry: Option<Duration>,
+    /// The future that waits for its credentials to be revoked.
+    pub(super) revocation: Option<SpawnHandle>,
+    /// Counts it as open, for the session and for the gateway.
+    pub(super) counted: Option<[Counted; 2]>,
+}
+
+impl JobCall {
+    /// Boxed, so that a session with one call does not pay for a tree node of eleven.
+    pub(super) fn new(queue: DeliveryQueue) -> Box<Self> {
+        Box::new(Self { queue, actor: None, expiry: None, revocation: None, counted: None })
+    }
+}
+
+impl Drop for JobCall {
+    fn drop(&mut self) {
+        if !self.queue.is_cancelled() {
+            let message = "The session of this call has failed".to_owned();
+            self.queue.cancel(Some(EndReason::Unavailable(message)));
+        }
+        if let Some(actor) = self.actor.as_ref().filter(|_| !self.queue.is_finished()) {
+            actor.notify_caller_left();
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The table of open sessions, for those who address them from outside their connection.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::actor::{Message, Session};
+use super::state::SessionState;
+use crate::runtime::mailbox::Mailbox;
+use beegate_model::Frontend;
+
+type Table = BTreeMap<u64, (Mailbox<Session>, Arc<SessionState>)>;
+
+/// The open sessions by id.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions {
+    last_id: AtomicU64,
+    open: Mutex<Table>,
+}
+
+impl Sessions {
+    fn lock(&self) -> MutexGuard<'_, Table> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn next_id(&self) -> u64 {
+        self.last_id.fetch_add(1, Relaxed) + 1
+    }
+
+    pub(super) fn insert(&self, mailbox: Mailbox<Session>, state: Arc<SessionState>) {
+        self.lock().insert(state.id, (mailbox, state));
+    }
+
+    pub(super) fn remove(&self, id: u64) {
+        self.lock().remove(&id);
+    }
+
+    /// Sends a message to a session. Returns `false` if there is none with this id.
+    pub fn send(&self, id: u64, message: Message) -> bool {
+        let mailbox = self.lock().get(&id).map(|(mailbox, _)| mailbox.clone());
+        mailbox.map(|mailbox| mailbox.send(message)).is_some()
+    }
+
+    /// Asks up to `count` gRPC clients to reconnect elsewhere, and returns how many it found.
+    ///
+    /// Connections with the fewest calls go first, and among those the longest idle. Connections
+    /// younger than `min_age` stay, because another gateway may just have shed them.
+    pub(super) fn shed(&self, count: usize, min_age: Duration) -> usize {
+        let open = self.lock();
+        let mut candidates: Vec<_> = open
+            .values()
+            .filter(|(_, state)| state.info.frontend == Frontend::Grpc)
+            .filter(|(_, state)| !state.published.closing.load(Relaxed))
+            .filter(|(_, state)| state.activity.age() >= min_age)
+            .collect();
+        candidates
+            .sort_by_cached_key(|(_, state)| (state.activity.calls(), state.activity.idle_since()));
+        candidates.truncate(count);
+        candidates.iter().for_each(|(mailbox, _)| mailbox.send(Message::Shed));
+        candidates.len()
+    }
+}

@@ -1,0 +1,32 @@
+//! Sheds connections while this gateway has more than its share of the fleet's.
+
+use std::time::Duration;
+
+use super::registry::Sessions;
+use crate::fleet::FleetHandle;
+use beegate_config::Config;
+use beegate_fleet::Shedding;
+use beegate_model::Millis;
+use beegate_runtime::clock::whole_millis;
+
+/// How often the balance is checked. [`Shedding`] decides when to shed, and how many.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until it is dropped. Returns at once without a fleet, and with `compatibility.exact`.
+pub(crate) async fn balance(sessions: &Sessions, handle: &FleetHandle, config: &Config) {
+    let fleet = &config.fleet;
+    if !fleet.shedding || fleet.cluster_id.is_empty() || config.compatibility.exact {
+        return;
+    }
+    let interval = Millis(whole_millis(fleet.shedding_interval));
+    let mut shedding = Shedding::new(fleet.shedding_margin, interval);
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let connections = handle.connections();
+        let count = shedding.decide(handle.now(), &handle.view(), connections);
+        if count > 0 {
+            let shed = sessions.shed(count, fleet.shedding_min_age);
+            log::info!("event=fleet_balance connections={connections} surplus={count} told={shed}");
+        }
+    }
+}

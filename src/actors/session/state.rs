@@ -1,0 +1,105 @@
+//! The part of a session that is read without a message: its identity, the limits that commands are
+//! admitted against, and the figures for the admin port.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+
+use serde_json::{Value, json};
+
+use super::activity::Activity;
+use crate::admission::budget::{Budget, Permit};
+use crate::admission::quotas::Seat;
+use crate::client::SessionInfo;
+use crate::runtime::cell::Observe;
+use crate::runtime::counter::Counted;
+use crate::shared::Shared;
+use beegate_error::GatewayError;
+use beegate_model::Frontend;
+use beegate_request_log::Client;
+
+/// Shared by a session's handles, its actor and the admin port.
+#[derive(Debug)]
+pub(super) struct SessionState {
+    pub id: u64,
+    pub info: SessionInfo,
+    /// The client as it appears in the request log.
+    pub client: Arc<Client>,
+    /// The index of its data thread.
+    pub thread: usize,
+    pub activity: Arc<Activity>,
+    pub in_flight: Budget,
+    pub seat: Seat,
+    pub commands: AtomicU64,
+    pub refused: AtomicU64,
+    pub published: Published,
+    _permit: Permit,
+    /// Counts a gRPC connection towards this gateway's load in the fleet.
+    _connection: Option<Counted>,
+}
+
+/// Figures that only the actor writes.
+#[derive(Debug, Default)]
+pub(super) struct Published {
+    pub polls: AtomicU64,
+    pub streams: AtomicU64,
+    pub open_polls: Arc<AtomicU64>,
+    pub open_streams: Arc<AtomicU64>,
+    /// Whether the client has been asked to go away.
+    pub closing: AtomicBool,
+}
+
+impl SessionState {
+    /// Admits a new session against `limits.sessions`.
+    pub fn admit(
+        shared: &Shared,
+        id: u64,
+        info: SessionInfo,
+        thread: usize,
+    ) -> Result<Arc<Self>, GatewayError> {
+        let _permit = shared.admission().admit_session()?;
+        let is_grpc = info.frontend == Frontend::Grpc;
+        Ok(Arc::new(Self {
+            id,
+            client: Client::new(id, info.peer, info.principal.clone()),
+            info,
+            thread,
+            activity: Activity::new(),
+            in_flight: shared.admission().session_budget(),
+            seat: Seat::default(),
+            commands: AtomicU64::new(0),
+            refused: AtomicU64::new(0),
+            published: Published::default(),
+            _permit,
+            _connection: is_grpc.then(|| Counted::count(&shared.usage().connections)),
+        }))
+    }
+}
+
+impl Observe for SessionState {
+    fn observe(&self) -> Value {
+        let Published { polls, streams, open_polls, open_streams, closing } = &self.published;
+        json!({
+            "frontend": match self.info.frontend {
+                Frontend::Grpc => "grpc",
+                Frontend::Rest => "rest",
+            },
+            "peer": self.info.peer.map(|peer| peer.to_string()),
+            "forwarded_for": self.client.forwarded_for().map(|client| client.to_string()),
+            "principal": self.info.principal.as_ref().map(|principal| json!({
+                "name": &*principal.name,
+                "source": principal.source.as_str(),
+            })),
+            "user_agent": self.client.user_agent(),
+            "caller": self.client.principal(),
+            "in_flight": self.in_flight.used(),
+            "in_flight_limit": self.in_flight.limit(),
+            "commands": self.commands.load(Relaxed),
+            "refused": self.refused.load(Relaxed),
+            "polls": polls.load(Relaxed),
+            "streams": streams.load(Relaxed),
+            "open_polls": open_polls.load(Relaxed),
+            "open_streams": open_streams.load(Relaxed),
+            "closing": closing.load(Relaxed),
+        })
+    }
+}
