@@ -1,16 +1,16 @@
-//! A client, as its frontend introduces it.
+//! The identity of a client connection.
 
 use std::net::SocketAddr;
 
 use beegate_model::{Frontend, Principal};
 
-/// What is known of a client when its connection opens.
+/// What a frontend knows about a client when its connection opens.
 #[derive(Clone, Debug)]
 pub struct SessionInfo {
-    /// Which frontend accepted it.
+    /// The frontend that accepted it.
     pub frontend: Frontend,
     /// The client's address.
     pub peer: Option<SocketAddr>,
-    /// Who the client proved to be with a certificate.
+    /// The identity in the client's certificate.
     pub principal: Option<Principal>,
 }

@@ -1,9 +1,10 @@
-//! Sends each command to the leader of its partition, and decides what follows a failure.
+//! Routes each command to the leader of its partition, and decides whether to retry a failure.
 //!
-//! Frontend → **dispatcher** → leader connection. Reads the cluster view, never waits. Commands
-//! between two attempts rest in one queue with one timer. Rules: [`routing`](beegate_routing).
+//! Frontend → **dispatcher** → leader connection. It reads the cluster view and never blocks.
+//! Commands between two attempts wait in one queue with one timer. The rules are in
+//! [`routing`](beegate_routing).
 //!
-//! Each data thread has a dispatcher with leader connections of its own, so no command leaves its thread.
+//! Each data thread has its own dispatcher and leader connections, so no command leaves its thread.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -31,26 +32,26 @@ use beegate_routing::{CircuitBreaker, Next, QueueTime, RetryQueue, Router, Waite
 use beegate_runtime::clock::{instant, iso_duration};
 use beegate_runtime::random;
 
-/// Kind of this actor.
+/// The kind of this actor.
 pub const KIND: &str = Holder::Dispatcher.name();
 
-/// How often commands that nobody waits for any more are cleared out of the queue.
+/// How often abandoned commands are removed from the retry queue.
 const SWEEP: Duration = Duration::from_secs(1);
 
-/// A command whose partition is to be chosen.
+/// A command to route.
 #[derive(Debug)]
 pub struct Dispatch(pub Ticket);
 
-/// A command that came back from a leader connection, because another attempt may follow.
+/// A command that a leader connection returned because it may be retried.
 #[derive(Debug)]
 pub struct Bounced {
     /// The command.
     pub ticket: Ticket,
-    /// Why this attempt failed.
+    /// ReturnReason this attempt failed.
     pub error: GatewayError,
 }
 
-/// What outlives restarts of the dispatcher.
+/// The state that survives restarts of the dispatcher.
 #[derive(Clone)]
 struct DispatcherParts {
     /// Its data thread.
@@ -65,13 +66,13 @@ struct DispatcherParts {
 
 #[derive(Debug)]
 struct Gauges {
-    /// Of all threads together.
+    /// Shared by all threads.
     router: Arc<Router>,
     dispatched: AtomicU64,
     retried: AtomicU64,
     moved: AtomicU64,
     refused: AtomicU64,
-    resting: AtomicU64,
+    retries: AtomicU64,
 }
 
 impl Observe for Gauges {
@@ -83,29 +84,29 @@ impl Observe for Gauges {
             "retried_same_partition": read(&self.retried),
             "moved_to_next_partition": read(&self.moved),
             "refused": read(&self.refused),
-            "waiting_for_retry": read(&self.resting),
+            "waiting_for_retry": read(&self.retries),
             "round_robin_picks": shared,
             "creation_picks": creation,
         })
     }
 }
 
-/// See the module.
+/// The dispatcher of one data thread.
 pub struct Dispatcher {
     parts: DispatcherParts,
     leaders: BTreeMap<PartitionId, Rc<LeaderHandle>>,
     queue: QueueTime,
     lag: LoopLag,
-    resting: RetryQueue<Ticket>,
-    /// Whether a sweep is due.
+    retries: RetryQueue<Ticket>,
+    /// Whether a sweep is scheduled.
     sweeping: bool,
     alarm: Alarm,
 }
 
-/// Starts a dispatcher on each data thread; they start the leader connections.
+/// Starts a dispatcher on each data thread. Dispatchers start the leader connections.
 #[must_use]
 pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>> {
-    // One gateway begins with partition 1, as the JVM gateway does; those of a fleet anywhere.
+    // A single gateway starts at partition 1, like the JVM gateway; in a fleet, at a random one.
     let turn = match shared.config().fleet.cluster_id.is_empty() {
         true => 0,
         false => u64::from(random::rng().next_u32()),
@@ -119,14 +120,14 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
             retried: zero(),
             moved: zero(),
             refused: zero(),
-            resting: zero(),
+            retries: zero(),
         });
         let cell = shared.register(KIND, &of_thread(thread), Arc::<Gauges>::clone(&gauges));
         let supervision = shared.supervision(DISPATCHER);
         let (shared, connector) = (shared.clone(), connector.clone());
         let router = Arc::clone(&router);
-        let place = shared.spawner().nth(thread).clone();
-        supervise::start(&place, cell, supervision, move |mailbox| {
+        let executor = shared.spawner().nth(thread).clone();
+        supervise::start(&executor, cell, supervision, move |mailbox| {
             let pool = Pool::default();
             Dispatcher::new(DispatcherParts {
                 thread,
@@ -149,7 +150,7 @@ impl Dispatcher {
             leaders: BTreeMap::new(),
             queue: QueueTime::default(),
             lag: LoopLag::default(),
-            resting: RetryQueue::default(),
+            retries: RetryQueue::default(),
             sweeping: false,
             alarm: Alarm::default(),
         }
@@ -163,8 +164,8 @@ impl Dispatcher {
     fn choose(&mut self, mut ticket: Ticket, context: &mut Context<Self>) {
         self.parts.gauges.dispatched.fetch_add(1, Relaxed);
         let (shared, at) = (&self.parts.shared, instant());
-        // In its socket it waited for the same thread.
-        let (kind, waited) = (ticket.command().kind, ticket.waited(at).max(self.lag.look(at)));
+        // It also waited in its socket for this thread.
+        let (kind, waited) = (ticket.command().kind, ticket.waited(at).max(self.lag.measure(at)));
         let passed = shared.leave_queue(&mut self.queue, kind, waited, shared.clock().at(at));
         if let Err(error) = passed {
             return self.refuse(ticket, error);
@@ -182,7 +183,7 @@ impl Dispatcher {
         }
     }
 
-    /// Sends a command to the partition's leader connection, or lets it wait for a leader.
+    /// Sends a command to the partition's leader connection, or queues it until there is a leader.
     fn transmit(
         &mut self,
         mut ticket: Ticket,
@@ -194,12 +195,12 @@ impl Dispatcher {
         if !view.has_leader(partition) {
             return self.without_leader(ticket, partition, context);
         }
-        if let Err(error) = ticket.fit_leader(&view) {
+        if let Err(error) = ticket.adapt_to_leader(&view) {
             return self.refuse(ticket, error);
         }
         let leader = Rc::clone(self.leader(partition));
-        if ticket.command().kind == CommandKind::ActivateJobs && self.passes_over(&leader, &view) {
-            let error = does_not_answer(partition, &leader.breaker);
+        if ticket.command().kind == CommandKind::ActivateJobs && self.should_skip(&leader, &view) {
+            let error = unresponsive_leader(partition, &leader.breaker);
             return self.after(ticket, error, context);
         }
         if let Err(error) = ticket.hold_partition(&leader.budget, &leader.throttle) {
@@ -211,9 +212,9 @@ impl Dispatcher {
         leader.mailbox.send(Transmit(ticket));
     }
 
-    /// Whether a poll for jobs passes a partition over: its leader does not answer, and another
-    /// partition's does. The poll would wait for it instead of asking the next one.
-    fn passes_over(&self, leader: &LeaderHandle, view: &ClusterView) -> bool {
+    /// Whether a poll skips a partition because its leader is unresponsive while another one is
+    /// healthy. Otherwise the poll would wait for it instead of trying the next partition.
+    fn should_skip(&self, leader: &LeaderHandle, view: &ClusterView) -> bool {
         if leader.breaker.is_healthy() || leader.breaker.admits(self.parts.shared.clock().now()) {
             return false;
         }
@@ -230,12 +231,12 @@ impl Dispatcher {
         let error = if known {
             leader::no_leader(partition)
         } else {
-            // The number is only a guess.
+            // The partition id is only a guess.
             GatewayError::Connect { detail: "no remote address found".to_owned() }
         };
         if ticket.after_failure(&error) == Next::Retry {
             let deadline = ticket.deadline();
-            self.resting.park(ticket, partition, deadline);
+            self.retries.park(ticket, partition, deadline);
             self.arm(context);
         } else {
             self.after(ticket, error, context);
@@ -249,7 +250,7 @@ impl Dispatcher {
                 self.parts.gauges.retried.fetch_add(1, Relaxed);
                 let (partition, deadline) = (ticket.partition(), ticket.deadline());
                 let now = self.parts.shared.clock().now();
-                self.resting.delay(ticket, partition, now, deadline);
+                self.retries.delay(ticket, partition, now, deadline);
                 self.arm(context);
             }
             Next::NextPartition => {
@@ -267,7 +268,7 @@ impl Dispatcher {
                         ticket.start_clock(self.parts.shared.clock().now());
                         self.transmit(ticket, partition, context);
                     }
-                    None => ticket.answer_all_failed(),
+                    None => ticket.fail_all_attempts(),
                 }
             }
         }
@@ -275,8 +276,8 @@ impl Dispatcher {
 
     fn refuse(&self, ticket: Ticket, error: GatewayError) {
         self.parts.gauges.refused.fetch_add(1, Relaxed);
-        // Nobody is told twice: an answer that comes back had nobody waiting for it.
-        let _nobody = ticket.answer(Err(error));
+        // The response is returned only if the caller is gone.
+        let _caller_gone = ticket.respond(Err(error));
     }
 
     fn leader(&mut self, partition: PartitionId) -> &Rc<LeaderHandle> {
@@ -292,11 +293,11 @@ impl Dispatcher {
         })
     }
 
-    /// Tries again what waited long enough, and ends what waited too long.
+    /// Retries the commands whose backoff has elapsed, and fails those that timed out.
     fn retry_due(&mut self, context: &mut Context<Self>) {
         self.alarm.fired();
         let now = self.parts.shared.clock().now();
-        while let Some(waited) = self.resting.take_due(now) {
+        while let Some(waited) = self.retries.take_due(now) {
             match waited {
                 Waited::Retry(ticket) if ticket.is_abandoned() => drop(ticket),
                 Waited::Retry(ticket) => {
@@ -313,11 +314,11 @@ impl Dispatcher {
         self.arm(context);
     }
 
-    /// Sets the one timer to when the next resting command is due.
+    /// Sets the timer to when the next queued command is due.
     fn arm(&mut self, context: &mut Context<Self>) {
         let gauges = &self.parts.gauges;
-        gauges.resting.store(self.resting.len() as u64, Relaxed);
-        let Some(due) = self.resting.next_due() else { return };
+        gauges.retries.store(self.retries.len() as u64, Relaxed);
+        let Some(due) = self.retries.next_due() else { return };
         if !std::mem::replace(&mut self.sweeping, true) {
             context.run_later(SWEEP, Self::sweep);
         }
@@ -326,13 +327,13 @@ impl Dispatcher {
 
     fn sweep(&mut self, context: &mut Context<Self>) {
         self.sweeping = false;
-        drop(self.resting.take_if(Ticket::is_abandoned));
+        drop(self.retries.take_if(Ticket::is_abandoned));
         self.arm(context);
     }
 
     fn follow_view(&mut self, context: &mut Context<Self>) {
         let view = self.parts.shared.view_owned();
-        // The other threads connect when they have something to send.
+        // The other threads connect on their first command.
         if self.parts.thread == 0 {
             for partition in &view.partitions {
                 self.leader(partition.id);
@@ -341,20 +342,20 @@ impl Dispatcher {
         for leader in self.leaders.values() {
             leader.mailbox.send(ViewChanged);
         }
-        for ticket in self.resting.wake(|partition| view.has_leader(partition)) {
+        for ticket in self.retries.wake(|partition| view.has_leader(partition)) {
             let partition = ticket.partition();
             self.transmit(ticket, partition, context);
         }
     }
 }
 
-fn does_not_answer(partition: PartitionId, breaker: &CircuitBreaker) -> GatewayError {
+fn unresponsive_leader(partition: PartitionId, breaker: &CircuitBreaker) -> GatewayError {
     let cause = breaker.ejected().map_or("healing", |(fault, _)| fault.name());
-    let detail = format!("the leader of partition {partition} does not answer ({cause})");
+    let detail = format!("the leader of partition {partition} does not respond ({cause})");
     GatewayError::Connect { detail }
 }
 
-/// Names the partition whose limit was reached.
+/// Adds the partition to an overload error.
 fn of_partition(error: GatewayError, partition: PartitionId) -> GatewayError {
     match error {
         GatewayError::Overloaded { limit, detail } => {
@@ -374,7 +375,7 @@ impl Actor for Dispatcher {
 
 impl Supervised for Dispatcher {
     fn restarting(&mut self, _: &mut Self::Context) {
-        // Leader connections go on as they are.
+        // The leader connections keep running.
         let leaders = std::mem::take(&mut self.leaders);
         *self = Self { leaders, ..Self::new(self.parts.clone()) };
     }

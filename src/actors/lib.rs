@@ -1,19 +1,20 @@
-//! The actors, in the order a command meets them, and the door the frontends use.
+//! The gateway's actors. Frontends use them through the [`gateway`] facade.
 //!
 //! ```text
 //! frontend ─▶ SessionHandle ─▶ Dispatcher ─▶ LeaderConnection[p] ─▶ broker leading p
-//!    ▲        (admits)            ▲  ▲               │
-//!    └── answer, straight from the request table ────┘
-//!              JobActivation ─────┘  └── ClusterView ── Topology ◀── gossip
+//!    ▲          │ (admits)        ▲  ▲               │
+//!    └── response, straight from the request table ──┘
+//!               ▼                 │  │
+//!            Session ─▶ JobActivation└── ClusterView ── Topology ◀── gossip
 //! ```
 //!
-//! `docs/development/architecture.md` lists the actors, their threads and what follows a failure.
+//! `docs/development/architecture.md` lists the actors, their threads and their restart policies.
 //!
-//! Each partition group besides the default one has a dispatcher, leader connections, job actors and
-//! idempotency keys of its own (`paths`); their names end with the group.
+//! Each partition group other than the default one has its own dispatchers, leader connections, job
+//! actors and idempotency keys (`paths`). Their names end with the group.
 //!
-//! What may be in flight is bounded by permits ([`admission`]), not by mailboxes. Handlers take
-//! microseconds and never wait; no actor holds a future or a timer per request.
+//! Work in flight is bounded by permits ([`admission`]), not by mailboxes. Handlers take
+//! microseconds and never block, and no actor holds a future or a timer per command.
 
 pub mod admission;
 mod client;

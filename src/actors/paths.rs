@@ -1,11 +1,12 @@
-//! The data paths of the partition groups besides the default one, which clients know as physical tenants.
+//! The data paths of the partition groups other than the default one, which clients know as
+//! physical tenants.
 //!
-//! Topology → **paths** → door, which is asked for one by the name that a call gives. Each group has a view,
-//! a dispatcher, leader connections, job actors and idempotency keys of its own; threads, limits, quotas,
-//! request log and metrics are the gateway's.
+//! The topology publishes groups here, and the facade looks them up by name. Each group has its own
+//! view, dispatchers, leader connections, job actors and idempotency keys. Threads, limits, quotas,
+//! the request log and metrics are shared.
 //!
-//! Invariants: no call for a group is served by the actors of another. The actors of a group are started once
-//! and stay; while the group is gone nobody finds them.
+//! Invariants: a call for one group is never served by another's actors. A group's actors are
+//! started once and keep running; while the group is gone, lookups do not find them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,12 +25,12 @@ use beegate_net::{Handlers, Message, Responder};
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::PushStreamRequest;
 
-/// The actors that serve one partition group, the default one or another.
+/// The actors that serve one partition group.
 #[derive(Debug)]
 pub(super) struct DataPath {
-    /// What they have in common.
+    /// Their shared state.
     pub shared: Shared,
-    /// The way to the dispatcher.
+    /// The handle to the dispatchers.
     pub submitter: Submitter,
     /// Creations with an idempotency key.
     pub creations: Idempotency,
@@ -38,7 +39,7 @@ pub(super) struct DataPath {
 }
 
 impl DataPath {
-    /// Takes what other members send to the group.
+    /// Registers the handlers for cluster messages to this group.
     pub fn register(&self, handlers: &mut Handlers) {
         self.jobs.register(handlers);
         self.creations.register(handlers);
@@ -59,11 +60,11 @@ impl Other {
     }
 }
 
-/// Starts the actors of the group of this name.
+/// Starts the actors of the named group.
 type Start = Box<dyn Fn(&Arc<str>) -> DataPath + Send + Sync>;
 type ByGroup = BTreeMap<Arc<str>, Other>;
 
-/// See the module. Cheap to clone.
+/// The data paths by group name. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Paths {
     inner: Arc<Inner>,
@@ -71,12 +72,12 @@ pub(super) struct Paths {
 
 #[derive(Default)]
 struct Inner {
-    /// Those of the groups that there are.
+    /// The groups that currently exist.
     found: ArcSwap<ByGroup>,
-    /// Those and the ones of groups that are gone.
+    /// All groups that were ever started.
     started: Mutex<ByGroup>,
     start: OnceLock<Start>,
-    /// Whether the gateway stops.
+    /// Whether the gateway is stopping.
     retired: AtomicBool,
 }
 
@@ -88,16 +89,16 @@ impl fmt::Debug for Paths {
 
 impl Paths {
     /// Sets how the actors of a group are started. Only the first call has an effect.
-    pub fn started_by(&self, start: impl Fn(&Arc<str>) -> DataPath + Send + Sync + 'static) {
+    pub fn set_starter(&self, start: impl Fn(&Arc<str>) -> DataPath + Send + Sync + 'static) {
         self.inner.start.get_or_init(|| Box::new(start));
     }
 
-    /// The actors of a group, if there is one of that name.
+    /// The actors of a group, if it exists.
     pub fn find(&self, group: &str) -> Option<Arc<DataPath>> {
         self.inner.found.load().get(group).map(|other| Arc::clone(&other.path))
     }
 
-    /// Publishes a group as it is now. Its actors are started when it is new.
+    /// Publishes a group's view, starting its actors if it is new.
     pub fn publish(&self, group: &Arc<str>, view: Arc<ClusterView>) {
         if let Some(path) = self.find(group) {
             return path.shared.publish(view);
@@ -117,21 +118,21 @@ impl Paths {
         });
     }
 
-    /// Publishes a view that differs only in when members were last heard of.
+    /// Publishes a view that differs only in when members were last seen.
     pub fn refresh(&self, group: &str, view: Arc<ClusterView>) {
         if let Some(path) = self.find(group) {
             path.shared.refresh(view);
         }
     }
 
-    /// Tells the actors of a group what happened to a broker.
+    /// Notifies a group's actors that a broker joined or left.
     pub fn publish_broker_event(&self, group: &str, event: &BrokerEvent) {
         if let Some(path) = self.find(group) {
             path.shared.publish_broker_event(event);
         }
     }
 
-    /// Finds no group any more that is not to be kept, and ends the polls and job streams there.
+    /// Removes the groups that `keep` rejects, and ends their polls and job streams.
     pub fn retain(&self, keep: impl Fn(&str) -> bool) {
         let found = self.inner.found.load_full();
         let gone: Vec<_> = found.iter().filter(|(group, _)| !keep(group)).collect();
@@ -165,8 +166,8 @@ impl Paths {
         self.inner.found.load().values().map(|other| other.path.jobs.open_streams()).sum()
     }
 
-    /// Takes what members send to the groups; `default` are the jobs of the default one. Brokers push the jobs
-    /// of all groups under one name.
+    /// Registers the handlers for cluster messages to all groups. Brokers push the jobs of every
+    /// group under one subject; `default` receives those of the default group.
     pub fn register(&self, handlers: &mut Handlers, default: &Jobs) {
         let (paths, default) = (self.clone(), default.clone());
         handlers.on(streams::PUSH, move |message: Message, responder: Responder| {
@@ -186,7 +187,7 @@ impl Paths {
         });
     }
 
-    /// The group whose stream a job is pushed to, unless that is the default one.
+    /// The group that a job is pushed to, unless it is the default one.
     fn pushed_to(&self, message: &Message) -> Option<Arc<DataPath>> {
         let found = self.inner.found.load();
         if found.is_empty() {

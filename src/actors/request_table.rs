@@ -1,33 +1,34 @@
-//! Requests waiting for their replies on one connection: id → who waits.
+//! The pending requests of one connection, by message id.
 //!
-//! Sans-IO: time is an input. Used by [`leader`](crate::leader), which owns one table per
-//! connection. Every request leaves the table exactly once: with its reply, at its deadline, when
-//! nobody waits any more, or when the connection ends.
+//! Sans-IO: time is an input. [`leader`](crate::leader) owns one table per connection. Every
+//! request leaves the table exactly once: with its reply, at its deadline, when it is abandoned, or
+//! when the connection closes.
 //!
-//! Invariants: one deadline queue for all; a request that leaves without its reply stays behind as an
-//! *orphan* so that a late reply is recognised; orphans are bounded in number and time.
+//! Invariants: all requests share one deadline queue; a request that leaves without its reply stays
+//! behind as an *orphan*, so that a late reply is recognised; orphans are bounded in number and
+//! time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use beegate_model::Millis;
 
-/// How long a late reply is recognised after its request was given up.
+/// How long a late reply is recognised after its request was abandoned.
 pub const ORPHAN_TIME: Millis = Millis(60_000);
-/// Orphans kept; above it the one that would end first is forgotten.
+/// The maximum number of orphans. Above it, the one that expires first is evicted.
 pub const ORPHANS_MAX: usize = 4096;
 
-/// Whose reply arrived.
+/// What a reply belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Completion<T, O> {
-    /// A waiting request's.
+    /// A pending request.
     Waiting(T),
-    /// The late one of a request that was given up; this was noted then.
+    /// An abandoned request, with the note that was made of it.
     Orphan(O),
-    /// Nobody's: never asked for, answered before, or forgotten.
+    /// Nothing: the request was never sent, already completed, or evicted.
     Unknown,
 }
 
-/// The table. `T` waits; `O` is what is noted of a given-up request.
+/// A table of pending requests `T`. `O` is the note that remains of an abandoned request.
 #[derive(Debug)]
 pub struct RequestTable<T, O> {
     waiting: BTreeMap<i64, (Millis, T)>,
@@ -48,26 +49,26 @@ impl<T, O> Default for RequestTable<T, O> {
 }
 
 impl<T, O> RequestTable<T, O> {
-    /// Number of waiting requests.
+    /// The number of pending requests.
     #[must_use]
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// Whether none waits.
+    /// Whether no request is pending.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// Number of orphans.
+    /// The number of orphans.
     #[must_use]
     pub fn orphans(&self) -> usize {
         self.orphans.len()
     }
 
-    /// Enters a request. Ids come from the connection's counter and must be fresh: an entry under a
-    /// used id would replace the older one, which is handed back then.
+    /// Inserts a request. Ids must be unique: a reused id replaces the older request, which is
+    /// returned.
     pub fn allocate(&mut self, id: i64, deadline: Millis, item: T) -> Option<T> {
         self.deadlines.insert((deadline, id));
         let (older, item) = self.waiting.insert(id, (deadline, item))?;
@@ -77,12 +78,12 @@ impl<T, O> RequestTable<T, O> {
         Some(item)
     }
 
-    /// The waiting request with this id.
+    /// The pending request with this id.
     pub fn get_mut(&mut self, id: i64) -> Option<&mut T> {
         self.waiting.get_mut(&id).map(|(_, item)| item)
     }
 
-    /// Takes whoever waits for the reply with this id.
+    /// Removes whatever waits for the reply with this id.
     pub fn complete(&mut self, id: i64) -> Completion<T, O> {
         if let Some(item) = self.cancel(id) {
             return Completion::Waiting(item);
@@ -96,14 +97,14 @@ impl<T, O> RequestTable<T, O> {
         }
     }
 
-    /// Takes a request out without leaving an orphan: nothing was sent for it.
+    /// Removes a request that was never sent, leaving no orphan.
     pub fn cancel(&mut self, id: i64) -> Option<T> {
         let (deadline, item) = self.waiting.remove(&id)?;
         self.deadlines.remove(&(deadline, id));
         Some(item)
     }
 
-    /// Gives a request up: takes it out and leaves an orphan with `note` of it, if there is one.
+    /// Abandons a request: removes it, and leaves an orphan if `note` returns one.
     pub fn orphan(
         &mut self,
         id: i64,
@@ -116,16 +117,16 @@ impl<T, O> RequestTable<T, O> {
             self.orphans.insert(id, (end, note));
             self.orphan_ends.insert((end, id));
             if self.orphans.len() > ORPHANS_MAX {
-                self.forget_first();
+                self.evict_first();
             }
         }
         Some(item)
     }
 
-    /// Gives up the request whose deadline passed first, if one did, and forgets old orphans.
+    /// Abandons the most overdue request, if any, and evicts expired orphans.
     pub fn expire(&mut self, now: Millis, note: impl FnOnce(&T) -> Option<O>) -> Option<T> {
         while self.orphan_ends.first().is_some_and(|(end, _)| *end <= now) {
-            self.forget_first();
+            self.evict_first();
         }
         let &(deadline, id) = self.deadlines.first()?;
         if deadline > now {
@@ -134,18 +135,18 @@ impl<T, O> RequestTable<T, O> {
         self.orphan(id, now, note)
     }
 
-    /// When [`RequestTable::expire`] next has something.
+    /// When [`RequestTable::expire`] is next due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    /// Ids of the waiting requests for which `wanted` holds, in order of id.
+    /// The ids of the pending requests that match `wanted`, in ascending order.
     pub fn ids_where(&self, wanted: impl Fn(&T) -> bool) -> Vec<i64> {
         self.waiting.iter().filter(|(_, (_, item))| wanted(item)).map(|(id, _)| *id).collect()
     }
 
-    /// Takes all waiting requests, in order of id, and forgets all orphans: the connection ended.
+    /// Removes all pending requests, in order of id, and all orphans.
     pub fn drain(&mut self) -> Vec<T> {
         self.deadlines.clear();
         self.orphans.clear();
@@ -153,7 +154,7 @@ impl<T, O> RequestTable<T, O> {
         std::mem::take(&mut self.waiting).into_values().map(|(_, item)| item).collect()
     }
 
-    fn forget_first(&mut self) {
+    fn evict_first(&mut self) {
         if let Some((_, id)) = self.orphan_ends.pop_first() {
             self.orphans.remove(&id);
         }
@@ -184,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_sent_leaves_no_orphan() {
+    fn an_unsent_request_leaves_no_orphan() {
         let mut table = RequestTable::<_, ()>::default();
         table.allocate(7, Millis(100), "unsent");
         assert_eq!(table.orphan(7, Millis(1), |_| None), Some("unsent"));

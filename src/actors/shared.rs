@@ -1,4 +1,4 @@
-//! What all actors of a gateway have in common, and what those of one partition group have.
+//! The state shared by all actors of a gateway, and by those of one partition group.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -26,25 +26,25 @@ use beegate_request_log::RequestLog;
 use beegate_routing::QueueTime;
 use beegate_runtime::clock::Clock;
 
-/// Gets the jobs of an activation that arrived after its poll was given up, so that they can be
-/// given back to their broker instead of being locked until their timeout.
+/// Receives the jobs of an activation whose poll was abandoned, so that they are returned to their
+/// broker instead of staying locked until their timeout.
 pub type LateJobs = Box<dyn Fn(PartitionId, Reply) + Send + Sync>;
 
 /// A new cluster view was published.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewChanged;
 
-/// What happened to a broker, for those who keep something at each of them.
+/// A broker joined or left, for actors that register something at each broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BrokerEvent {
-    /// It joined, or came back as a new process; the view has it.
+    /// It joined, or restarted. The view already contains it.
     Added(BrokerId),
-    /// It is gone, and what was registered there with it.
+    /// It left, and its registrations are lost.
     Removed(BrokerId),
 }
 
 impl BrokerEvent {
-    /// What a change of the directory is to those.
+    /// Converts a change of the broker directory.
     #[must_use]
     pub(super) fn of(change: Change) -> Option<Self> {
         match change {
@@ -55,28 +55,28 @@ impl BrokerEvent {
     }
 }
 
-/// Polls and job streams end, without an error.
+/// Ends polls and job streams without an error.
 #[derive(Clone, Copy, Debug)]
 pub struct Retire {
-    /// The gateway stops: those that come later end, too, and streams a few at a time.
-    pub for_good: bool,
+    /// The gateway is stopping: later calls end too, and streams end in batches.
+    pub permanently: bool,
 }
 
-/// Told of events; must only pass them on.
+/// An event callback. It must not block.
 type Listener<T> = Box<dyn Fn(&T) + Send + Sync>;
 
-/// Cheap to clone.
+/// The shared state as one partition group sees it. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Shared {
     inner: Arc<Inner>,
 }
 
-/// Of one partition group.
+/// The state of one partition group.
 struct Inner {
     common: Arc<Common>,
     group: Arc<str>,
     requests: Arc<RequestMetrics>,
-    /// What may be in flight to each partition, over all connections together.
+    /// The limit of commands in flight to each partition, over all connections.
     budgets: Mutex<BTreeMap<PartitionId, Budget>>,
     view: ArcSwap<ClusterView>,
     late_jobs: OnceLock<LateJobs>,
@@ -84,7 +84,7 @@ struct Inner {
     broker_listeners: RwLock<Vec<Listener<BrokerEvent>>>,
 }
 
-/// Of all groups.
+/// The state of all groups.
 struct Common {
     config: ArcSwap<Config>,
     clock: Clock,
@@ -107,7 +107,7 @@ impl fmt::Debug for Inner {
 }
 
 impl Shared {
-    /// The common parts of a new gateway.
+    /// Creates the shared state of a new gateway.
     #[must_use]
     pub fn new(config: Config, metrics: metrics::Registry, spawner: Spawner, fatal: Fatal) -> Self {
         let requests = Arc::new(RequestMetrics::default());
@@ -151,7 +151,7 @@ impl Shared {
         Self { inner: Arc::new(inner) }
     }
 
-    /// The same for the actors of another partition group, which see a cluster of their own.
+    /// Creates the state of another partition group, which has its own cluster view.
     #[must_use]
     pub(super) fn for_group(&self, group: &Arc<str>) -> Self {
         let requests = Arc::new(RequestMetrics::default());
@@ -167,13 +167,13 @@ impl Shared {
         &self.inner.group
     }
 
-    /// Whether that is the one which all clusters have.
+    /// Whether this is the default group, which every cluster has.
     #[must_use]
     pub(super) fn is_default_group(&self) -> bool {
         &*self.inner.group == DEFAULT_GROUP
     }
 
-    /// Adds a source of metrics that each partition group has.
+    /// Adds a metrics source, labelled with the partition group unless that is the default one.
     pub(super) fn measure(&self, source: Arc<dyn metrics::Source>) {
         match self.is_default_group() {
             true => self.metrics().add(source),
@@ -181,14 +181,13 @@ impl Shared {
         }
     }
 
-    /// The configuration now, for a short look.
+    /// The current configuration. Hold the guard only briefly.
     #[must_use]
     pub fn config(&self) -> Guard<Arc<Config>> {
         self.inner.common.config.load()
     }
 
-    /// Puts another configuration in force, as far as the gateway looks at it again, and tells who
-    /// follows it.
+    /// Applies the reloadable parts of a new configuration and notifies the listeners.
     pub fn reconfigure(&self, config: Config) {
         self.inner.common.admission.set_limits(&config.limits);
         self.inner.common.quotas.reconfigure(&config.quotas);
@@ -199,8 +198,7 @@ impl Shared {
         listeners.iter().for_each(|listener| listener(&config));
     }
 
-    /// Calls `listener` with each configuration put in force from now on. It must only pass the news
-    /// on; it stays for the life of the gateway.
+    /// Calls `listener` with each new configuration. It must not block, and is never removed.
     pub fn on_config(&self, listener: impl Fn(&Config) + Send + Sync + 'static) {
         let listeners = self.inner.common.config_listeners.write();
         listeners.unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
@@ -212,13 +210,13 @@ impl Shared {
         self.inner.common.clock
     }
 
-    /// Where sources of metrics are added.
+    /// The metrics registry.
     #[must_use]
     pub fn metrics(&self) -> &metrics::Registry {
         &self.inner.common.metrics
     }
 
-    /// The request log of calls.
+    /// The request log.
     #[must_use]
     pub fn request_log(&self) -> &Arc<RequestLog> {
         &self.inner.common.request_log
@@ -242,29 +240,29 @@ impl Shared {
         &self.inner.common.registry
     }
 
-    /// The limits.
+    /// Admission control.
     #[must_use]
     pub fn admission(&self) -> &Admission {
         &self.inner.common.admission
     }
 
-    /// What may be in flight to a partition, with a stock for one thread.
+    /// The budget of commands in flight to a partition, with a cache for one thread.
     #[must_use]
     pub(super) fn partition_budget(&self, id: PartitionId) -> Budget {
         let mut budgets = self.inner.budgets.lock().unwrap_or_else(PoisonError::into_inner);
-        budgets.entry(id).or_insert_with(|| self.admission().partition_budget()).with_stock()
+        budgets.entry(id).or_insert_with(|| self.admission().partition_budget()).with_cache()
     }
 
-    /// What clients hold open.
+    /// The totals of what clients have open.
     #[must_use]
     pub(super) fn usage(&self) -> &Usage {
         &self.inner.common.usage
     }
 
-    /// Lets a command of this kind out of a queue in which it `waited` until `now`.
+    /// Checks a command that leaves a queue at `now`.
     ///
     /// # Errors
-    /// [`GatewayError::Overloaded`] when it waited too long.
+    /// [`GatewayError::Overloaded`] if it waited too long.
     pub(super) fn leave_queue(
         &self,
         queue: &mut QueueTime,
@@ -275,50 +273,50 @@ impl Shared {
         self.inner.common.queue_refusals.pass(queue, kind, waited, self.max_queue_time(), now)
     }
 
-    /// How long polls may wait to be sent; 0 for as long as it takes, as with the JVM gateway.
+    /// How long polls may be queued; zero means no limit, as in the JVM gateway.
     fn max_queue_time(&self) -> Duration {
         let config = self.config();
         if config.compatibility.exact { Duration::ZERO } else { config.limits.max_queue_time }
     }
 
-    /// What clients and tenants may use.
+    /// Client and tenant quotas.
     pub(super) fn quotas(&self) -> &Quotas {
         &self.inner.common.quotas
     }
 
-    /// The cluster now, for a short look.
+    /// The current cluster view. Hold the guard only briefly.
     #[must_use]
     pub fn view(&self) -> Guard<Arc<ClusterView>> {
         self.inner.view.load()
     }
 
-    /// The cluster now, to keep.
+    /// The current cluster view, for holding longer.
     #[must_use]
     pub fn view_owned(&self) -> Arc<ClusterView> {
         self.inner.view.load_full()
     }
 
-    /// Publishes the cluster and tells who follows it. Only the topology does.
+    /// Publishes a cluster view and notifies the listeners. Only the topology calls this.
     pub(super) fn publish(&self, view: Arc<ClusterView>) {
         self.inner.view.store(Arc::clone(&view));
         let listeners = self.inner.view_listeners.read().unwrap_or_else(PoisonError::into_inner);
         listeners.iter().for_each(|listener| listener(&view));
     }
 
-    /// Publishes a view that differs only in when members were last heard of.
+    /// Publishes a view that differs only in when members were last seen.
     pub(super) fn refresh(&self, view: Arc<ClusterView>) {
         self.inner.view.store(view);
     }
 
-    /// Calls `listener` with each view published from now on. It runs on the topology's thread and
-    /// must only pass the news on; it stays for the life of the gateway.
+    /// Calls `listener` with each new view, on the topology's thread. It must not block, and is
+    /// never removed.
     pub fn on_view(&self, listener: impl Fn(&Arc<ClusterView>) + Send + Sync + 'static) {
         let listeners = self.inner.view_listeners.write();
         listeners.unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
     }
 
-    /// Calls `listener` with each broker that comes or goes from now on, after the view that shows
-    /// it was published. Rules as for [`Shared::on_view`].
+    /// Calls `listener` for each broker that joins or leaves, after the corresponding view was
+    /// published. The rules of [`Shared::on_view`] apply.
     pub fn on_broker(&self, listener: impl Fn(&BrokerEvent) + Send + Sync + 'static) {
         let listeners = self.inner.broker_listeners.write();
         listeners.unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
@@ -345,14 +343,14 @@ impl Shared {
         registry.register(kind, &[labels, &[group]].concat(), observed)
     }
 
-    /// How an actor with this policy is supervised.
+    /// The supervision settings for an actor with this policy.
     #[must_use]
     pub fn supervision(&self, policy: Policy) -> Supervision {
         let fatal = self.inner.common.fatal.clone();
         Supervision { registry: self.inner.common.registry.clone(), policy, fatal }
     }
 
-    /// Sets who gets jobs that arrive late. Only the first call has an effect.
+    /// Sets the receiver of jobs that arrive late. Only the first call has an effect.
     pub fn on_late_jobs(&self, hook: LateJobs) {
         if self.inner.late_jobs.set(hook).is_err() {
             log::error!("event=late_jobs_hook_set_twice");

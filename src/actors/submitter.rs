@@ -1,4 +1,4 @@
-//! Commands of the gateway itself: polls for jobs, give-backs, creations with an idempotency key.
+//! Submits the gateway's own commands: job activations, job returns and idempotent creations.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::ticket::{Holder, ReplyTo, Ticket};
 use beegate_model::Command;
 use beegate_runtime::clock::instant;
 
-/// Sends them. Cheap to clone.
+/// A handle to the dispatchers. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Submitter {
     shared: Shared,
@@ -34,14 +34,14 @@ impl Submitter {
         self.dispatchers.first().expect("there is at least one data thread")
     }
 
-    /// Sends a command whatever the limits say; the caller bounds how many it sends.
+    /// Sends a command regardless of the limits. The caller must bound how many it sends.
     pub fn submit(&self, command: Command, reply: ReplyTo) {
         self.submit_on(0, command, reply);
     }
 
-    /// The same through the dispatcher of this data thread.
+    /// Like [`Self::submit`], through the dispatcher of this data thread.
     pub(super) fn submit_on(&self, thread: usize, command: Command, reply: ReplyTo) {
-        let permits = self.shared.admission().admit_own(Ticket::bytes_of(&command));
+        let permits = self.shared.admission().admit_internal(Ticket::bytes_of(&command));
         let mut ticket = self.ticket(command, permits, reply);
         ticket.held_by(Holder::Dispatcher);
         self.dispatcher(thread).send(Dispatch(ticket));

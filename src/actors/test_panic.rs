@@ -24,7 +24,7 @@ macro_rules! panics {
 
             fn handle(&mut self, mail: Mail<Panic>, _: &mut Context<Self>) {
                 let Panic = mail.open();
-                panic!("asked to panic");
+                panic!("injected failure");
             }
         }
     )*};

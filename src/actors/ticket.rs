@@ -1,9 +1,8 @@
-//! A command on its way through the actors, together with the right to its answer.
+//! A command in flight, together with the obligation to respond to it.
 //!
-//! Frontend → dispatcher → leader connection; forwarding moves the ticket. Invariant: every
-//! ticket answers exactly once. Whoever knows the answer gives it with [`Ticket::answer`]; a ticket
-//! that is dropped, by a restart or by the end of the gateway, answers that itself. Permits are freed
-//! before the answer is given, so a client that waited for it finds room.
+//! Frontend → dispatcher → leader connection; forwarding moves the ticket. Invariant: every ticket
+//! responds exactly once, through [`Ticket::respond`] or, if a restart or shutdown drops it, with
+//! an error. Permits are released before the response, so the client's next call finds capacity.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,17 +17,17 @@ use beegate_model::{BrokerId, ClusterView, Command, DispatchInfo, Millis, Partit
 use beegate_routing::{Candidates, Next, Throttle, after_failure, versions};
 use beegate_runtime::clock::instant;
 
-/// What a command ends with.
+/// The result of a command.
 pub type CommandResult = Result<Reply, GatewayError>;
 
-/// An answer, and how the command came to it.
-pub type Answered = (CommandResult, DispatchInfo);
+/// A result, and how the command was dispatched.
+pub type Responded = (CommandResult, DispatchInfo);
 
-/// Where an answer goes.
+/// Where a response goes.
 pub enum ReplyTo {
-    /// To a frontend that waits, or gave up waiting.
-    Caller(oneshot::Sender<Answered>),
-    /// To an actor; always called. It must not block or panic: it runs within a connection.
+    /// To a frontend, which may have stopped waiting.
+    Caller(oneshot::Sender<Responded>),
+    /// To an actor. Always called, on a leader connection's thread, so it must not block or panic.
     Callback(Box<dyn FnOnce(CommandResult) + Send>),
 }
 
@@ -41,14 +40,14 @@ impl fmt::Debug for ReplyTo {
     }
 }
 
-/// Who holds a ticket, for the error of one that is lost.
+/// The current holder of a ticket, named in the error if the ticket is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Holder {
-    /// Nobody yet.
+    /// No actor yet.
     Gateway,
     /// The dispatcher.
     Dispatcher,
-    /// The connection to a leader, which may have sent it.
+    /// A leader connection, which may have sent the command.
     LeaderConnection,
 }
 
@@ -64,7 +63,7 @@ impl Holder {
     }
 }
 
-/// See the module. One pointer, because it is moved often.
+/// A command and its reply handle. Boxed, because it is moved often.
 #[derive(Debug)]
 pub struct Ticket(Box<Contents>);
 
@@ -73,7 +72,7 @@ struct Contents {
     command: Command,
     reply: Option<ReplyTo>,
     permits: Option<Permits>,
-    /// Time for an attempt of a creation, or for all attempts together of any other command.
+    /// The timeout of one attempt of a creation, or of all attempts of any other command.
     timeout: Duration,
     deadline: Millis,
     partition: PartitionId,
@@ -82,17 +81,16 @@ struct Contents {
     attempt: u32,
     holder: Holder,
     admitted: Instant,
-    /// Since when it waits for the actor that has to handle it next.
+    /// When it was queued for the next actor.
     queued: Instant,
     /// The broker it was last written to, and when.
     written: Option<(BrokerId, Instant)>,
-    /// When the reply to that was read, or it was given up.
+    /// When the reply to that attempt was read, or the attempt was abandoned.
     settled: Option<Instant>,
 }
 
 impl Ticket {
-    /// A ticket for a command that was admitted just now. `timeout` applies unless the command has
-    /// its own.
+    /// Creates a ticket for an admitted command. `timeout` applies unless the command has its own.
     #[must_use]
     pub fn new(
         command: Command,
@@ -119,7 +117,7 @@ impl Ticket {
         }))
     }
 
-    /// What memory a command counts for.
+    /// How many bytes a command counts against `limits.request_bytes`.
     #[must_use]
     pub fn bytes_of(command: &Command) -> usize {
         command.value.len() + command.authorization.size()
@@ -131,67 +129,67 @@ impl Ticket {
         &self.0.command
     }
 
-    /// The partition it is sent to now.
+    /// The partition of the current attempt.
     #[must_use]
     pub fn partition(&self) -> PartitionId {
         self.0.partition
     }
 
-    /// When it must be answered.
+    /// When it times out.
     #[must_use]
     pub fn deadline(&self) -> Millis {
         self.0.deadline
     }
 
-    /// The time it was given, of which the deadline is the end.
+    /// The timeout that its deadline was computed from.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         self.0.timeout
     }
 
-    /// Attempts to send it so far.
+    /// The number of attempts so far.
     #[must_use]
     pub fn attempt(&self) -> u32 {
         self.0.attempt
     }
 
-    /// Says who holds it from now on.
+    /// Records its new holder.
     pub fn held_by(&mut self, holder: Holder) {
         self.0.holder = holder;
     }
 
-    /// It begins to wait for the next actor.
+    /// Records that it is queued for the next actor.
     pub fn queue(&mut self, now: Instant) {
         self.0.queued = now;
     }
 
-    /// How long it has waited for the actor that handles it now.
+    /// How long it was queued for the current actor.
     #[must_use]
     pub fn waited(&self, now: Instant) -> Duration {
         now.saturating_duration_since(self.0.queued)
     }
 
-    /// Starts the clock. Creations do this for each attempt anew (command-api §3.4).
+    /// Sets the deadline. Creations do this for each attempt (command-api §3.4).
     pub fn start_clock(&mut self, now: Millis) {
         let timeout = i64::try_from(self.0.timeout.as_millis()).unwrap_or(i64::MAX);
         self.0.deadline = now + Millis(timeout);
     }
 
-    /// Sets where the next attempt goes.
+    /// Sets the partition of the next attempt.
     pub fn route_to(&mut self, partition: PartitionId) {
         self.0.partition = partition;
         self.0.attempt = self.0.attempt.saturating_add(1);
     }
 
-    /// Makes the command one that the leader of its partition understands.
+    /// Adapts the command to the version of its partition's leader.
     ///
     /// # Errors
     /// [`GatewayError::Unsupported`].
-    pub fn fit_leader(&mut self, view: &ClusterView) -> Result<(), GatewayError> {
+    pub fn adapt_to_leader(&mut self, view: &ClusterView) -> Result<(), GatewayError> {
         versions::adapt(&mut self.0.command, self.0.partition, view)
     }
 
-    /// Notes that an attempt at this broker ended `now`; `written` is when the command was.
+    /// Records that an attempt at `broker` ended at `now`. `written` is when the command was sent.
     pub fn note_attempt(&mut self, broker: BrokerId, written: Option<Instant>, now: Instant) {
         if let Some(at) = written {
             self.0.written = Some((broker, at));
@@ -199,8 +197,8 @@ impl Ticket {
         }
     }
 
-    /// Where it went until now.
-    fn course(&self) -> DispatchInfo {
+    /// How it has been dispatched so far.
+    fn dispatch_info(&self) -> DispatchInfo {
         let (until, broker) = match self.0.written {
             Some((broker, at)) => (at, Some(broker)),
             None => (instant(), None),
@@ -219,28 +217,28 @@ impl Ticket {
         &mut self.0.candidates
     }
 
-    /// Notes a failed attempt of a creation.
+    /// Records a failed attempt of a creation.
     pub fn note_failure(&mut self, error: GatewayError) {
         self.0.failures.push(error);
     }
 
-    /// The failed attempts of a creation, as its answer.
-    pub fn answer_all_failed(mut self) {
+    /// Responds with all failed attempts of a creation.
+    pub fn fail_all_attempts(mut self) {
         let attempts = std::mem::take(&mut self.0.failures);
-        self.answer(Err(GatewayError::AllPartitionsFailed { attempts }));
+        self.respond(Err(GatewayError::AllPartitionsFailed { attempts }));
     }
 
-    /// What follows when this attempt failed with `error`.
+    /// What to do after the current attempt failed with `error`.
     #[must_use]
     pub fn after_failure(&self, error: &GatewayError) -> Next {
         after_failure(&self.0.command, error)
     }
 
-    /// Holds a unit of a partition's budget and of what its leader takes, instead of those held
-    /// before.
+    /// Acquires a unit of the partition's budget and of its leader's concurrency limit, releasing
+    /// those of the previous attempt.
     ///
     /// # Errors
-    /// [`GatewayError::Overloaded`]; nothing is held then.
+    /// [`GatewayError::Overloaded`]; neither is held then.
     pub fn hold_partition(
         &mut self,
         budget: &Budget,
@@ -261,26 +259,26 @@ impl Ticket {
         Ok(())
     }
 
-    /// Whether nobody waits for the answer any more.
+    /// Whether its caller has stopped waiting.
     #[must_use]
     pub fn is_abandoned(&self) -> bool {
         matches!(&self.0.reply, Some(ReplyTo::Caller(caller)) if caller.is_closed())
     }
 
-    /// Gives the answer. When the caller is gone, it comes back.
-    pub fn answer(mut self, answer: CommandResult) -> Option<CommandResult> {
-        self.give(answer)
+    /// Sends the response, or returns it if the caller is gone.
+    pub fn respond(mut self, response: CommandResult) -> Option<CommandResult> {
+        self.send_response(response)
     }
 
-    fn give(&mut self, answer: CommandResult) -> Option<CommandResult> {
+    fn send_response(&mut self, response: CommandResult) -> Option<CommandResult> {
         let reply = self.0.reply.take()?;
         drop(self.0.permits.take());
         match reply {
             ReplyTo::Caller(caller) => {
-                caller.send((answer, self.course())).err().map(|(answer, _)| answer)
+                caller.send((response, self.dispatch_info())).err().map(|(response, _)| response)
             }
             ReplyTo::Callback(callback) => {
-                callback(answer);
+                callback(response);
                 None
             }
         }
@@ -293,9 +291,9 @@ impl Drop for Ticket {
             return;
         }
         let stopping = self.0.permits.as_ref().is_some_and(Permits::is_stopping);
-        // Its connection may have written it.
+        // The leader connection may have sent it.
         let partition = (self.0.holder == Holder::LeaderConnection).then_some(self.0.partition);
-        self.give(Err(match (stopping, partition) {
+        self.send_response(Err(match (stopping, partition) {
             (true, None) => GatewayError::ShuttingDown,
             (true, Some(partition)) => GatewayError::ConnectionClosed {
                 detail: format!("The gateway stopped while partition {partition} had the command"),
@@ -333,7 +331,7 @@ mod tests {
             transport_retry: true,
             timeout: None,
         };
-        let permits = admission.admit_own(Ticket::bytes_of(&command));
+        let permits = admission.admit_internal(Ticket::bytes_of(&command));
         Ticket::new(command, permits, Duration::from_secs(15), reply, instant())
     }
 
@@ -348,48 +346,51 @@ mod tests {
     }
 
     #[test]
-    fn answers_once_with_its_permits_already_free() {
+    fn responds_once_after_releasing_its_permits() {
         let admission = admission();
-        let (answers, given) = mpsc::channel();
+        let (responses, received) = mpsc::channel();
         let seen = Arc::clone(&admission);
-        let callback = move |answer| answers.send((answer, seen.in_flight())).unwrap();
+        let callback = move |response| responses.send((response, seen.in_flight())).unwrap();
         let ticket = ticket(&admission, ReplyTo::Callback(Box::new(callback)));
         assert_eq!((admission.in_flight(), admission.bytes()), (1, 5));
-        assert_eq!(ticket.answer(Ok(reply())), None);
-        assert_eq!(given.recv(), Ok((Ok(reply()), 0)));
-        assert!(given.recv().is_err(), "the callback is gone");
+        assert_eq!(ticket.respond(Ok(reply())), None);
+        assert_eq!(received.recv(), Ok((Ok(reply()), 0)));
+        assert!(received.recv().is_err(), "the callback is gone");
     }
 
     #[test]
-    fn a_dropped_ticket_names_who_held_it() {
+    fn a_dropped_ticket_names_its_holder() {
         let admission = admission();
-        let (caller, mut answer) = oneshot::channel();
+        let (caller, mut response) = oneshot::channel();
         let mut held = ticket(&admission, ReplyTo::Caller(caller));
         held.held_by(Holder::Dispatcher);
         drop(held);
         let restarted = GatewayError::ActorRestarted { actor: "dispatcher", partition: None };
-        let (given, course) = answer.try_recv().unwrap();
-        assert_eq!(given, Err(restarted));
-        assert_eq!((course.partition, course.broker, course.attempts), (None, None, 0));
-        assert!(course.queue.is_some() && course.broker_time.is_none());
+        let (received, dispatch_info) = response.try_recv().unwrap();
+        assert_eq!(received, Err(restarted));
+        assert_eq!(
+            (dispatch_info.partition, dispatch_info.broker, dispatch_info.attempts),
+            (None, None, 0)
+        );
+        assert!(dispatch_info.queue.is_some() && dispatch_info.broker_time.is_none());
         assert_eq!(admission.in_flight(), 0);
     }
 
     #[test]
-    fn a_ticket_dropped_while_stopping_says_so() {
+    fn a_ticket_dropped_while_stopping_reports_the_shutdown() {
         let admission = admission();
-        let (caller, mut answer) = oneshot::channel();
+        let (caller, mut response) = oneshot::channel();
         let held = ticket(&admission, ReplyTo::Caller(caller));
         admission.stop();
         drop(held);
-        assert_eq!(answer.try_recv().unwrap().0, Err(GatewayError::ShuttingDown));
+        assert_eq!(response.try_recv().unwrap().0, Err(GatewayError::ShuttingDown));
     }
 
     #[test]
-    fn what_a_leader_may_have_had_invites_nobody_to_repeat_it() {
+    fn a_possibly_sent_command_fails_as_not_retryable() {
         for stops in [false, true] {
             let admission = admission();
-            let (caller, mut answer) = oneshot::channel();
+            let (caller, mut response) = oneshot::channel();
             let mut held = ticket(&admission, ReplyTo::Caller(caller));
             held.route_to(PartitionId(3));
             held.held_by(Holder::LeaderConnection);
@@ -397,15 +398,15 @@ mod tests {
                 admission.stop();
             }
             drop(held);
-            let error = answer.try_recv().unwrap().0.unwrap_err();
+            let error = response.try_recv().unwrap().0.unwrap_err();
             assert_eq!((error.grpc_code(), error.http_status()), (tonic::Code::Aborted, 502));
             assert!(error.to_string().contains("partition 3"), "{error}");
         }
     }
 
     #[test]
-    fn the_course_tells_of_the_attempt_that_was_written_last() {
-        let (caller, mut answer) = oneshot::channel();
+    fn dispatch_info_describes_the_last_written_attempt() {
+        let (caller, mut response) = oneshot::channel();
         let mut sent = ticket(&admission(), ReplyTo::Caller(caller));
         let admitted = sent.0.admitted;
         let at = |millis| admitted + Duration::from_millis(millis);
@@ -415,25 +416,25 @@ mod tests {
         sent.route_to(PartitionId(2));
         sent.note_attempt(BrokerId(1), Some(second), read);
         sent.note_attempt(BrokerId(7), None, at(200));
-        sent.answer(Ok(reply()));
-        let course = DispatchInfo {
+        sent.respond(Ok(reply()));
+        let dispatch_info = DispatchInfo {
             partition: Some(PartitionId(2)),
             broker: Some(BrokerId(1)),
             attempts: 2,
             queue: Some(Duration::from_millis(40)),
             broker_time: Some(Duration::from_millis(60)),
         };
-        assert_eq!(answer.try_recv().unwrap().1, course);
+        assert_eq!(response.try_recv().unwrap().1, dispatch_info);
     }
 
     #[test]
-    fn an_answer_that_nobody_waits_for_comes_back() {
+    fn the_response_to_an_abandoned_ticket_is_returned() {
         let admission = admission();
-        let (caller, answer) = oneshot::channel();
+        let (caller, response) = oneshot::channel();
         let held = ticket(&admission, ReplyTo::Caller(caller));
         assert!(!held.is_abandoned());
-        drop(answer);
+        drop(response);
         assert!(held.is_abandoned());
-        assert_eq!(held.answer(Ok(reply())), Some(Ok(reply())));
+        assert_eq!(held.respond(Ok(reply())), Some(Ok(reply())));
     }
 }

@@ -1,4 +1,4 @@
-//! Jobs between the broker and a client that breaks off: delivered or given back, never neither.
+//! Jobs for a client that disconnects are always either delivered or returned.
 
 mod breaking;
 mod limits;

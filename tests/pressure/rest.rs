@@ -154,7 +154,7 @@ async fn an_idle_connection_ends_in_two_steps() {
     assert!(frames(&bytes).contains(&(HEADERS, 1)), "its request was answered");
     // It does not go before its client knows.
     // The library may have sent a PING of its own beside that of the gateway.
-    let ping = bytes.windows(8).find(|part| part == b"farewell").expect("the PING");
+    let ping = bytes.windows(8).find(|part| part == b"shutdown").expect("the PING");
     assert!(raw.send(&frame(PING, 1, 0, ping)).await);
     let ended = raw.ended().await;
     assert_eq!(ended.goaway, Some((0, String::new())), "{ended:?}");

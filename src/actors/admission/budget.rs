@@ -1,8 +1,9 @@
-//! A limited number of units, of which any thread takes some for a while.
+//! A counting semaphore that any thread can acquire units from without waiting.
 //!
-//! While at most half are taken, a thread takes them in batches and keeps what it gets back as its stock, so few calls
-//! write what all threads share (ADR 0014). The limit is never exceeded, and all stocks are called in before anything
-//! is refused. Only units that another thread moves at that very moment still count as used.
+//! While at most half of the units are taken, each thread acquires them in batches and caches the
+//! ones it releases, so few calls write shared memory (ADR 0014). The limit is never exceeded, and
+//! all caches are reclaimed before a request is rejected. Only units that another thread is moving
+//! at that moment still count as used.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
@@ -16,19 +17,20 @@ use beegate_metrics::Local;
 use beegate_model::CommandKind;
 use beegate_routing::concurrency::Class;
 
-/// What units are taken for.
+/// What units are acquired for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// Waits for a process to end, however long that takes.
+    /// A call that waits for a process instance to complete, however long that takes.
     Waiting,
-    /// Anything that may wait until there is room.
+    /// A call that can be retried when there is capacity again.
     Ordinary,
-    /// What makes room, or shows that the gateway lives: the calls of workers, health.
+    /// A call that frees capacity or shows that the gateway is alive: job completions, health
+    /// checks.
     Priority,
 }
 
 impl Purpose {
-    /// What a command is for.
+    /// The purpose of a command.
     #[must_use]
     pub fn of(kind: CommandKind) -> Self {
         match kind {
@@ -38,8 +40,8 @@ impl Purpose {
         }
     }
 
-    /// Units of a limit that it must leave to others.
-    const fn leaves(self, limit: usize) -> usize {
+    /// How many units of `limit` it must leave for other purposes.
+    const fn reserved(self, limit: usize) -> usize {
         match self {
             Self::Waiting => limit / 2,
             Self::Ordinary => limit / RESERVE,
@@ -48,12 +50,13 @@ impl Purpose {
     }
 }
 
-/// One part in so many of a limit is for [`Purpose::Priority`] alone.
+/// One part in this many of a limit is reserved for [`Purpose::Priority`].
 const RESERVE: usize = 8;
-/// A limit has so many batches for each stock. A stock holds two at most, so all hold a quarter of the limit.
+/// Batches per limit and cache. A cache holds at most two, so all caches together hold a quarter of
+/// the limit.
 const BATCHES: usize = 8;
 
-/// See the module. Cheap to clone; clones share the count.
+/// A limited number of units. Cheap to clone; clones share the count.
 #[derive(Clone, Debug)]
 pub struct Budget {
     handle: Local<Handle>,
@@ -62,121 +65,123 @@ pub struct Budget {
 #[derive(Debug)]
 struct Handle {
     pool: Arc<Pool>,
-    stock: Option<Local<AtomicUsize>>,
+    cache: Option<Local<AtomicUsize>>,
 }
 
 #[derive(Debug)]
 struct Pool {
     key: &'static str,
     unit: &'static str,
-    /// Shared by all budgets of this name.
+    /// Shared by all budgets with this key.
     limit: Arc<AtomicUsize>,
-    /// Whether a part of them is for [`Purpose::Priority`] alone.
+    /// Whether a part of the limit is reserved for [`Purpose::Priority`].
     reserves: bool,
-    stocks: ArcSwap<Vec<Local<AtomicUsize>>>,
-    /// A batch is the limit shifted by so many bits.
+    caches: ArcSwap<Vec<Local<AtomicUsize>>>,
+    /// The batch size is the limit shifted right by this many bits.
     batch_shift: AtomicU32,
     refused: AtomicU64,
-    /// In use, or in a stock.
+    /// Units in use or in a cache.
     taken: CachePadded<AtomicUsize>,
 }
 
-/// A limit, as operators see it.
+/// The usage of a limit, for operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitUsage {
-    /// Its name in the configuration.
+    /// Its configuration key.
     pub key: &'static str,
-    /// Units there are.
+    /// The total number of units.
     pub limit: usize,
     /// Units in use.
     pub used: usize,
-    /// How often it refused something.
+    /// How many requests it has rejected.
     pub refused: u64,
 }
 
 impl Budget {
-    /// A budget of `limit` units; `key` is the limit's name in the configuration.
+    /// Creates a budget of `limit` units. `key` is the limit's configuration key.
     #[must_use]
     pub fn new(key: &'static str, unit: &'static str, limit: usize) -> Self {
         Self::of(key, unit, Arc::new(limit.into()), false)
     }
 
-    /// The same with a part that is kept for [`Purpose::Priority`]. Other budgets may have the same `limit`.
+    /// Creates a budget with a reserve for [`Purpose::Priority`]. Other budgets may share `limit`.
     #[must_use]
     pub fn with_reserve(key: &'static str, unit: &'static str, limit: Arc<AtomicUsize>) -> Self {
         Self::of(key, unit, limit, true)
     }
 
     fn of(key: &'static str, unit: &'static str, limit: Arc<AtomicUsize>, reserves: bool) -> Self {
-        let (stocks, batch_shift, refused, taken) = Default::default();
+        let (caches, batch_shift, refused, taken) = Default::default();
         let pool =
-            Arc::new(Pool { key, unit, limit, reserves, stocks, batch_shift, refused, taken });
-        Self { handle: Arc::new(Handle { pool, stock: None }.into()) }
+            Arc::new(Pool { key, unit, limit, reserves, caches, batch_shift, refused, taken });
+        Self { handle: Arc::new(Handle { pool, cache: None }.into()) }
     }
 
-    /// The same budget with a new stock, for one thread. The stock is kept for good.
+    /// Returns a handle to this budget with a new cache, for one thread. The cache is never
+    /// removed.
     #[must_use]
-    pub fn with_stock(&self) -> Self {
-        let (pool, stock) = (Arc::clone(&self.handle.pool), Local::default());
-        let others = pool.stocks.rcu(|all| [all.as_slice(), std::slice::from_ref(&stock)].concat());
+    pub fn with_cache(&self) -> Self {
+        let (pool, cache) = (Arc::clone(&self.handle.pool), Local::default());
+        let others = pool.caches.rcu(|all| [all.as_slice(), std::slice::from_ref(&cache)].concat());
         let batches = BATCHES * (others.len() + 1);
         pool.batch_shift.fetch_max(batches.next_power_of_two().ilog2(), Relaxed);
-        Self { handle: Arc::new(Handle { pool, stock: Some(stock) }.into()) }
+        Self { handle: Arc::new(Handle { pool, cache: Some(cache) }.into()) }
     }
 
-    /// Takes units, until the permit is dropped.
+    /// Acquires units until the permit is dropped.
     ///
     /// # Errors
-    /// [`GatewayError::Overloaded`] when fewer are left.
+    /// [`GatewayError::Overloaded`] if too few are left.
     pub fn take(&self, units: usize, purpose: Purpose) -> Result<Permit, GatewayError> {
         self.claim(units, purpose)?;
         Ok(Permit { budget: self.clone(), units })
     }
 
-    /// The same until they are released.
+    /// Acquires units until [`Self::release`] is called.
     pub(crate) fn claim(&self, units: usize, purpose: Purpose) -> Result<(), GatewayError> {
         let (pool, limit) = (&self.handle.pool, self.limit());
-        let reserve = if pool.reserves { purpose.leaves(limit) } else { 0 };
-        let most = limit - reserve;
-        if self.take_from_stock(units, most) || pool.take(units, most).is_ok() {
+        let reserve = if pool.reserves { purpose.reserved(limit) } else { 0 };
+        let max = limit - reserve;
+        if self.take_from_cache(units, max) || pool.take(units, max).is_ok() {
             return Ok(());
         }
-        pool.call_in_stocks();
-        pool.take(units, most).map_err(|used| pool.refusal(used, units, reserve, purpose))
+        pool.reclaim_caches();
+        pool.take(units, max).map_err(|used| pool.refusal(used, units, reserve, purpose))
     }
 
-    /// Takes units even over the limit: for what the gateway owes, such as giving jobs back.
+    /// Acquires units even above the limit, for work that the gateway must do, such as returning
+    /// jobs.
     pub(crate) fn claim_always(&self, units: usize) {
-        if !self.take_from_stock(units, usize::MAX) {
+        if !self.take_from_cache(units, usize::MAX) {
             self.handle.pool.taken.fetch_add(units, AcqRel);
         }
     }
 
-    /// Only while no more than `most` are taken. A stock that has too few is filled up.
-    fn take_from_stock(&self, units: usize, most: usize) -> bool {
-        let Handle { pool, stock: Some(stock) } = &**self.handle else { return false };
+    /// Succeeds only while at most `max` units are taken. Refills a cache that has too few.
+    fn take_from_cache(&self, units: usize, max: usize) -> bool {
+        let Handle { pool, cache: Some(cache) } = &**self.handle else { return false };
         let less = |have: usize| have.checked_sub(units);
-        if pool.taken.load(Acquire) <= most && stock.fetch_update(AcqRel, Acquire, less).is_ok() {
+        if pool.taken.load(Acquire) <= max && cache.fetch_update(AcqRel, Acquire, less).is_ok() {
             return true;
         }
         let batch = pool.batch();
         let filled = batch > 0 && pool.take(units.saturating_add(batch), self.limit() / 2).is_ok();
         if filled {
-            stock.fetch_add(batch, AcqRel);
+            cache.fetch_add(batch, AcqRel);
         }
         filled
     }
 
     pub(crate) fn release(&self, units: usize) {
-        let Handle { pool, stock } = &**self.handle;
+        let Handle { pool, cache } = &**self.handle;
         let batch = pool.batch();
-        let surplus = match stock {
-            Some(stock) if batch > 0 => {
-                let kept =
+        let surplus = match cache {
+            Some(cache) if batch > 0 => {
+                let retained =
                     |have: usize| if have + units > 2 * batch { batch } else { have + units };
                 let (Ok(had) | Err(had)) =
-                    stock.fetch_update(AcqRel, Acquire, |have| Some(kept(have)));
-                had + units - kept(had)
+                    cache.fetch_update(AcqRel, Acquire, |have| Some(retained(have)));
+                had + units - retained(had)
             }
             _ => units,
         };
@@ -185,10 +190,10 @@ impl Budget {
         }
     }
 
-    /// Units in use. While threads take and release some it may say more, but never fewer.
+    /// Units in use. While other threads acquire and release, it may be too high but never too low.
     #[must_use]
     pub fn used(&self) -> usize {
-        self.handle.pool.call_in_stocks();
+        self.handle.pool.reclaim_caches();
         self.handle.pool.taken.load(Acquire)
     }
 
@@ -198,26 +203,25 @@ impl Budget {
         self.handle.pool.limit.load(Relaxed)
     }
 
-    /// Changes the limit of this and all budgets that share it. What is in use over it stays until
-    /// it ends.
+    /// Changes the limit of all budgets that share it. Units in use above it stay acquired.
     pub(crate) fn set_limit(&self, limit: usize) {
         self.handle.pool.limit.store(limit, Relaxed);
     }
 
-    pub(crate) fn shown(&self) -> LimitUsage {
+    pub(crate) fn snapshot(&self) -> LimitUsage {
         let Pool { key, ref refused, .. } = *self.handle.pool;
         LimitUsage { key, limit: self.limit(), used: self.used(), refused: refused.load(Relaxed) }
     }
 }
 
 impl Pool {
-    /// Takes units if no more than `most` are taken then. Fails with the number of those that are.
-    fn take(&self, units: usize, most: usize) -> Result<(), usize> {
-        let fits = |taken: usize| taken.checked_add(units).filter(|&sum| sum <= most);
+    /// Takes units if the total stays at or below `max`. Otherwise returns the current total.
+    fn take(&self, units: usize, max: usize) -> Result<(), usize> {
+        let fits = |taken: usize| taken.checked_add(units).filter(|&sum| sum <= max);
         self.taken.fetch_update(AcqRel, Acquire, fits).map(drop)
     }
 
-    /// How many units a stock is filled with; none while more than half are taken.
+    /// How many units refill a cache; zero while more than half are taken.
     fn batch(&self) -> usize {
         let limit = self.limit.load(Relaxed);
         if self.taken.load(Acquire) > limit / 2 {
@@ -227,10 +231,10 @@ impl Pool {
         }
     }
 
-    fn call_in_stocks(&self) {
-        // Under overload all are empty, and are only read.
-        for stock in self.stocks.load().iter().filter(|stock| stock.load(Acquire) > 0) {
-            self.taken.fetch_sub(stock.swap(0, AcqRel), AcqRel);
+    fn reclaim_caches(&self) {
+        // Under overload all caches are empty, so this only reads.
+        for cache in self.caches.load().iter().filter(|cache| cache.load(Acquire) > 0) {
+            self.taken.fetch_sub(cache.swap(0, AcqRel), AcqRel);
         }
     }
 
@@ -238,19 +242,19 @@ impl Pool {
     fn refusal(&self, used: usize, units: usize, reserve: usize, purpose: Purpose) -> GatewayError {
         self.refused.fetch_add(1, Relaxed);
         let (limit, unit) = (self.limit.load(Relaxed), self.unit);
-        let mut detail = format!("{used} of {limit} {unit} in use, {units} more wanted");
+        let mut detail = format!("{used} of {limit} {unit} in use, {units} more requested");
         if reserve > 0 {
             let others = match purpose {
-                Purpose::Waiting => "what does not wait for a process to end",
+                Purpose::Waiting => "calls that do not await a result",
                 _ => "workers",
             };
-            detail += &format!(", {reserve} kept for {others}");
+            detail += &format!(", {reserve} reserved for {others}");
         }
         GatewayError::Overloaded { limit: self.key, detail }
     }
 }
 
-/// Units of a budget in use until this is dropped.
+/// Units of a budget, released on drop.
 #[derive(Debug)]
 pub struct Permit {
     budget: Budget,
@@ -269,14 +273,14 @@ mod tests {
 
     use super::*;
 
-    fn with_stocks(limit: usize, threads: usize) -> Vec<Budget> {
+    fn with_caches(limit: usize, threads: usize) -> Vec<Budget> {
         let budget = Budget::with_reserve("limit", "units", Arc::new(limit.into()));
-        (0..threads).map(|_| budget.with_stock()).collect()
+        (0..threads).map(|_| budget.with_cache()).collect()
     }
 
     #[test]
-    fn calls_that_come_and_go_leave_the_shared_count_alone() {
-        let [budget, _other] = &with_stocks(8192, 2)[..] else { panic!("two were asked for") };
+    fn cached_units_do_not_touch_the_shared_count() {
+        let [budget, _other] = &with_caches(8192, 2)[..] else { panic!("two budgets") };
         let taken = || budget.handle.pool.taken.load(Acquire);
         drop(budget.take(1, Purpose::Ordinary).unwrap());
         let before = taken();
@@ -289,7 +293,7 @@ mod tests {
     #[test]
     fn threads_never_hold_more_than_the_limit_and_lose_nothing() {
         const LIMIT: usize = 1_000;
-        let (budgets, held) = (with_stocks(LIMIT, 4), AtomicUsize::new(0));
+        let (budgets, held) = (with_caches(LIMIT, 4), AtomicUsize::new(0));
         std::thread::scope(|scope| {
             for budget in &budgets {
                 scope.spawn(|| {
@@ -327,14 +331,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn stocks_change_no_answer(steps in prop::collection::vec(step(), 0..300)) {
-            let (budgets, mut held) = (with_stocks(1_000, 3), Vec::<Permit>::new());
+        fn caches_change_no_decision(steps in prop::collection::vec(step(), 0..300)) {
+            let (budgets, mut held) = (with_caches(1_000, 3), Vec::<Permit>::new());
             for step in steps {
                 let (used, limit) = (held.iter().map(|one| one.units).sum::<usize>(), budgets[0].limit());
                 match step {
                     Step::Take(thread, units, purpose) => {
                         let permit = budgets[thread].take(units, purpose);
-                        prop_assert_eq!(permit.is_ok(), used + units <= limit - purpose.leaves(limit));
+                        prop_assert_eq!(permit.is_ok(), used + units <= limit - purpose.reserved(limit));
                         held.extend(permit);
                     }
                     Step::Release(_) if held.is_empty() => {}

@@ -1,13 +1,13 @@
-//! How much work is let in at once. What is over a limit is refused at once, with nothing sent.
+//! Limits the work in flight. A request over a limit is rejected at once, before anything is sent.
 //!
-//! Mailboxes bound nothing (ADR 0007), so a command holds [`Permits`] from the frontend until its
-//! answer: one of the gateway, one of its session, one of its partition, and its bytes. They are
-//! freed by dropping, wherever the command ends. Before there is a command, the bytes of the request
-//! are held as [`RequestBytes`], from the moment their number is known.
+//! Mailboxes are unbounded (ADR 0007), so a command holds [`Permits`] until its response: one each
+//! of the gateway, its session and its partition, plus its bytes. Dropping releases them, wherever
+//! the command ends. Before it becomes a command, a request holds [`RequestBytes`] as soon as its
+//! size is known.
 //!
-//! An eighth of each of these limits is for [`Purpose::Priority`] alone: a gateway that is full gets
-//! room again only when work is ended. [`Purpose::Waiting`] finds room only in the first half, so that
-//! clients who await results never keep out the workers and creations that bring them about.
+//! An eighth of each limit is reserved for [`Purpose::Priority`], because a full gateway regains
+//! capacity only when work completes. [`Purpose::Waiting`] may use only half, so that clients
+//! awaiting results never starve the workers and creations that produce them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -18,7 +18,7 @@ use beegate_error::GatewayError;
 use beegate_metrics::{Local, PerThread};
 use beegate_routing::concurrency::Entered;
 
-/// The gateway's budgets, with the stocks of one thread or without any.
+/// The gateway's budgets, optionally with the caches of one thread.
 #[derive(Debug)]
 struct Budgets {
     in_flight: Budget,
@@ -45,8 +45,8 @@ impl Budgets {
         }
     }
 
-    fn with_stocks(&self) -> Self {
-        let (in_flight, bytes) = (self.in_flight.with_stock(), self.bytes.with_stock());
+    fn with_caches(&self) -> Self {
+        let (in_flight, bytes) = (self.in_flight.with_cache(), self.bytes.with_cache());
         Self { in_flight, bytes, state: Arc::clone(&self.state) }
     }
 
@@ -55,8 +55,8 @@ impl Budgets {
     }
 }
 
-/// What a request holds of the budget in bytes while it is read, translated and answered. It grows
-/// with what is known of the request, and is freed by dropping it.
+/// The bytes that a request holds while it is read, translated and executed. It grows as more of
+/// the request is known, and is released on drop.
 #[derive(Debug)]
 pub struct RequestBytes {
     budgets: Local<Budgets>,
@@ -65,7 +65,7 @@ pub struct RequestBytes {
 }
 
 impl RequestBytes {
-    /// Of a budget of its own.
+    /// Counts against a separate budget of `limit` bytes.
     #[must_use]
     pub fn of(limit: usize, purpose: Purpose) -> Self {
         Self {
@@ -75,7 +75,7 @@ impl RequestBytes {
         }
     }
 
-    /// The client took too long to send them (`abuse.body_timeout`).
+    /// Records that the body did not arrive within `abuse.body_timeout`.
     pub fn record_body_timeout(&self) {
         self.budgets.state.slow_bodies.fetch_add(1, Ordering::Relaxed);
     }
@@ -86,10 +86,10 @@ impl RequestBytes {
         self.held.load(Ordering::Acquire)
     }
 
-    /// Holds at least `total` bytes from now on. Only one thread at a time may let it grow.
+    /// Grows to at least `total` bytes. Only one thread at a time may call this.
     ///
     /// # Errors
-    /// [`GatewayError::Overloaded`] when they are not there; what was held before still is.
+    /// [`GatewayError::Overloaded`] if they are not available; the bytes held before stay held.
     pub fn hold(&self, total: usize) -> Result<(), GatewayError> {
         let more = total.saturating_sub(self.held());
         if more > 0 {
@@ -106,23 +106,23 @@ impl Drop for RequestBytes {
     }
 }
 
-/// What one command holds of the limits.
+/// The permits that one command holds.
 #[derive(Debug)]
 pub struct Permits {
     budgets: Local<Budgets>,
-    /// Held of the gateway's bytes, beside one of its commands.
+    /// The bytes that it holds, in addition to one unit of `limits.in_flight`.
     bytes: usize,
     _session: Option<Permit>,
     partition: Option<(Permit, Option<Entered>)>,
 }
 
 impl Permits {
-    /// Holds a unit of the partition it is sent to, instead of that of an earlier one.
+    /// Replaces the permit of the previous attempt's partition.
     pub fn hold_partition(&mut self, held: Option<(Permit, Option<Entered>)>) {
         self.partition = held;
     }
 
-    /// Whether the gateway that gave them stops.
+    /// Whether the gateway that issued them is stopping.
     pub(crate) fn is_stopping(&self) -> bool {
         self.budgets.is_stopping()
     }
@@ -135,11 +135,11 @@ impl Drop for Permits {
     }
 }
 
-/// The gateway's limits and what is in use of them.
+/// The gateway's limits and their usage.
 #[derive(Debug)]
 pub struct Admission {
     budgets: Budgets,
-    stocked: PerThread<Budgets>,
+    cached: PerThread<Budgets>,
     sessions: Budget,
     per_session: Arc<AtomicUsize>,
     per_partition: Arc<AtomicUsize>,
@@ -147,12 +147,12 @@ pub struct Admission {
 }
 
 impl Admission {
-    /// Nothing in use.
+    /// Creates the budgets, with nothing in use.
     #[must_use]
     pub fn new(limits: &Limits, compatibility: Compatibility) -> Self {
         Self {
             budgets: Budgets::new(limits.in_flight, limits.request_bytes),
-            stocked: PerThread::default(),
+            cached: PerThread::default(),
             sessions: Budget::new("limits.sessions", "sessions", limits.sessions),
             per_session: Arc::new(AtomicUsize::new(limits.in_flight_per_session)),
             per_partition: Arc::new(AtomicUsize::new(limits.in_flight_per_partition)),
@@ -161,10 +161,10 @@ impl Admission {
     }
 
     fn local(&self) -> Local<Budgets> {
-        Arc::clone(self.stocked.local_or(|| self.budgets.with_stocks()))
+        Arc::clone(self.cached.local_or(|| self.budgets.with_caches()))
     }
 
-    /// Takes over other limits, but for that of sessions, which the listeners were made with.
+    /// Applies new limits, except `limits.sessions`, which the listeners were created with.
     pub fn set_limits(&self, limits: &Limits) {
         self.budgets.in_flight.set_limit(limits.in_flight);
         self.budgets.bytes.set_limit(limits.request_bytes);
@@ -172,18 +172,18 @@ impl Admission {
         self.per_partition.store(limits.in_flight_per_partition, Ordering::Relaxed);
     }
 
-    /// Nothing yet of what a request will hold of the bytes.
+    /// Starts counting a request's bytes, at zero.
     #[must_use]
     pub fn request(&self, purpose: Purpose) -> RequestBytes {
         RequestBytes { budgets: self.local(), purpose, held: AtomicUsize::new(0) }
     }
 
-    /// Requests that were given up because their bytes did not come in time.
+    /// The number of requests whose body timed out.
     pub fn slow_bodies(&self) -> u64 {
         self.budgets.state.slow_bodies.load(Ordering::Relaxed)
     }
 
-    /// Lets a client's command of this size in.
+    /// Admits a client's command of this size.
     ///
     /// # Errors
     /// [`GatewayError::Overloaded`], [`GatewayError::ShuttingDown`].
@@ -203,17 +203,17 @@ impl Admission {
         Ok(Permits { budgets, bytes, _session: Some(session), partition: None })
     }
 
-    /// Lets a command of the gateway itself in, whatever the limits say. Who sends such commands
-    /// bounds their number: a poll or a delivery that was admitted before.
+    /// Admits one of the gateway's own commands regardless of the limits. Their number is bounded
+    /// by the polls and deliveries that were admitted before.
     #[must_use]
-    pub fn admit_own(&self, bytes: usize) -> Permits {
+    pub fn admit_internal(&self, bytes: usize) -> Permits {
         let budgets = self.local();
         budgets.in_flight.claim_always(1);
         budgets.bytes.claim_always(bytes);
         Permits { budgets, bytes, _session: None, partition: None }
     }
 
-    /// Lets a session in.
+    /// Admits a session.
     ///
     /// # Errors
     /// [`GatewayError::Overloaded`], [`GatewayError::ShuttingDown`].
@@ -238,23 +238,22 @@ impl Admission {
         Budget::with_reserve("limits.in_flight_per_partition", "commands", limit)
     }
 
-    /// Most commands in flight to one partition.
+    /// The maximum number of commands in flight to one partition.
     #[must_use]
     pub fn partition_limit(&self) -> usize {
         self.per_partition.load(Ordering::Relaxed)
     }
 
-    /// The most commands that a partition is given at once by what its leader takes, if it is to be
-    /// learnt.
+    /// The upper bound of a partition's adaptive concurrency limit; `None` if that is disabled.
     #[must_use]
-    pub fn adaptive_most(&self) -> Option<usize> {
+    pub fn adaptive_max(&self) -> Option<usize> {
         self.adaptive.then(|| self.partition_limit())
     }
 
-    /// The limits of the gateway as a whole.
+    /// The gateway-wide limits.
     #[must_use]
     pub fn limits(&self) -> [LimitUsage; 3] {
-        [self.budgets.in_flight.shown(), self.budgets.bytes.shown(), self.sessions.shown()]
+        [self.budgets.in_flight.snapshot(), self.budgets.bytes.snapshot(), self.sessions.snapshot()]
     }
 
     /// Commands in flight.
@@ -275,12 +274,12 @@ impl Admission {
         self.sessions.used()
     }
 
-    /// Refuses everything from now on.
+    /// Rejects everything from now on.
     pub fn stop(&self) {
         self.budgets.state.stopping.store(true, Ordering::Release);
     }
 
-    /// Whether everything is refused.
+    /// Whether everything is rejected.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         self.budgets.is_stopping()
@@ -309,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn each_limit_refuses_what_is_over_it_and_frees_what_ends() {
+    fn each_limit_rejects_excess_and_releases_on_drop() {
         let session = |a: &Admission| a.session_budget();
         let tight = admission(|l| l.in_flight = 1);
         let first = tight.admit(1, &session(&tight), ORDINARY).unwrap();
@@ -341,7 +340,7 @@ mod tests {
     fn awaited_results_leave_half_of_each_limit_to_others() {
         let tight = admission(|l| l.in_flight = 8);
         let awaited = Purpose::of(CommandKind::CreateProcessInstanceWithResult);
-        // As many clients as you like: it is the gateway's limit.
+        // A new session for each call, because the limit is gateway-wide.
         let admit = |purpose| tight.admit(1, &tight.session_budget(), purpose);
         let _half: Vec<_> = (0..4).map(|_| admit(awaited).unwrap()).collect();
         assert_eq!(refused(admit(awaited)), "limits.in_flight");
@@ -350,19 +349,19 @@ mod tests {
     }
 
     #[test]
-    fn an_eighth_is_for_who_makes_room() {
+    fn an_eighth_is_reserved_for_completions() {
         let tight = admission(|l| l.request_bytes = 800);
         let session = tight.session_budget();
         let _most = tight.admit(700, &session, ORDINARY).unwrap();
         assert_eq!(refused(tight.admit(1, &session, ORDINARY)), "limits.request_bytes");
-        let relief = tight.admit(100, &session, Purpose::of(CommandKind::CompleteJob)).unwrap();
+        let completion = tight.admit(100, &session, Purpose::of(CommandKind::CompleteJob)).unwrap();
         assert_eq!(refused(tight.admit(1, &session, Purpose::Priority)), "limits.request_bytes");
-        drop(relief);
+        drop(completion);
         assert_eq!(tight.bytes(), 700);
     }
 
     #[test]
-    fn a_request_holds_what_is_known_of_it_until_it_ends() {
+    fn a_request_holds_its_known_size_until_it_is_dropped() {
         let tight = admission(|l| l.request_bytes = 80);
         let request = tight.request(ORDINARY);
         assert_eq!(request.hold(30), Ok(()));
@@ -371,7 +370,9 @@ mod tests {
         assert_eq!(request.hold(70), Ok(()));
         let other = tight.request(ORDINARY);
         let refused = other.hold(1).expect_err("over the limit").to_string();
-        assert!(refused.ends_with("70 of 80 bytes in use, 1 more wanted, 10 kept for workers"));
+        assert!(
+            refused.ends_with("70 of 80 bytes in use, 1 more requested, 10 reserved for workers")
+        );
         assert!(tight.request(Purpose::Priority).hold(10).is_ok());
         drop((request, other));
         assert_eq!(tight.bytes(), 0);
@@ -394,20 +395,24 @@ mod tests {
         admission.set_limits(&limits);
         let _one = admission.admit(1, &session, ORDINARY).unwrap();
         let over = admission.admit(1, &session, ORDINARY);
-        assert_eq!(refused(over), "limits.in_flight_per_session", "of sessions that exist, too");
+        assert_eq!(
+            refused(over),
+            "limits.in_flight_per_session",
+            "existing sessions are affected too"
+        );
     }
 
     #[test]
-    fn own_commands_pass_but_count() {
+    fn internal_commands_are_admitted_and_counted() {
         let tight = admission(|l| l.in_flight = 1);
-        let own = [tight.admit_own(10), tight.admit_own(10)];
+        let own = [tight.admit_internal(10), tight.admit_internal(10)];
         assert_eq!(refused(tight.admit(1, &tight.session_budget(), ORDINARY)), "limits.in_flight");
         drop(own);
         assert_eq!((tight.in_flight(), tight.bytes()), (0, 0));
     }
 
     #[test]
-    fn a_stopping_gateway_lets_nothing_in() {
+    fn a_stopping_gateway_admits_nothing() {
         let admission = admission(|_| ());
         admission.stop();
         let refused = admission.admit(1, &admission.session_budget(), ORDINARY);

@@ -1,6 +1,6 @@
-//! Refuses commands that waited too long to be sent, and counts them. The rule is
-//! [`routing::queue_time`](beegate_routing::queue_time); the queues are those in front of the dispatcher
-//! and of each leader connection, with the time that their threads were busy.
+//! Rejects and counts commands that were queued for too long. The rule is in
+//! [`routing::queue_time`](beegate_routing::queue_time). It covers the queues of the dispatcher and
+//! of each leader connection, including their thread's event loop lag.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{CommandKind, Millis};
 use beegate_routing::{Class, QueueTime};
 
-/// Refused commands, by class.
+/// Rejected commands, by class.
 #[derive(Debug, Default)]
 pub(crate) struct QueueRefusals([AtomicU64; 3]);
 
@@ -29,20 +29,20 @@ impl Source for QueueRefusals {
 }
 
 impl QueueRefusals {
-    /// Lets a command out of a queue in which it `waited` until `now`; `most` is how long polls may wait.
+    /// Checks a command that leaves a queue at `now`. `max` is how long polls may wait.
     ///
     /// # Errors
-    /// [`GatewayError::Overloaded`] when it waited too long.
+    /// [`GatewayError::Overloaded`] if it waited too long.
     pub(crate) fn pass(
         &self,
         queue: &mut QueueTime,
         kind: CommandKind,
         waited: Duration,
-        most: Duration,
+        max: Duration,
         now: Millis,
     ) -> Result<(), GatewayError> {
         let class = Class::of(kind);
-        queue.pass(class, waited, most, now).map_err(|allowed| {
+        queue.pass(class, waited, max, now).map_err(|allowed| {
             if let Some(count) = self.0.get(class as usize) {
                 count.fetch_add(1, Relaxed);
             }

@@ -1,8 +1,8 @@
-//! What clients and tenants may use: asked by the door for each command, poll and job stream of a
-//! client, before anything is taken for it. The rules are [`routing::quota`](beegate_routing::quota).
+//! Client and tenant quotas, checked for every command, poll and job stream before it acquires
+//! permits. The rules are in [`routing::quota`](beegate_routing::quota).
 //!
-//! Invariants: while no quota is configured nothing is looked up; a session finds its client's account
-//! without a lock, for it keeps it; commands of [`Class::Completion`] are only counted.
+//! Invariants: without a configured quota nothing is looked up; a session caches its client's
+//! account, so it needs no lock; commands of [`Class::Completion`] are only counted.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,21 +22,21 @@ use beegate_routing::quota::{
 };
 use beegate_runtime::clock::instant;
 
-/// When to try again where it depends on when a call ends.
+/// The retry delay when it depends on another call ending.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// How often a refusal is logged at most.
+/// The minimum interval between two logged rejections.
 const LOG_EVERY: Duration = Duration::from_secs(1);
-/// Accounts shown; there may be thousands.
-const SHOWN_MAX: usize = 100;
+/// How many accounts are listed; there may be thousands.
+const LISTED_MAX: usize = 100;
 
-/// Whose quotas.
+/// Whom a quota applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Of {
+enum Scope {
     Client,
     Tenant,
 }
 
-impl Of {
+impl Scope {
     const ALL: [Self; 2] = [Self::Client, Self::Tenant];
 
     fn name(self) -> &'static str {
@@ -46,7 +46,7 @@ impl Of {
         }
     }
 
-    /// The key of the configuration.
+    /// The configuration key.
     fn key(self, measure: Measure) -> &'static str {
         match (self, measure) {
             (Self::Client, Measure::Rate) => "quotas.client.rate",
@@ -59,47 +59,47 @@ impl Of {
     }
 }
 
-/// What a call is to the quotas.
+/// How a call counts against quotas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
-    /// It begins work, or waits for some.
+pub(crate) enum QuotaUse {
+    /// It starts work or waits for work.
     Work(Use),
-    /// It ends work: never refused.
-    Relief,
+    /// It completes work, and is never rejected.
+    Completion,
 }
 
-impl Wanted {
-    /// What a command is.
+impl QuotaUse {
+    /// Classifies a command.
     pub(crate) fn of(kind: CommandKind) -> Self {
         match Class::of(kind) {
-            Class::Completion => Self::Relief,
+            Class::Completion => Self::Completion,
             _ => Self::Work(Use::Call),
         }
     }
 }
 
-/// What a session keeps of the accounts it used last.
+/// The accounts that a session used last.
 #[derive(Debug, Default)]
-pub(crate) struct Seat {
+pub(crate) struct AccountCache {
     client: ArcSwapOption<Account>,
     tenant: ArcSwapOption<Account>,
 }
 
-/// What a call holds of quotas, until it ends.
+/// The quota that a call holds until it ends.
 #[derive(Debug, Default)]
 pub(crate) struct Held(Vec<Entered>);
 
 /// The accounts of clients, or of tenants.
 #[derive(Debug)]
 struct Side {
-    of: Of,
+    of: Scope,
     on: AtomicBool,
     accounts: Mutex<Accounts>,
-    /// By measure: refused, and what would have been.
+    /// Rejections by measure: real ones, and those of a dry run.
     over: [[AtomicU64; 2]; Measure::ALL.len()],
 }
 
-/// See the module.
+/// The quotas of all clients and tenants.
 #[derive(Debug)]
 pub(crate) struct Quotas {
     began: Instant,
@@ -107,7 +107,7 @@ pub(crate) struct Quotas {
     dry_run: AtomicBool,
     clients: Side,
     tenants: Side,
-    /// When a refusal was last logged, in milliseconds since the beginning, plus one.
+    /// When a rejection was last logged, in milliseconds since `began` plus one.
     logged_at: AtomicU64,
     suppressed: AtomicU64,
 }
@@ -118,8 +118,8 @@ impl Quotas {
             began: instant(),
             multi_tenancy: config.multi_tenancy.enabled,
             dry_run: AtomicBool::new(false),
-            clients: Side::new(Of::Client),
-            tenants: Side::new(Of::Tenant),
+            clients: Side::new(Scope::Client),
+            tenants: Side::new(Scope::Tenant),
             logged_at: AtomicU64::new(0),
             suppressed: AtomicU64::new(0),
         };
@@ -127,34 +127,34 @@ impl Quotas {
         quotas
     }
 
-    /// Puts other quotas in force; what is open stays.
+    /// Applies new quotas. Open calls are not affected.
     pub(crate) fn reconfigure(&self, quotas: &config::Quotas) {
         self.dry_run.store(quotas.dry_run, Relaxed);
         self.clients.set(&quotas.client, quotas.of_clients(), true);
         self.tenants.set(&quotas.tenant, quotas.of_tenants(), self.multi_tenancy);
     }
 
-    /// Lets a call in. `caller` is whom its token names, if it has one.
+    /// Admits a call. `caller` is the name in its token, if it has one.
     ///
     /// # Errors
     /// [`GatewayError::QuotaExceeded`].
     pub(crate) fn admit<'t>(
         &self,
-        seat: &Seat,
+        accounts: &AccountCache,
         info: &SessionInfo,
         caller: Option<&str>,
         tenants: impl Iterator<Item = &'t str>,
-        wanted: Wanted,
+        wanted: QuotaUse,
     ) -> Result<Held, GatewayError> {
         let mut held = Held::default();
         let now = instant().saturating_duration_since(self.began);
         if self.clients.on.load(Relaxed) {
-            let account = self.client(seat, info, caller, now);
+            let account = self.client(accounts, info, caller, now);
             self.enter(&self.clients, &account, wanted, now, &mut held)?;
         }
         if self.tenants.on.load(Relaxed) {
             for tenant in tenants {
-                let account = self.tenants.kept(&seat.tenant, Source::Tenant, tenant, now);
+                let account = self.tenants.account(&accounts.tenant, Source::Tenant, tenant, now);
                 self.enter(&self.tenants, &account, wanted, now, &mut held)?;
             }
         }
@@ -163,12 +163,12 @@ impl Quotas {
 
     fn client(
         &self,
-        seat: &Seat,
+        accounts: &AccountCache,
         info: &SessionInfo,
         caller: Option<&str>,
         now: Duration,
     ) -> Arc<Account> {
-        let of = |source, name: &str| self.clients.kept(&seat.client, source, name, now);
+        let of = |source, name: &str| self.clients.account(&accounts.client, source, name, now);
         match (caller, &info.principal, info.peer) {
             (Some(name), ..) => of(Source::Token, name),
             (None, Some(principal), _) => of(Source::Certificate, &principal.name),
@@ -181,11 +181,11 @@ impl Quotas {
         &self,
         side: &Side,
         account: &Arc<Account>,
-        wanted: Wanted,
+        wanted: QuotaUse,
         now: Duration,
         held: &mut Held,
     ) -> Result<(), GatewayError> {
-        let Wanted::Work(what) = wanted else {
+        let QuotaUse::Work(what) = wanted else {
             account.exempt();
             return Ok(());
         };
@@ -198,7 +198,7 @@ impl Quotas {
         };
         let dry_run = self.dry_run.load(Relaxed);
         side.count(over.measure, dry_run);
-        self.tell(side.of, account, over, dry_run, now);
+        self.log_exceeded(side.of, account, over, dry_run, now);
         if dry_run {
             held.0.push(account.enter_anyway(what));
             return Ok(());
@@ -207,7 +207,14 @@ impl Quotas {
         Err(refusal(side.of, account, over))
     }
 
-    fn tell(&self, of: Of, account: &Account, over: Exceeded, dry_run: bool, now: Duration) {
+    fn log_exceeded(
+        &self,
+        of: Scope,
+        account: &Account,
+        over: Exceeded,
+        dry_run: bool,
+        now: Duration,
+    ) {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let now = ms(now).saturating_add(1);
         let due =
@@ -227,17 +234,17 @@ impl Quotas {
         );
     }
 
-    /// Whose share is largest, for the admin port.
-    pub(crate) fn shown(&self) -> Value {
+    /// The busiest accounts, for the admin port.
+    pub(crate) fn snapshot(&self) -> Value {
         json!({
             "dry_run": self.dry_run.load(Relaxed),
-            "clients": self.clients.shown(),
-            "tenants": self.tenants.shown(),
+            "clients": self.clients.snapshot(),
+            "tenants": self.tenants.snapshot(),
         })
     }
 }
 
-fn refusal(of: Of, account: &Account, over: Exceeded) -> GatewayError {
+fn refusal(of: Scope, account: &Account, over: Exceeded) -> GatewayError {
     let unit = match over.measure {
         Measure::Rate => "calls per second",
         Measure::Concurrency => "open calls",
@@ -252,7 +259,7 @@ fn refusal(of: Of, account: &Account, over: Exceeded) -> GatewayError {
 }
 
 impl Side {
-    fn new(of: Of) -> Self {
+    fn new(of: Scope) -> Self {
         let accounts = Mutex::new(Accounts::new(ACCOUNTS_MAX));
         Self { of, on: AtomicBool::new(false), accounts, over: Default::default() }
     }
@@ -267,34 +274,34 @@ impl Side {
         named: Result<Vec<(String, config::Quota)>, String>,
         applies: bool,
     ) {
-        // Checked before it came into force.
-        let named = named.unwrap_or_else(|mistake| {
-            log::error!("event=quotas_unreadable cause=\"{mistake}\"");
+        // The configuration was validated before it was applied.
+        let named = named.unwrap_or_else(|error| {
+            log::error!("event=quotas_unreadable cause=\"{error}\"");
             Vec::new()
         });
-        let named = named.into_iter().map(|(name, quota)| (name, terms(&quota))).collect();
+        let named = named.into_iter().map(|(name, quota)| (name, to_limits(&quota))).collect();
         let mut accounts = self.accounts();
-        accounts.set_limits(terms(general), named);
+        accounts.set_limits(to_limits(general), named);
         self.on.store(applies && accounts.limits_anything(), Relaxed);
     }
 
-    /// The account of this name, from `place` if that is the one used last.
-    fn kept(
+    /// The account of `name`, from `cache` if it was the last one used.
+    fn account(
         &self,
-        place: &ArcSwapOption<Account>,
+        cache: &ArcSwapOption<Account>,
         source: Source,
         name: &str,
         now: Duration,
     ) -> Arc<Account> {
-        if let Some(last) = &*place.load()
+        if let Some(last) = &*cache.load()
             && last.belongs_to(source, name)
         {
             return Arc::clone(last);
         }
         let account = self.accounts().of(source, name, now);
-        // Who shares an account gets one of their own as soon as there is room.
+        // The shared overflow account is not cached: a dedicated one may become available.
         if account.source() != Source::Shared {
-            place.store(Some(Arc::clone(&account)));
+            cache.store(Some(Arc::clone(&account)));
         }
         account
     }
@@ -305,62 +312,58 @@ impl Side {
         }
     }
 
-    fn shown(&self) -> Value {
+    fn snapshot(&self) -> Value {
         let (general, count, all): (_, _, Vec<_>) = {
             let accounts = self.accounts();
             (accounts.limits(), accounts.count(), accounts.iter().cloned().collect())
         };
         let mut all: Vec<_> = all.iter().map(|account| (account, account.stats())).collect();
-        all.sort_by_cached_key(|(account, figures)| {
-            let over: u64 = figures.over.iter().sum();
-            let used = figures.admitted.saturating_add(figures.exempt);
+        all.sort_by_cached_key(|(account, stats)| {
+            let over: u64 = stats.over.iter().sum();
+            let used = stats.admitted.saturating_add(stats.exempt);
             (std::cmp::Reverse((over, used)), account.name().to_owned())
         });
-        let used = |figures: &beegate_routing::quota::AccountStats| {
-            figures.admitted > 0 || figures.exempt > 0 || figures.over != [0; Measure::ALL.len()]
+        let used = |stats: &beegate_routing::quota::AccountStats| {
+            stats.admitted > 0 || stats.exempt > 0 || stats.over != [0; Measure::ALL.len()]
         };
-        let busiest = all.iter().filter(|(_, figures)| used(figures)).take(SHOWN_MAX);
-        let busiest = busiest.map(|(account, figures)| {
-            let [rate, concurrency, streams] = figures.over;
+        let busiest = all.iter().filter(|(_, stats)| used(stats)).take(LISTED_MAX);
+        let busiest = busiest.map(|(account, stats)| {
+            let [rate, concurrency, streams] = stats.over;
             json!({
                 "name": account.name(),
                 "source": account.source().as_str(),
-                "limits": shown(&figures.terms),
-                "open_calls": figures.open_calls,
-                "open_streams": figures.open_streams,
-                "admitted": figures.admitted,
-                "exempt": figures.exempt,
+                "limits": limits_json(&stats.terms),
+                "open_calls": stats.open_calls,
+                "open_streams": stats.open_streams,
+                "admitted": stats.admitted,
+                "exempt": stats.exempt,
                 "over": { "rate": rate, "concurrency": concurrency, "streams": streams },
             })
         });
         json!({
             "on": self.on.load(Relaxed),
-            "limits": shown(&general),
+            "limits": limits_json(&general),
             "count": count,
             "busiest": busiest.collect::<Vec<_>>(),
         })
     }
 }
 
-fn terms(quota: &config::Quota) -> QuotaLimits {
+fn to_limits(quota: &config::Quota) -> QuotaLimits {
     let config::Quota { rate, burst, concurrency, streams } = *quota;
     QuotaLimits { rate, burst, concurrency, streams }
 }
 
-fn shown(terms: &QuotaLimits) -> Value {
-    let QuotaLimits { rate, burst, concurrency, streams } = *terms;
+fn limits_json(limits: &QuotaLimits) -> Value {
+    let QuotaLimits { rate, burst, concurrency, streams } = *limits;
     json!({ "rate": rate, "burst": burst, "concurrency": concurrency, "streams": streams })
 }
 
 impl MetricsSource for Quotas {
     fn expose(&self, out: &mut Exposition) {
         const OVER: &str = "beegate_quota_exceeded_total";
-        let sides = Of::ALL.into_iter().zip([&self.clients, &self.tenants]);
-        out.family(
-            OVER,
-            Kind::Counter,
-            "Calls and job streams over a quota, by what became of them.",
-        );
+        let sides = Scope::ALL.into_iter().zip([&self.clients, &self.tenants]);
+        out.family(OVER, Kind::Counter, "Calls and job streams over a quota, by outcome.");
         for (of, side) in sides.clone() {
             for (measure, counts) in Measure::ALL.into_iter().zip(&side.over) {
                 for (result, count) in ["refused", "dry_run"].into_iter().zip(counts) {

@@ -1,4 +1,4 @@
-//! What the clients of this gateway hold open, as totals.
+//! Totals of the connections, polls and job streams that clients have open.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -10,16 +10,16 @@ use beegate_metrics::PerThread;
 pub struct Usage {
     /// gRPC connections.
     pub connections: Arc<AtomicU64>,
-    /// Those of them that were told to go.
+    /// gRPC connections that were sent GOAWAY.
     pub leaving: Arc<AtomicU64>,
-    /// ActivateJobs calls that are not answered yet.
+    /// Open ActivateJobs calls.
     pub polls: PerThread<Arc<AtomicU64>>,
     /// Job streams.
     pub streams: Arc<AtomicU64>,
 }
 
 impl Usage {
-    /// gRPC connections that are here to stay.
+    /// gRPC connections that are not closing.
     #[must_use]
     pub fn staying(&self) -> u32 {
         let all = self.connections.load(Relaxed);

@@ -1,4 +1,4 @@
-//! What the actor and the door share.
+//! The state shared by the fleet actor and its handle.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -10,35 +10,35 @@ use tokio::sync::watch;
 use crate::runtime::cell::Observe;
 use beegate_fleet::FleetView;
 
-/// Where clients reach this gateway, each as `host:port`.
+/// The addresses at which clients reach this gateway, each as `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listeners {
     /// gRPC.
     pub grpc: String,
-    /// REST; empty where it is not served.
+    /// REST; empty if it is disabled.
     pub rest: String,
 }
 
-/// It outlives restarts of the actor.
+/// Survives restarts of the actor.
 #[derive(Debug)]
-pub(super) struct Board {
+pub(super) struct FleetState {
     pub(super) view: watch::Sender<Arc<FleetView>>,
     pub(super) listeners: ArcSwapOption<Listeners>,
     pub(super) leaving: AtomicBool,
-    /// Whether the actor wants to be told of the next client.
-    pub(super) resting: AtomicBool,
+    /// Whether the actor is idle and must be woken by the next client.
+    pub(super) idle: AtomicBool,
     pub(super) announced: AtomicU64,
     pub(super) refused: AtomicU64,
 }
 
-impl Board {
+impl FleetState {
     pub(super) fn new(cluster_id: &str) -> Self {
         let view = FleetView { cluster_id: cluster_id.to_owned(), ..FleetView::default() };
         Self {
             view: watch::Sender::new(Arc::new(view)),
             listeners: ArcSwapOption::empty(),
             leaving: AtomicBool::new(false),
-            resting: AtomicBool::new(false),
+            idle: AtomicBool::new(false),
             announced: AtomicU64::new(0),
             refused: AtomicU64::new(0),
         }
@@ -53,7 +53,7 @@ impl Board {
     }
 }
 
-impl Observe for Board {
+impl Observe for FleetState {
     fn observe(&self) -> Value {
         let view = self.view();
         json!({

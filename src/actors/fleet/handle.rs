@@ -1,4 +1,4 @@
-//! What the frontends may ask of the fleet.
+//! The frontends' handle to the fleet.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,78 +6,84 @@ use std::sync::atomic::Ordering::{AcqRel, Relaxed};
 
 use tokio::sync::watch;
 
-use super::board::{Board, Listeners};
+use super::board::{FleetState, Listeners};
 use crate::shared::Shared;
 use beegate_config::{Advertised, BrokerRacks};
 use beegate_fleet::{self as fleet, FleetView, PartitionMapping};
 use beegate_model::{BrokerId, BrokerView, Millis};
 
-/// The fleet, for frontends. Cheap to clone; never waits for the actor.
+/// Reads the fleet's state. Cheap to clone; never waits for the actor.
 #[derive(Clone)]
 pub struct FleetHandle {
     shared: Shared,
-    board: Arc<Board>,
-    /// Has the actor look at what changed.
-    look: Arc<dyn Fn() + Send + Sync>,
+    board: Arc<FleetState>,
+    /// Makes the actor refresh its view.
+    refresh: Arc<dyn Fn() + Send + Sync>,
     racks: Arc<BrokerRacks>,
     advertised_host: Arc<str>,
 }
 
 impl fmt::Debug for FleetHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FleetDoor").field("board", &self.board).finish_non_exhaustive()
+        f.debug_struct("FleetHandle").field("board", &self.board).finish_non_exhaustive()
     }
 }
 
 impl FleetHandle {
     pub(super) fn new(
         shared: Shared,
-        board: Arc<Board>,
-        look: impl Fn() + Send + Sync + 'static,
+        board: Arc<FleetState>,
+        refresh: impl Fn() + Send + Sync + 'static,
         advertised_host: &str,
     ) -> Self {
         let racks = Arc::new(shared.config().fleet.racks());
-        Self { shared, board, look: Arc::new(look), racks, advertised_host: advertised_host.into() }
+        Self {
+            shared,
+            board,
+            refresh: Arc::new(refresh),
+            racks,
+            advertised_host: advertised_host.into(),
+        }
     }
 
-    /// The fleet as of now.
+    /// The current view of the fleet.
     #[must_use]
     pub fn view(&self) -> Arc<FleetView> {
         self.board.view()
     }
 
-    /// The fleet as of now and, whenever it is asked again, as of then.
+    /// Subscribes to the view of the fleet.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<Arc<FleetView>> {
         self.board.view.subscribe()
     }
 
-    /// gRPC connections of this gateway that are here to stay.
+    /// This gateway's gRPC connections that are not closing.
     #[must_use]
     pub fn connections(&self) -> u32 {
         self.shared.usage().staying()
     }
 
-    /// The wall clock that the view's times are by.
+    /// The wall clock that the view's timestamps use.
     #[must_use]
     pub fn now(&self) -> Millis {
         self.shared.clock().now()
     }
 
-    /// Announcements made so far.
+    /// The number of announcements made.
     #[must_use]
     pub fn announced(&self) -> u64 {
         self.board.announced.load(Relaxed)
     }
 
-    /// Announcements of others that could not be used so far.
+    /// The number of rejected announcements from other gateways.
     #[must_use]
     pub fn refused(&self) -> u64 {
         self.board.refused.load(Relaxed)
     }
 
-    /// Clients can come from now on to these ports; the others are told. The hosts are as configured,
-    /// or the one that the other members know this gateway by.
+    /// Announces that clients can connect to these ports. The hosts are the configured ones, or
+    /// else this gateway's advertised cluster host.
     pub fn serve(&self, grpc_port: u16, rest_port: Option<u16>) {
         let default = || Advertised { host: self.advertised_host.to_string(), port: None };
         let (grpc, rest) = {
@@ -88,23 +94,23 @@ impl FleetHandle {
         let rest = rest_port.map(|port| rest.unwrap_or_else(default).with_port(port));
         let listeners = Listeners { grpc, rest: rest.unwrap_or_default() };
         self.board.listeners.store(Some(Arc::new(listeners)));
-        (self.look)();
+        (self.refresh)();
     }
 
-    /// A session was opened.
-    pub(crate) fn client_came(&self) {
-        if self.board.resting.swap(false, AcqRel) {
-            (self.look)();
+    /// Records that a session was opened.
+    pub(crate) fn session_opened(&self) {
+        if self.board.idle.swap(false, AcqRel) {
+            (self.refresh)();
         }
     }
 
-    /// This gateway is about to end; the others are told.
+    /// Announces that this gateway is shutting down.
     pub fn leave(&self) {
         self.board.leaving.store(true, Relaxed);
-        (self.look)();
+        (self.refresh)();
     }
 
-    /// Where a broker runs, by `fleet.broker_racks`.
+    /// A broker's rack according to `fleet.broker_racks`.
     #[must_use]
     pub fn rack_of(&self, broker: &BrokerView) -> Option<&str> {
         let host = broker.command_address.rsplit_once(':').map_or("", |(host, _)| host);

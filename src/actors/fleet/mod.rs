@@ -1,11 +1,11 @@
-//! This gateway among those of its fleet: tells them of itself and keeps who they are.
+//! Fleet membership: announces this gateway to the others and tracks them.
 //!
-//! Beside the path of a command: the members' properties come from gossip, what this gateway is and has
-//! to do from the frontends and the sessions' counts; the view goes out through the
-//! [door](handle::FleetDoor), our announcement as a property of our gossip member. Rules:
+//! This is off the command path. The members' properties come from gossip, and this gateway's
+//! addresses and load from the frontends and sessions. The view is published through
+//! [`FleetHandle`], and our announcement as a property of our gossip member. The rules are in
 //! [`beegate_fleet`].
 //!
-//! Invariant: the view follows from the members' properties, so a restarted actor comes to the same.
+//! Invariant: the view is derived from the members' properties, so a restarted actor rebuilds it.
 
 mod board;
 mod handle;
@@ -29,67 +29,73 @@ use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, sea
 use beegate_model::{MemberId, Millis};
 use beegate_net::membership::Membership;
 use beegate_runtime::clock::whole_millis;
-use board::Board;
+use board::FleetState;
 
-/// Kind of this actor.
+/// The kind of this actor.
 pub const KIND: &str = "fleet";
-/// How often is looked at loads. News of members come by themselves.
-const LOOK: Millis = Millis(1_000);
-/// The same outside a fleet and without clients.
-const LOOK_AT_REST: Millis = Millis(30_000);
+/// How often the load is sampled. Membership changes arrive as messages.
+const INTERVAL: Millis = Millis(1_000);
+/// The interval without a fleet and without clients.
+const IDLE_INTERVAL: Millis = Millis(30_000);
 
-/// Something may have changed.
+/// Makes the actor refresh its view.
 #[derive(Clone, Copy, Debug)]
-pub struct Look;
+pub struct Refresh;
 
 #[derive(Clone)]
 struct FleetParts {
     mailbox: Mailbox<FleetActor>,
     shared: Shared,
-    /// None where the view of the cluster is fixed.
+    /// `None` if the cluster view is fixed.
     membership: Option<Membership>,
-    board: Arc<Board>,
+    board: Arc<FleetState>,
     /// When this process started.
     started: Millis,
     secret: Secret,
 }
 
-/// See the module.
+/// The fleet actor.
 pub struct FleetActor {
     parts: FleetParts,
     fleet: Fleet,
     pace: Pace,
-    /// What we last told, or would have told if there were others.
-    told: Option<Announcement>,
+    /// Our latest announcement. Without a fleet it is computed but not sent.
+    announced: Option<Announcement>,
     alarm: Alarm,
 }
 
-/// Starts the actor. Until [`FleetHandle::serve`] the view has nobody but others. `advertised_host` is
-/// what members know us by.
+/// Starts the actor. Until [`FleetHandle::serve`] is called, the view contains only other gateways.
+/// `advertised_host` is our host as the cluster knows it.
 #[must_use]
 pub fn start(
     shared: &Shared,
     membership: Option<Membership>,
     advertised_host: &str,
 ) -> FleetHandle {
-    let board = Arc::new(Board::new(&shared.config().fleet.cluster_id));
-    let observed: Arc<Board> = Arc::clone(&board);
+    let board = Arc::new(FleetState::new(&shared.config().fleet.cluster_id));
+    let observed: Arc<FleetState> = Arc::clone(&board);
     let cell = shared.register(KIND, &[], observed);
     let supervision = shared.supervision(FLEET);
     let started = shared.clock().now();
-    let (kept, theirs) = (Arc::clone(&board), shared.clone());
+    let (actor_board, actor_shared) = (Arc::clone(&board), shared.clone());
     let mailbox = supervise::start(shared.spawner().control(), cell, supervision, move |mailbox| {
         let secret = {
-            let config = theirs.config();
+            let config = actor_shared.config();
             Secret::new(&config.fleet.secret, config.fleet.admit_unproven)
         };
-        let parts =
-            FleetParts { mailbox, shared: theirs, membership, board: kept, started, secret };
+        let parts = FleetParts {
+            mailbox,
+            shared: actor_shared,
+            membership,
+            board: actor_board,
+            started,
+            secret,
+        };
         FleetActor::new(parts)
     });
     let follower = mailbox.clone();
-    shared.on_view(move |_| follower.send(Look));
-    FleetHandle::new(shared.clone(), board, move || mailbox.send(Look), advertised_host)
+    shared.on_view(move |_| follower.send(Refresh));
+    FleetHandle::new(shared.clone(), board, move || mailbox.send(Refresh), advertised_host)
 }
 
 impl FleetActor {
@@ -100,10 +106,10 @@ impl FleetActor {
             let fleet = Fleet::guarded(&config.fleet.cluster_id, parts.secret.clone());
             (fleet, Pace::new(interval))
         };
-        Self { parts, fleet, pace, told: None, alarm: Alarm::default() }
+        Self { parts, fleet, pace, announced: None, alarm: Alarm::default() }
     }
 
-    fn look(&mut self, context: &mut Context<Self>) {
+    fn refresh(&mut self, context: &mut Context<Self>) {
         let FleetParts { shared, membership, board, .. } = &self.parts;
         let now = shared.clock().now();
         let members = membership.as_ref().map(Membership::members).unwrap_or_default();
@@ -113,18 +119,18 @@ impl FleetActor {
             None => Some(MemberId::new("gateway")),
         };
         if let Some(id) = &own_id
-            && let Some(we) = self.parts.announcement(id)
-            && let Some(told) = self.pace.announce(now, &we)
+            && let Some(current) = self.parts.announcement(id)
+            && let Some(announced) = self.pace.announce(now, &current)
         {
             let address = members.own.as_ref().map(|own| seal_context(&own.id, &own.address));
-            self.parts.tell(&told, &address.unwrap_or_default(), now);
-            self.told = Some(told);
+            self.parts.announce(&announced, &address.unwrap_or_default(), now);
+            self.announced = Some(announced);
         }
         let peers = members.others.iter().map(|known| &known.member);
         let peers = peers.map(|member| {
             Peer::new(&member.id, member.state, &member.properties).at(&member.address)
         });
-        if self.fleet.update(now, own_id.as_ref().zip(self.told.as_ref()), peers) {
+        if self.fleet.update(now, own_id.as_ref().zip(self.announced.as_ref()), peers) {
             log_changes(&board.view(), self.fleet.view());
             board.publish(Arc::clone(self.fleet.view()));
             board.refused.store(self.fleet.refused(), Relaxed);
@@ -132,29 +138,30 @@ impl FleetActor {
         }
         self.alarm.set_by(now + self.pause(), shared.clock(), context, |this, context| {
             this.alarm.fired();
-            this.look(context);
+            this.refresh(context);
         });
     }
 
     fn pause(&self) -> Millis {
         let FleetParts { shared, board, .. } = &self.parts;
         if !shared.config().fleet.cluster_id.is_empty() {
-            return LOOK;
+            return INTERVAL;
         }
-        // Outside a fleet nobody is told, and the load is only shown.
-        let shows_load = self.told.as_ref().is_some_and(|told| told.load != Load::default());
-        // Said first: a client that comes now either sees it or is counted.
-        board.resting.swap(true, AcqRel);
+        // Without a fleet the load is only displayed, not announced.
+        let shows_load =
+            self.announced.as_ref().is_some_and(|announced| announced.load != Load::default());
+        // Set first, so that a client that connects now either sees the flag or is counted.
+        board.idle.swap(true, AcqRel);
         if !shows_load && shared.admission().sessions() == 0 {
-            return LOOK_AT_REST;
+            return IDLE_INTERVAL;
         }
-        board.resting.store(false, Relaxed);
-        self.pace.interval.max(LOOK)
+        board.idle.store(false, Relaxed);
+        self.pace.interval.max(INTERVAL)
     }
 }
 
 impl FleetParts {
-    /// How we are, as soon as clients can come.
+    /// Our current announcement, once clients can connect.
     fn announcement(&self, id: &MemberId) -> Option<Announcement> {
         let listeners = self.board.listeners.load_full()?;
         let config = self.shared.config();
@@ -181,17 +188,18 @@ impl FleetParts {
         })
     }
 
-    fn tell(&self, told: &Announcement, place: &str, now: Millis) {
-        let Some(membership) = self.membership.as_ref().filter(|_| !told.cluster_id.is_empty())
+    fn announce(&self, announced: &Announcement, context: &str, now: Millis) {
+        let Some(membership) =
+            self.membership.as_ref().filter(|_| !announced.cluster_id.is_empty())
         else {
             return;
         };
-        match told.to_sealed_property(&self.secret, place, now) {
+        match announced.to_sealed_property(&self.secret, context, now) {
             Ok(text) => {
                 membership.set_property(PROPERTY, Some(text));
                 self.board.announced.fetch_add(1, Relaxed);
             }
-            // The configuration is checked; what is left is an odd name of this machine.
+            // The configuration is validated, so only an unusual host name can cause this.
             Err(error) => log::error!("event=fleet_not_announced cause=\"{error}\""),
         }
     }
@@ -212,17 +220,16 @@ fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
     for gone in old.members.iter().filter(|one| new.member(&one.announcement.member_id).is_none()) {
         log::info!("event=fleet_member_left id={}", gone.announcement.member_id);
     }
-    for stranger in new.unauthenticated.iter().filter(|one| !old.unauthenticated.contains(one)) {
-        let beegate_fleet::UnauthenticatedPeer { member_id: id, gossip_id, grpc, reason: because } =
-            stranger;
+    for peer in new.unauthenticated.iter().filter(|one| !old.unauthenticated.contains(one)) {
+        let beegate_fleet::UnauthenticatedPeer { member_id: id, gossip_id, grpc, reason } = peer;
         log::warn!(
-            "event=fleet_stranger id={id} gossip_id={} grpc={grpc} cause=\"{because}\"",
+            "event=fleet_stranger id={id} gossip_id={} grpc={grpc} cause=\"{reason}\"",
             gossip_id.as_str()
         );
     }
     if new.ignored.duplicate > old.ignored.duplicate {
         log::warn!(
-            "event=fleet_name_taken_twice count={} hint=\"set fleet.member_id, each its own\"",
+            "event=fleet_name_taken_twice count={} hint=\"give each gateway its own fleet.member_id\"",
             new.ignored.duplicate
         );
     }
@@ -232,7 +239,7 @@ impl Actor for FleetActor {
     type Context = Context<Self>;
 
     fn started(&mut self, context: &mut Self::Context) {
-        self.look(context);
+        self.refresh(context);
     }
 }
 
@@ -242,11 +249,11 @@ impl Supervised for FleetActor {
     }
 }
 
-impl Handler<Mail<Look>> for FleetActor {
+impl Handler<Mail<Refresh>> for FleetActor {
     type Result = ();
 
-    fn handle(&mut self, mail: Mail<Look>, context: &mut Self::Context) {
-        let Look = mail.open();
-        self.look(context);
+    fn handle(&mut self, mail: Mail<Refresh>, context: &mut Self::Context) {
+        let Refresh = mail.open();
+        self.refresh(context);
     }
 }

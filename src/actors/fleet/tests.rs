@@ -31,7 +31,7 @@ async fn address(gateway: &Gateway) -> Address {
         address.and_then(|text| text.as_str()?.parse().ok())
     };
     eventually("a member", || own().is_some()).await;
-    own().expect("has just been there")
+    own().expect("it was present a moment ago")
 }
 
 fn names(gateway: &Gateway) -> Vec<String> {
@@ -44,9 +44,9 @@ fn open(gateway: &Gateway, frontend: Frontend) -> SessionHandle {
 }
 
 #[tokio::test]
-async fn gateways_of_one_id_find_each_other_and_tell_their_load_and_their_end() {
-    let nobody = Address::new("127.0.0.1", 1);
-    let (one, one_stop) = gateway("blue", "a", &nobody).await;
+async fn gateways_of_a_fleet_announce_their_load_and_shutdown() {
+    let unreachable = Address::new("127.0.0.1", 1);
+    let (one, one_stop) = gateway("blue", "a", &unreachable).await;
     let contact = address(&one).await;
     let (two, two_stop) = gateway("blue", "b", &contact).await;
     let (other, other_stop) = gateway("red", "c", &contact).await;
@@ -77,7 +77,7 @@ async fn gateways_of_one_id_find_each_other_and_tell_their_load_and_their_end() 
     drop(sessions);
     eventually("their end", || connections() == Some(0)).await;
     assert!(one.fleet().announced() >= 3);
-    assert_eq!(alone.fleet().announced(), 0, "nobody is told");
+    assert_eq!(alone.fleet().announced(), 0, "nothing is announced");
 
     let mut changes = two.fleet().changes();
     one.fleet().leave();
@@ -91,14 +91,14 @@ async fn gateways_of_one_id_find_each_other_and_tell_their_load_and_their_end() 
 }
 
 #[tokio::test]
-async fn a_gateway_alone_rests_until_a_client_comes() {
+async fn a_single_gateway_is_idle_until_a_client_connects() {
     let (alone, _stop) = gateway("", "a", &Address::new("127.0.0.1", 1)).await;
     alone.fleet().serve(1001, None);
     let actor = || alone.actors_of(|kind| kind == "fleet").pop().expect("there");
     eventually("at rest", || names(&alone).len() == 1 && actor().idle_ms > 2_000).await;
     let before = actor().messages_in;
     let _client = open(&alone, Frontend::Grpc);
-    eventually("told", || actor().messages_in > before).await;
-    eventually("shown", || alone.fleet().view().members[0].announcement.load.connections == 1)
+    eventually("notified", || actor().messages_in > before).await;
+    eventually("published", || alone.fleet().view().members[0].announcement.load.connections == 1)
         .await;
 }

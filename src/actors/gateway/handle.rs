@@ -1,4 +1,4 @@
-//! The door into the actors: what a frontend may ask for, and nothing else.
+//! The handle to a running gateway.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -27,25 +27,25 @@ use beegate_net::{Handlers, Membership};
 use beegate_request_log::RequestLog;
 use beegate_routing::management::ManagementError;
 
-/// A running gateway, as the frontends see it: the way to one partition group. Cheap to clone.
+/// A running gateway as the frontends see it, bound to one partition group. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Gateway {
-    whole: Arc<Whole>,
+    common: Arc<Common>,
     path: Arc<DataPath>,
 }
 
-/// What all groups have in common.
-struct Whole {
+/// What all groups share.
+struct Common {
     management: Mailbox<Management>,
     fleet: FleetHandle,
-    /// The other partition groups than the default one.
+    /// The partition groups other than the default one.
     paths: Paths,
-    /// None where the view is fixed.
+    /// Unset if the view is fixed.
     membership: OnceLock<Membership>,
     sessions: Arc<Sessions>,
 }
 
-impl fmt::Debug for Whole {
+impl fmt::Debug for Common {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Whole").field("paths", &self.paths).finish_non_exhaustive()
     }
@@ -59,36 +59,36 @@ impl Gateway {
         paths: Paths,
     ) -> Self {
         let (membership, sessions) = (OnceLock::new(), Arc::default());
-        let whole = Whole { management, fleet, paths, membership, sessions };
-        Self { whole: Arc::new(whole), path: Arc::new(path) }
+        let common = Common { management, fleet, paths, membership, sessions };
+        Self { common: Arc::new(common), path: Arc::new(path) }
     }
 
-    /// The way to the partition group of this name, which is not the default one, if there is one.
+    /// A handle bound to another partition group than the default one, if that group exists.
     #[must_use]
     pub fn for_group(&self, group: &str) -> Option<Self> {
-        let path = self.whole.paths.find(group)?;
-        Some(Self { whole: Arc::clone(&self.whole), path })
+        let path = self.common.paths.find(group)?;
+        Some(Self { common: Arc::clone(&self.common), path })
     }
 
-    /// The partition group that it leads to.
+    /// The partition group that it is bound to.
     #[must_use]
     pub fn group(&self) -> &Arc<str> {
         self.path.shared.group()
     }
 
-    /// Sets the membership by which the view is found. Only the first call has an effect.
+    /// Sets the gossip membership. Only the first call has an effect.
     pub(crate) fn joined(&self, membership: Membership) {
-        self.whole.membership.get_or_init(|| membership);
+        self.common.membership.get_or_init(|| membership);
     }
 
-    /// Contact points that do not answer, each with the reason.
+    /// The contact points that do not respond, each with the cause.
     #[must_use]
     pub fn unreachable_contact_points(&self) -> Vec<String> {
-        let members = self.whole.membership.get().map(Membership::members).unwrap_or_default();
+        let members = self.common.membership.get().map(Membership::members).unwrap_or_default();
         crate::topology::failures(&members.contacts)
     }
 
-    /// Takes what other members send to the default partition group.
+    /// Registers the handlers for cluster messages to the default partition group.
     pub(crate) fn register(&self, handlers: &mut Handlers) {
         self.path.register(handlers);
     }
@@ -103,27 +103,26 @@ impl Gateway {
         self.path.submitter.dispatcher(0)
     }
 
-    /// A thread for a client's connection, one of the first `most`; 0 for any.
+    /// Assigns a client connection to one of the first `max` data threads; 0 means any.
     #[must_use]
-    pub fn thread_for_client(&self, most: usize) -> ServingThread {
-        let most = if most == 0 { usize::MAX } else { most };
-        self.path.shared.spawner().for_client(most)
+    pub fn thread_for_client(&self, max: usize) -> ServingThread {
+        let max = if max == 0 { usize::MAX } else { max };
+        self.path.shared.spawner().for_client(max)
     }
 
-    /// The thread for a connection on which operators ask.
+    /// The thread for admin and monitoring connections.
     #[must_use]
     pub fn thread_for_operator(&self) -> ServingThread {
         self.path.shared.spawner().for_operator()
     }
 
-    /// Where a frontend does what is to be done once.
+    /// The thread for a frontend's singleton tasks.
     #[must_use]
     pub fn first_thread(&self) -> &Executor {
         self.path.shared.spawner().first()
     }
 
-    /// Opens a session for a client's connection that may be served on any thread. The session ends when the
-    /// last handle is dropped.
+    /// Opens a session on any data thread. It ends when its last handle is dropped.
     ///
     /// # Errors
     /// [`GatewayError::Overloaded`] over `limits.sessions`, [`GatewayError::ShuttingDown`].
@@ -131,7 +130,7 @@ impl Gateway {
         self.open_session_on(self.path.shared.spawner().next(), info)
     }
 
-    /// The same for a connection that is served on this data thread.
+    /// Opens a session on this data thread.
     ///
     /// # Errors
     /// As [`Gateway::open_session`].
@@ -140,9 +139,9 @@ impl Gateway {
         thread: usize,
         info: SessionInfo,
     ) -> Result<SessionHandle, GatewayError> {
-        let (path, sessions) = (Arc::clone(&self.path), Arc::clone(&self.whole.sessions));
+        let (path, sessions) = (Arc::clone(&self.path), Arc::clone(&self.common.sessions));
         let session = SessionHandle::open(path, sessions, info, thread)?;
-        self.whole.fleet.client_came();
+        self.common.fleet.session_opened();
         Ok(session)
     }
 
@@ -150,23 +149,23 @@ impl Gateway {
     /// session with this id.
     #[must_use]
     pub fn terminate_session(&self, id: u64) -> bool {
-        self.whole.sessions.send(id, Message::Terminate)
+        self.common.sessions.send(id, Message::Terminate)
     }
 
     /// Makes a session's actor panic, for tests with real connections. No port exposes this.
     #[doc(hidden)]
     #[must_use]
     pub fn inject_session_panic(&self, id: u64) -> bool {
-        self.whole.sessions.send(id, Message::Panic)
+        self.common.sessions.send(id, Message::Panic)
     }
 
     /// Sheds gRPC connections whenever this gateway has more than its share of the fleet's.
     pub async fn balance_connections(self, config: Config) {
-        shedding::balance(&self.whole.sessions, &self.whole.fleet, &config).await;
+        shedding::balance(&self.common.sessions, &self.common.fleet, &config).await;
     }
 
-    /// Carries out a management operation for `asked_by`, whom the log names. It ends by a deadline
-    /// of its own; dropping the future does not end it.
+    /// Runs a management operation on behalf of `asked_by`, who is named in the log. The operation
+    /// has its own deadline; dropping the future does not cancel it.
     ///
     /// # Errors
     /// Any [`ManagementError`].
@@ -179,41 +178,41 @@ impl Gateway {
             return Err(ManagementError::Interrupted);
         }
         let (reply, result) = oneshot::channel();
-        self.whole.management.send(Manage { operation, asked_by, reply });
-        // Without a result the operation panicked or its thread ended.
+        self.common.management.send(Manage { operation, asked_by, reply });
+        // The channel closes if the operation panicked or its thread ended.
         result.await.unwrap_or(Err(ManagementError::Interrupted))
     }
 
-    /// The cluster as of now. A short look writes nothing that threads share.
+    /// The current cluster view. Holding the guard briefly writes no shared memory.
     #[must_use]
     pub fn view(&self) -> Guard<Arc<ClusterView>> {
         self.path.shared.view()
     }
 
-    /// Calls `listener` after each change of the cluster. It must only pass the news on.
+    /// Calls `listener` after each change of the cluster. It must not block.
     pub fn on_view(&self, listener: impl Fn() + Send + Sync + 'static) {
         self.path.shared.on_view(move |_| listener());
     }
 
-    /// The gateways beside this one.
+    /// The fleet that this gateway belongs to.
     #[must_use]
     pub fn fleet(&self) -> &FleetHandle {
-        &self.whole.fleet
+        &self.common.fleet
     }
 
-    /// All actors as of now. Never waits for an actor.
+    /// A snapshot of all actors. Never waits for an actor.
     #[must_use]
     pub fn actors(&self) -> Vec<ActorSnapshot> {
         self.path.shared.registry().snapshots()
     }
 
-    /// The actors of some kinds as of now. Never waits for an actor.
+    /// A snapshot of the actors whose kind matches `wanted`. Never waits for an actor.
     #[must_use]
     pub fn actors_of(&self, wanted: impl Fn(&str) -> bool) -> Vec<ActorSnapshot> {
         self.path.shared.registry().snapshots_of(wanted)
     }
 
-    /// Requests to partitions so far, by partition and type.
+    /// Request counts by partition and type.
     #[must_use]
     pub fn request_counts(&self) -> Vec<(PartitionId, Vec<metrics::requests::RequestCounts>)> {
         self.path.shared.requests().counts()
@@ -225,56 +224,56 @@ impl Gateway {
         self.path.shared.clock().now()
     }
 
-    /// Where sources of metrics are added.
+    /// The metrics registry.
     #[must_use]
     pub fn metrics(&self) -> &metrics::Registry {
         self.path.shared.metrics()
     }
 
-    /// The request log of calls, in which the frontends write.
+    /// The request log, which the frontends write to.
     #[must_use]
     pub fn request_log(&self) -> &Arc<RequestLog> {
         self.path.shared.request_log()
     }
 
-    /// Requests that were given up because their bodies did not come in time.
+    /// The number of requests whose body timed out.
     #[must_use]
     pub fn slow_bodies(&self) -> u64 {
         self.path.shared.admission().slow_bodies()
     }
 
-    /// Whether new calls are refused because the gateway stops.
+    /// Whether new calls are rejected because the gateway is stopping.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         self.path.shared.admission().is_stopping()
     }
 
-    /// Puts another configuration in force: limits, timeouts, long polling. What was settled at the
-    /// start stays as it is.
+    /// Applies the reloadable parts of a new configuration, such as limits, timeouts and long
+    /// polling.
     pub fn reconfigure(&self, config: Config) {
         self.path.shared.reconfigure(config);
     }
 
-    /// The limits of the gateway as a whole, and what is in use of them.
+    /// The gateway-wide limits and their usage.
     #[must_use]
     pub fn limits(&self) -> [LimitUsage; 3] {
         self.path.shared.admission().limits()
     }
 
-    /// Who used most of their quotas, for the admin port.
+    /// The accounts with the highest quota usage, for the admin port.
     #[must_use]
     pub fn quotas(&self) -> serde_json::Value {
-        self.path.shared.quotas().shown()
+        self.path.shared.quotas().snapshot()
     }
 
-    /// Most commands in flight to one partition.
+    /// The maximum number of commands in flight to one partition.
     #[must_use]
     pub fn partition_limit(&self) -> usize {
         self.path.shared.admission().partition_limit()
     }
 
-    /// What a request will hold of `limits.request_bytes`, before there is a command. The command has
-    /// bytes of its own: a request is in memory as it came, and again as it is sent.
+    /// Starts counting a request against `limits.request_bytes`. Its command is counted separately,
+    /// because both the received and the encoded form are in memory.
     #[must_use]
     pub fn request_bytes(&self, purpose: Purpose) -> RequestBytes {
         self.path.shared.admission().request(purpose)
@@ -285,9 +284,9 @@ impl Gateway {
         self.path.shared.publish(Arc::new(view));
     }
 
-    /// The same of another partition group than the default one.
+    /// Publishes the view of another partition group than the default one.
     pub fn publish_group(&self, group: &str, view: ClusterView) {
-        self.whole.paths.publish(&group.into(), Arc::new(view));
+        self.common.paths.publish(&group.into(), Arc::new(view));
     }
 }
 

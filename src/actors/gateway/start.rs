@@ -1,4 +1,4 @@
-//! Starts a gateway: who comes before whom, and how it ends.
+//! Starts a gateway's actors in order, and stops them.
 
 use std::io;
 use std::sync::Arc;
@@ -26,16 +26,16 @@ use beegate_metrics as metrics;
 use beegate_model::ClusterView;
 use beegate_net::{Endpoint, Handlers, Membership, Messenger, MessengerOptions};
 
-/// Pause between two looks at what is still in flight while stopping.
+/// How often a stopping gateway checks what is still in flight.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
 
-/// Ends a gateway. Dropping it without [`Shutdown::stop`] leaves the gateway running.
+/// Stops a gateway. Dropping it without [`Shutdown::stop`] leaves the gateway running.
 #[derive(Debug)]
 pub struct Shutdown {
     shared: Shared,
     stop: CancellationToken,
     jobs: Jobs,
-    /// The same of the other partition groups.
+    /// The other partition groups.
     paths: Paths,
     /// `None` if the view is fixed.
     cluster: Option<Cluster>,
@@ -50,9 +50,9 @@ struct Cluster {
 }
 
 impl Gateway {
-    /// Joins the cluster as a member and starts all actors. Works on any tokio runtime; the actors
-    /// have threads of their own. `fatal` is called with the reason when the gateway cannot go on:
-    /// the process must then end with a failure.
+    /// Joins the cluster and starts all actors. Works on any tokio runtime, because the actors have
+    /// their own threads. `fatal` is called with the reason if the gateway cannot continue; the
+    /// process must then exit with a failure.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -62,19 +62,19 @@ impl Gateway {
         metrics: metrics::Registry,
         fatal: Fatal,
     ) -> Result<(Gateway, Shutdown), StartError> {
-        let shared = share(config, metrics, fatal).map_err(StartError::Threads)?;
+        let shared = create_shared(config, metrics, fatal).map_err(StartError::Threads)?;
         let control = shared.spawner().control().clone();
         let (report, started) = oneshot::channel();
         // The sockets belong to the runtime of the thread that serves them.
         control.spawn(move || async move {
-            // Fails only if the starter went away, and then there is nobody to tell.
+            // Fails only if the caller is gone.
             let _gone = report.send(start_on(shared, member).await);
         });
         started.await.map_err(|_| StartError::Ended)?
     }
 
-    /// Like [`Gateway::start`], but without any thread: all actors run on the
-    /// [`LocalSet`](tokio::task::LocalSet) that this is called on, and sessions must be opened there.
+    /// Like [`Gateway::start`], but without threads: all actors run on the current
+    /// [`LocalSet`](tokio::task::LocalSet), and sessions must be opened there.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -88,29 +88,29 @@ impl Gateway {
         start_on(Shared::new(config, metrics, Spawner::here(), fatal), member).await
     }
 
-    /// Starts the actors of the data path over a fixed view, without gossip: for
-    /// benches and tests of the path itself. [`Gateway::publish`] changes the view.
+    /// Starts the data path over a fixed view, without gossip, for benchmarks and tests.
+    /// [`Gateway::publish`] changes the view.
     ///
     /// # Errors
-    /// The system refuses a thread.
+    /// A thread cannot be spawned.
     pub fn detached(
         config: Config,
         endpoint: Endpoint,
         view: ClusterView,
         fatal: Fatal,
     ) -> io::Result<(Gateway, Shutdown)> {
-        let shared = share(config, metrics::Registry::default(), fatal)?;
+        let shared = create_shared(config, metrics::Registry::default(), fatal)?;
         shared.publish(Arc::new(view));
         let leader_hint = Arc::new(|hint: LeaderHint| log::debug!("event=leader_hint {hint:?}"));
         let messenger = Messenger::new(endpoint.clone(), MessengerOptions::default());
         let (connector, paths) = (Connector { endpoint, leader_hint }, Paths::default());
-        let (gateway, jobs) = over(&shared, connector, messenger, None, &paths);
+        let (gateway, jobs) = assemble(&shared, connector, messenger, None, &paths);
         let stop = CancellationToken::new();
         Ok((gateway, Shutdown { shared, stop, jobs, paths, cluster: None }))
     }
 }
 
-/// On the control arbiter.
+/// Runs on the control arbiter.
 async fn start_on(
     shared: Shared,
     member: MemberOptions,
@@ -127,13 +127,13 @@ async fn start_on(
     let hints = topology.clone();
     let leader_hint = Arc::new(move |hint: LeaderHint| hints.send(hint));
     let connector = Connector { endpoint: endpoint.clone(), leader_hint };
-    let (gateway, jobs) = over(&shared, connector, messenger.clone(), ours, &paths);
+    let (gateway, jobs) = assemble(&shared, connector, messenger.clone(), ours, &paths);
     let cluster = Cluster {
         membership: membership.clone(),
         #[cfg(test)]
         topology: topology.clone(),
     };
-    // What peers send besides gossip and configuration is for job activation.
+    // The topology adds its own handlers for gossip and the cluster configuration.
     let mut handlers = Handlers::new();
     gateway.register(&mut handlers);
     paths.register(&mut handlers, &jobs);
@@ -142,7 +142,7 @@ async fn start_on(
     Ok((gateway, Shutdown { shared, stop, jobs, paths, cluster: Some(cluster) }))
 }
 
-fn share(config: Config, metrics: metrics::Registry, fatal: Fatal) -> io::Result<Shared> {
+fn create_shared(config: Config, metrics: metrics::Registry, fatal: Fatal) -> io::Result<Shared> {
     install_panic_hook();
     let config::Threads { grpc, http, data } = config.threads;
     let data = match data.max(grpc).max(http) {
@@ -155,7 +155,7 @@ fn share(config: Config, metrics: metrics::Registry, fatal: Fatal) -> io::Result
     Ok(shared)
 }
 
-fn over(
+fn assemble(
     shared: &Shared,
     connector: Connector,
     messenger: Messenger,
@@ -168,22 +168,22 @@ fn over(
     let (submitter, jobs) = commands(shared, &connector, &messenger);
     let management = management::start(shared, messenger.clone());
     let fleet = fleet::start(shared, membership.clone(), &advertised);
-    let around = Around { connector, messenger, fleet: fleet.clone() };
-    let path = around.data_path(shared.clone(), submitter, jobs.clone());
+    let services = Services { connector, messenger, fleet: fleet.clone() };
+    let path = services.data_path(shared.clone(), submitter, jobs.clone());
     let gateway = Gateway::new(path, management, fleet, paths.clone());
     if let Some(membership) = membership {
         gateway.joined(membership);
     }
     let shared = shared.clone();
-    paths.started_by(move |group| {
+    paths.set_starter(move |group| {
         let shared = shared.for_group(group);
-        let (submitter, jobs) = commands(&shared, &around.connector, &around.messenger);
-        around.data_path(shared, submitter, jobs)
+        let (submitter, jobs) = commands(&shared, &services.connector, &services.messenger);
+        services.data_path(shared, submitter, jobs)
     });
     (gateway, jobs)
 }
 
-/// Starts what the commands of one partition group go through.
+/// Starts the dispatchers and job actors of one partition group.
 fn commands(shared: &Shared, connector: &Connector, messenger: &Messenger) -> (Submitter, Jobs) {
     let dispatchers = dispatcher::start(shared, connector);
     let followers = dispatchers.clone();
@@ -193,14 +193,14 @@ fn commands(shared: &Shared, connector: &Connector, messenger: &Messenger) -> (S
     (submitter, jobs)
 }
 
-/// What the actors of all partition groups use.
-struct Around {
+/// The services that the actors of all partition groups use.
+struct Services {
     connector: Connector,
     messenger: Messenger,
     fleet: FleetHandle,
 }
 
-impl Around {
+impl Services {
     fn data_path(&self, shared: Shared, submitter: Submitter, jobs: Jobs) -> DataPath {
         let (messenger, fleet) = (self.messenger.clone(), self.fleet.clone());
         let creations = idempotency::start(&shared, &submitter, messenger, fleet);
@@ -220,17 +220,17 @@ impl Shutdown {
         &self.jobs
     }
 
-    /// Ends polls and job streams, those that come later, too, without an error: their clients ask again, and by
-    /// then another gateway. Everything else goes on.
+    /// Ends current and future polls and job streams without an error, so that their clients retry
+    /// at another gateway. Commands are still served.
     pub fn retire(&self) {
         self.jobs.retire();
         self.paths.retire();
     }
 
-    /// Stops: refuses new calls at once, waits up to `grace` for the commands in flight and for
-    /// job streams, which end in batches, leaves the cluster, ends all actors; what is still in flight is answered with
-    /// [`GatewayError::ShuttingDown`](beegate_error::GatewayError::ShuttingDown). Gives back how many
-    /// commands that were.
+    /// Stops the gateway: rejects new calls, waits up to `grace` for commands in flight and for job
+    /// streams to end, leaves the cluster and stops all actors. Commands that are still in flight
+    /// fail with [`GatewayError::ShuttingDown`](beegate_error::GatewayError::ShuttingDown); their
+    /// number is returned.
     pub async fn stop(self, grace: Duration) -> usize {
         let admission = self.shared.admission();
         admission.stop();

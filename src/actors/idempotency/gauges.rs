@@ -1,4 +1,4 @@
-//! What the keepers of idempotency keys show of themselves.
+//! The published statistics of the idempotency actors.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::runtime::cell::Observe;
 use beegate_metrics::{Exposition, Kind, Source};
 
-/// Of one actor.
+/// The statistics of one actor.
 #[derive(Debug, Default)]
 pub(super) struct Gauges {
     pub keys: AtomicU64,
@@ -22,7 +22,7 @@ pub(super) struct Gauges {
     pub recalled: AtomicU64,
 }
 
-/// The sums over all actors. The first one shows them.
+/// The sums over all actors, published by the first.
 #[derive(Debug)]
 pub(super) struct Totals(pub Vec<Arc<Gauges>>);
 
@@ -54,7 +54,7 @@ impl Source for Totals {
         const KEYS: &str = "beegate_idempotency_keys";
         const BYTES: &str = "beegate_idempotency_bytes";
         const EVICTED: &str = "beegate_idempotency_evicted_total";
-        let help = "Creations with an idempotency key, by what became of them.";
+        let help = "Creations with an idempotency key, by outcome.";
         out.family(CREATIONS, Kind::Counter, help);
         for (outcome, count) in [
             ("ran", self.sum(|one| &one.ran)),
@@ -65,11 +65,11 @@ impl Source for Totals {
         ] {
             out.sample(CREATIONS, &[("outcome", outcome)], count);
         }
-        out.family(KEYS, Kind::Gauge, "Idempotency keys that are remembered.");
+        out.family(KEYS, Kind::Gauge, "Cached idempotency keys.");
         out.sample(KEYS, &[], self.sum(|one| &one.keys));
-        out.family(BYTES, Kind::Gauge, "Bytes of answers that are remembered for their keys.");
+        out.family(BYTES, Kind::Gauge, "Bytes of responses cached for idempotency keys.");
         out.sample(BYTES, &[], self.sum(|one| &one.bytes));
-        let help = "Idempotency keys that were forgotten before their time, for want of room.";
+        let help = "Idempotency keys evicted before their TTL because the cache was full.";
         out.family(EVICTED, Kind::Counter, help);
         out.sample(EVICTED, &[], self.sum(|one| &one.evicted));
     }

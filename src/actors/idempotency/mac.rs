@@ -1,5 +1,5 @@
-//! What gateways of a fleet ask each other on the cluster's port, with the proof that they know
-//! `fleet.secret` ([`Secret`]). An answer is about the question that it answers.
+//! Authenticates requests and responses between the gateways of a fleet with a MAC keyed by
+//! `fleet.secret` ([`Secret`]). The MAC of a response covers that of its request.
 
 use bytes::Bytes;
 
@@ -8,20 +8,20 @@ use beegate_fleet::{SEAL, SealError, Secret};
 use beegate_net::Message;
 use beegate_wire::Address;
 
-/// See the module. Cheap to clone.
+/// Signs and verifies messages. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Proof {
+pub struct MessageAuth {
     secret: Secret,
     shared: Shared,
     own: Address,
 }
 
-/// The end of a question, by which its answer is known.
+/// The trailer of a request, which binds the response to it.
 #[derive(Clone, Debug)]
-pub struct Question(Bytes);
+pub struct RequestTag(Bytes);
 
-impl Question {
-    /// Of these bytes.
+impl RequestTag {
+    /// Extracts it from an encoded request.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         let end = bytes.len().saturating_sub(SEAL);
@@ -33,8 +33,8 @@ fn about(subject: &str, to: &Address) -> Vec<u8> {
     format!("{subject} to {to}").into_bytes()
 }
 
-impl Proof {
-    /// Of the gateway that others reach at `own`.
+impl MessageAuth {
+    /// `own` is the address at which other gateways reach this one.
     #[must_use]
     pub fn new(shared: Shared, own: Address) -> Self {
         let secret = {
@@ -50,13 +50,13 @@ impl Proof {
         bytes.into()
     }
 
-    /// A question to the gateway at `to`.
+    /// Signs a request to the gateway at `to`.
     #[must_use]
-    pub fn question(&self, subject: &str, to: &Address, bytes: Bytes) -> Bytes {
+    pub fn sign_request(&self, subject: &str, to: &Address, bytes: Bytes) -> Bytes {
         self.sealed(&about(subject, to), bytes)
     }
 
-    /// Whether a gateway of the fleet asks this of us.
+    /// Verifies that a request comes from the fleet and is addressed to us.
     ///
     /// # Errors
     /// [`SealError`].
@@ -65,17 +65,17 @@ impl Proof {
         self.secret.verify(&about, &message.payload, now)
     }
 
-    /// The answer to a question.
+    /// Signs the response to a request.
     #[must_use]
-    pub fn answer(&self, question: &Question, bytes: Bytes) -> Bytes {
-        self.sealed(&question.0, bytes)
+    pub fn sign_response(&self, tag: &RequestTag, bytes: Bytes) -> Bytes {
+        self.sealed(&tag.0, bytes)
     }
 
-    /// Whether a gateway of the fleet answers this question.
+    /// Verifies that a response comes from the fleet and belongs to this request.
     ///
     /// # Errors
     /// [`SealError`].
-    pub fn check_answer(&self, question: &Question, bytes: &[u8]) -> Result<(), SealError> {
-        self.secret.verify(&question.0, bytes, self.shared.clock().now())
+    pub fn check_response(&self, tag: &RequestTag, bytes: &[u8]) -> Result<(), SealError> {
+        self.secret.verify(&tag.0, bytes, self.shared.clock().now())
     }
 }

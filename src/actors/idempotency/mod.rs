@@ -1,14 +1,12 @@
-//! Creations that name an idempotency key: each runs once, however often it comes.
+//! Idempotent creations: a creation runs at most once per idempotency key.
 //!
-//! Door → **idempotency** → dispatcher, beside the session: an attempt must not end because the
-//! client that made it went away, so it runs on the gateway's own account, and answers come back
-//! here first. In a fleet one gateway keeps a key, and the others send it what they get (`peers`), each
-//! with a proof that it is of the fleet (`proof`).
-//! Invariant: what waits here is bounded by the permits of those who wait. The rules are in
-//! [`routing::idempotency`](beegate_routing::idempotency). Keys live as long as this actor: a restart
-//! forgets them.
+//! Session → **idempotency** → dispatcher. An attempt must survive its client disconnecting, so the
+//! gateway runs it on its own behalf and the response comes here first. In a fleet one gateway owns
+//! each key, and the others relay their requests to it (`peers`), authenticated by a MAC (`mac`).
+//! Invariant: the number of waiters is bounded by their permits. The rules are in
+//! [`routing::idempotency`](beegate_routing::idempotency). A restart of the actor loses its keys.
 //!
-//! Where there is room for many keys, they are spread over several actors, each on a data thread of its own.
+//! With a large capacity, the keys are spread over several actors on different data threads.
 
 mod gauges;
 mod mac;
@@ -23,9 +21,9 @@ use std::time::Duration;
 use actix::{Actor, Context, Handler, Supervised};
 use bytes::Bytes;
 use gauges::{Gauges, Totals};
-use mac::{Proof, Question};
+use mac::{MessageAuth, RequestTag};
 use peers::{Changes, Peers};
-use relay::{Asked, encode_answer};
+use relay::{RelayRequest, encode_response};
 use tokio::sync::oneshot;
 
 use crate::admission::permits::Permits;
@@ -47,15 +45,16 @@ use beegate_routing::idempotency::{Attempts, Begun, Bounds, Fingerprint, Idempot
 use beegate_runtime::task;
 use beegate_wire::Address;
 
-/// Kind of this actor.
+/// The kind of this actor.
 pub const KIND: &str = "idempotency";
-/// So long after the time of an outcome it is forgotten if no other key comes; others go with it.
+/// If no other key arrives, an outcome is evicted this long after it expires, so that evictions are
+/// batched.
 const SWEEP_AFTER: Millis = Millis(1_000);
-/// Keys, and bytes of answers, that each of several actors has room for at least.
+/// The minimum capacity of each of several actors, in keys and in response bytes.
 const SHARD_KEYS: usize = 100_000;
 const SHARD_BYTES: usize = 16 << 20;
 
-/// Where creations with a key go in. Cheap to clone.
+/// The handle to the idempotency actors. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Idempotency {
     shards: Arc<[Shard]>,
@@ -85,12 +84,14 @@ pub fn start(
     let totals = Arc::new(Totals((0..count).map(|_| Arc::default()).collect()));
     shared.measure(totals.clone());
     let start = |(thread, gauges): (usize, Arc<Gauges>)| {
-        let shown: Arc<dyn Observe> = if thread == 0 { totals.clone() } else { Arc::new(()) };
-        let cell = shared.register(KIND, &of_thread(thread), shown);
-        let (place, supervision) = (shared.spawner().nth(thread), shared.supervision(IDEMPOTENCY));
+        let observed_state: Arc<dyn Observe> =
+            if thread == 0 { totals.clone() } else { Arc::new(()) };
+        let cell = shared.register(KIND, &of_thread(thread), observed_state);
+        let (executor, supervision) =
+            (shared.spawner().nth(thread), shared.supervision(IDEMPOTENCY));
         let (own, submitter, peers, counts) =
             (shared.clone(), submitter.clone(), peers.clone(), gauges.clone());
-        let mailbox = supervise::start(place, cell, supervision, move |mailbox| {
+        let mailbox = supervise::start(executor, cell, supervision, move |mailbox| {
             Creations::new(IdempotencyParts {
                 thread,
                 shards: count,
@@ -111,30 +112,30 @@ pub fn start(
     Idempotency { shards, shared: shared.clone(), peers }
 }
 
-/// The bounds of one among so many actors.
+/// One actor's share of the configured capacity.
 fn share(config: &config::Idempotency, shards: usize) -> Bounds {
     let ttl = i64::try_from(config.ttl.as_millis()).unwrap_or(i64::MAX);
     Bounds { ttl: Millis(ttl), keys: config.keys / shards, bytes: config.bytes / shards }
 }
 
 impl Idempotency {
-    /// Takes what other gateways send about keys.
+    /// Registers the handlers for requests from other gateways.
     pub fn register(&self, handlers: &mut Handlers) {
         let this = self.clone();
         handlers.on(
             &self.peers.subject(peers::CREATE),
             move |message: Message, responder: Responder| {
-                // A gateway that ends keeps nothing new; the sender goes to the next.
+                // A stopping gateway accepts no new keys; the sender tries the next owner.
                 if this.shared.admission().is_stopping() || !this.serves(&message) {
                     return responder.no_handler(&message.subject);
                 }
-                let back = this.way_back(&message, responder);
-                match Asked::decode(&message.payload) {
-                    Ok(asked) => this
-                        .shard(&asked.key)
+                let caller = this.remote_caller(&message, responder);
+                match RelayRequest::decode(&message.payload) {
+                    Ok(request) => this
+                        .shard(&request.key)
                         .mailbox
-                        .send(Create { asked, waiter: Waiter::There(Box::new(back)) }),
-                    Err(error) => back.responder.error(format!("the creation {error}")),
+                        .send(Create { request, waiter: Waiter::Remote(Box::new(caller)) }),
+                    Err(error) => caller.responder.error(format!("the creation {error}")),
                 }
             },
         );
@@ -145,18 +146,20 @@ impl Idempotency {
                 if !this.serves(&message) {
                     return responder.no_handler(&message.subject);
                 }
-                let back = this.way_back(&message, responder);
-                match Asked::decode(&message.payload) {
-                    Ok(Asked { key, .. }) => this.shard(&key).mailbox.send(Recall { key, back }),
-                    Err(error) => back.responder.error(format!("the question {error}")),
+                let caller = this.remote_caller(&message, responder);
+                match RelayRequest::decode(&message.payload) {
+                    Ok(RelayRequest { key, .. }) => {
+                        this.shard(&key).mailbox.send(Recall { key, caller })
+                    }
+                    Err(error) => caller.responder.error(format!("the lookup {error}")),
                 }
             },
         );
     }
 
-    /// Whether a message is answered: everybody in the cluster's network can send some. Only gateways of
-    /// a fleet that looks at keys have anything to ask, and they prove to be such, also while a fleet gets
-    /// its secret: a creation names any tenant.
+    /// Whether to serve a request. Anyone on the cluster network can send one, and a creation can
+    /// name any tenant. So it must carry a valid MAC, even while a fleet is introducing its secret,
+    /// and idempotency must be enabled.
     fn serves(&self, message: &Message) -> bool {
         let expected = {
             let config = self.shared.config();
@@ -167,33 +170,33 @@ impl Idempotency {
         if !expected {
             return false;
         }
-        let proven = self.peers.proof.check(message);
-        if let Err(why) = &proven {
+        let verified = self.peers.auth.check(message);
+        if let Err(why) = &verified {
             let (subject, sender) = (message.subject.as_str(), &message.sender);
             log::warn!("event=stranger_refused subject={subject} sender={sender} cause=\"{why}\"");
         }
-        proven.is_ok()
+        verified.is_ok()
     }
 
-    /// The actor that keeps a key. Keys are digests, so they spread evenly.
+    /// The actor that owns a key. Keys are digests, so they spread evenly.
     fn shard(&self, key: &IdempotencyKey) -> &Shard {
         let [high, low, ..] = *key.bytes();
         &self.shards[usize::from(u16::from_be_bytes([high, low])) % self.shards.len()]
     }
 
-    fn way_back(&self, message: &Message, responder: Responder) -> WayBack {
-        let question = Question::of(&message.payload);
-        WayBack { proof: self.peers.proof.clone(), question, responder }
+    fn remote_caller(&self, message: &Message, responder: Responder) -> RemoteCaller {
+        let tag = RequestTag::of(&message.payload);
+        RemoteCaller { auth: self.peers.auth.clone(), tag, responder }
     }
 
-    /// Whether keys are looked at.
+    /// Whether idempotency keys are honoured.
     #[must_use]
     pub fn is_enabled(&self) -> bool {
         self.shared.config().idempotency.enabled
     }
 
-    /// Runs the command, waits for the attempt that runs already, or gives its answer again. The
-    /// permits are those of the call that waits. Dropping the future ends the wait, not the attempt.
+    /// Runs the command, waits for a running attempt, or replays its response. `permits` are held
+    /// while the call waits. Dropping the future ends the wait but not the attempt.
     ///
     /// # Errors
     /// Any [`GatewayError`].
@@ -204,9 +207,9 @@ impl Idempotency {
         permits: Permits,
     ) -> CommandResult {
         let timeout = command.timeout.unwrap_or(self.shared.config().cluster.request_timeout);
-        let answer = self.create_within(key, command, timeout).await;
+        let response = self.create_within(key, command, timeout).await;
         drop(permits);
-        answer
+        response
     }
 
     async fn create_within(
@@ -217,21 +220,21 @@ impl Idempotency {
     ) -> CommandResult {
         let fingerprint = Fingerprint::of(&command);
         let (before_us, shard) = (self.peers.before_us(&key), self.shard(&key));
-        let asked = Asked { key, fingerprint, command: Some(command) };
-        for keeper in before_us {
-            if let Some(answer) = self.peers.create(&keeper, &asked, timeout).await {
+        let request = RelayRequest { key, fingerprint, command: Some(command) };
+        for owner in before_us {
+            if let Some(response) = self.peers.create(&owner, &request, timeout).await {
                 shard.gauges.relayed.fetch_add(1, Relaxed);
-                return answer;
+                return response;
             }
         }
-        let (waiter, answer) = oneshot::channel();
-        shard.mailbox.send(Create { asked, waiter: Waiter::Here(waiter) });
-        match tokio::time::timeout(timeout, answer).await {
-            Ok(Ok(answer)) => answer,
+        let (waiter, response) = oneshot::channel();
+        shard.mailbox.send(Create { request, waiter: Waiter::Local(waiter) });
+        match tokio::time::timeout(timeout, response).await {
+            Ok(Ok(response)) => response,
             Ok(Err(_)) => Err(GatewayError::ActorRestarted { actor: KIND, partition: None }),
             Err(_) => Err(GatewayError::Timeout {
                 cause: format!(
-                    "no answer within {} ms; a repetition with the same idempotency key gets it",
+                    "no response within {} ms; retry with the same idempotency key to get it",
                     timeout.as_millis()
                 ),
             }),
@@ -239,72 +242,72 @@ impl Idempotency {
     }
 }
 
-/// A creation that names a key; without a command there is nothing to do.
+/// A creation with an idempotency key. Ignored if it has no command.
 #[derive(Debug)]
 struct Create {
-    asked: Asked,
+    request: RelayRequest,
     waiter: Waiter,
 }
 
-/// Another gateway asks whether we know a key.
+/// Another gateway queries whether we have a key.
 #[derive(Debug)]
 struct Recall {
     key: IdempotencyKey,
-    back: WayBack,
+    caller: RemoteCaller,
 }
 
-/// To the gateway that asked.
+/// The reply handle for another gateway's request.
 #[derive(Debug)]
-struct WayBack {
-    proof: Proof,
-    question: Question,
+struct RemoteCaller {
+    auth: MessageAuth,
+    tag: RequestTag,
     responder: Responder,
 }
 
-impl WayBack {
-    fn reply(self, answer: Bytes) {
-        self.responder.reply(self.proof.answer(&self.question, answer));
+impl RemoteCaller {
+    fn reply(self, response: Bytes) {
+        self.responder.reply(self.auth.sign_response(&self.tag, response));
     }
 }
 
-/// Nobody else knows the key.
+/// No other gateway has the key.
 #[derive(Debug)]
 struct New {
     key: IdempotencyKey,
     command: Command,
 }
 
-/// The attempt with this key ended.
+/// The attempt with this key has ended.
 #[derive(Debug)]
 struct Ended {
     key: IdempotencyKey,
-    answer: CommandResult,
+    response: CommandResult,
 }
 
 #[derive(Debug)]
 struct Reconfigured(Bounds);
 
-/// Who waits for an answer; nobody may be waiting any more.
+/// A caller waiting for a response. It may have gone away.
 #[derive(Debug)]
 enum Waiter {
-    Here(oneshot::Sender<CommandResult>),
-    There(Box<WayBack>),
+    Local(oneshot::Sender<CommandResult>),
+    Remote(Box<RemoteCaller>),
 }
 
 impl Waiter {
-    fn tell(self, answer: CommandResult) {
+    fn respond(self, response: CommandResult) {
         match self {
-            Self::Here(waiter) => {
-                waiter.send(answer).ok();
+            Self::Local(waiter) => {
+                waiter.send(response).ok();
             }
-            Self::There(back) => back.reply(encode_answer(Some(&answer))),
+            Self::Remote(caller) => caller.reply(encode_response(Some(&response))),
         }
     }
 }
 
 #[derive(Clone)]
 struct IdempotencyParts {
-    /// The data thread that it runs on, and how many actors there are.
+    /// Its data thread, and the number of actors.
     thread: usize,
     shards: usize,
     mailbox: Mailbox<Creations>,
@@ -314,13 +317,13 @@ struct IdempotencyParts {
     peers: Peers,
 }
 
-/// See the module.
+/// The idempotency actor.
 struct Creations {
     parts: IdempotencyParts,
     attempts: Attempts<Waiter>,
     changes: Changes,
-    /// Keys of running attempts of which it is not known yet whether another gateway knows them.
-    asking: BTreeSet<IdempotencyKey>,
+    /// Keys that are being looked up at other gateways.
+    looking_up: BTreeSet<IdempotencyKey>,
     alarm: Alarm,
 }
 
@@ -328,27 +331,30 @@ impl Creations {
     fn new(parts: IdempotencyParts) -> Self {
         let attempts = Attempts::new(parts.bounds());
         let changes = Changes::new(parts.shared.clock().now());
-        Self { parts, attempts, changes, asking: BTreeSet::new(), alarm: Alarm::default() }
+        Self { parts, attempts, changes, looking_up: BTreeSet::new(), alarm: Alarm::default() }
     }
 
     fn now(&self) -> Millis {
         self.parts.shared.clock().now()
     }
 
-    /// Begins the first attempt with a key, unless another gateway knows the key.
-    fn first(&mut self, asked: Asked) {
-        let Asked { key, command: Some(command), .. } = &asked else { return };
+    /// Starts the first attempt for a key, unless another gateway has the key.
+    fn first(&mut self, request: RelayRequest) {
+        let RelayRequest { key, command: Some(command), .. } = &request else { return };
         let ttl = self.parts.bounds().ttl;
-        let others = self.changes.ask(&self.parts.peers, ttl, self.now());
+        let others = self.changes.peers_to_query(&self.parts.peers, ttl, self.now());
         if others.is_empty() {
             return self.run(*key, command.clone());
         }
-        self.asking.insert(*key);
+        self.looking_up.insert(*key);
         let (parts, cell) = (self.parts.clone(), Arc::clone(self.parts.mailbox.cell()));
-        task::spawn_here(supervise::guarded(cell, async move { parts.ask(others, asked).await }));
+        task::spawn_here(supervise::guarded(
+            cell,
+            async move { parts.look_up(others, request).await },
+        ));
     }
 
-    /// Runs an attempt for longer than its client waits: a late answer is worth knowing.
+    /// Runs an attempt with a longer timeout than its client's, so that a late response is cached.
     fn run(&self, key: IdempotencyKey, mut command: Command) {
         let IdempotencyParts { thread, shared, mailbox, submitter, .. } = &self.parts;
         let config = shared.config();
@@ -356,11 +362,11 @@ impl Creations {
         command.timeout = Some(timeout.saturating_add(config.idempotency.patience));
         mailbox.cell().sent();
         let mailbox = mailbox.clone();
-        let ended = move |answer| mailbox.send(Ended { key, answer });
+        let ended = move |response| mailbox.send(Ended { key, response });
         submitter.submit_on(*thread, command, ReplyTo::Callback(Box::new(ended)));
     }
 
-    /// Keys whose time is over must not stay because no other comes.
+    /// Evicts expired keys even if no new key arrives.
     fn set_timer(&mut self, context: &mut Context<Self>) {
         if let Some(end) = self.attempts.next_expiry() {
             self.alarm.set_by(end + SWEEP_AFTER, self.parts.shared.clock(), context, Self::sweep);
@@ -387,19 +393,19 @@ impl IdempotencyParts {
         share(&self.shared.config().idempotency, self.shards)
     }
 
-    /// Asks the others whether they know the key, and if so, for the answer.
-    async fn ask(self, others: Vec<Address>, asked: Asked) {
-        let Asked { key, command: Some(command), .. } = &asked else { return };
-        let question = Asked { command: None, ..asked.clone() };
+    /// Looks the key up at the other gateways, and fetches the response from one that has it.
+    async fn look_up(self, others: Vec<Address>, request: RelayRequest) {
+        let RelayRequest { key, command: Some(command), .. } = &request else { return };
+        let lookup = RelayRequest { command: None, ..request.clone() };
         let timeout = command.timeout.unwrap_or(self.shared.config().cluster.request_timeout);
-        let answer = match self.peers.recall(others, &question).await {
-            Some(there) => self.peers.create(&there, &asked, timeout).await,
+        let response = match self.peers.recall(others, &lookup).await {
+            Some(there) => self.peers.create(&there, &request, timeout).await,
             None => None,
         };
-        match answer {
-            Some(answer) => {
+        match response {
+            Some(response) => {
                 self.gauges.recalled.fetch_add(1, Relaxed);
-                self.mailbox.send(Ended { key: *key, answer });
+                self.mailbox.send(Ended { key: *key, response });
             }
             None => self.mailbox.send(New { key: *key, command: command.clone() }),
         }
@@ -412,7 +418,7 @@ impl Actor for Creations {
 
 impl Supervised for Creations {
     fn restarting(&mut self, _: &mut Self::Context) {
-        // Who waits is told by the end of its channel.
+        // Waiters notice that their channel has closed.
         *self = Self::new(self.parts.clone());
     }
 }
@@ -421,8 +427,8 @@ impl Handler<Mail<Create>> for Creations {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Create>, _: &mut Self::Context) {
-        let Create { asked, waiter } = mail.open();
-        let begun = self.attempts.begin(asked.key, asked.fingerprint, waiter, self.now());
+        let Create { request, waiter } = mail.open();
+        let begun = self.attempts.begin(request.key, request.fingerprint, waiter, self.now());
         let gauges = &self.parts.gauges;
         let counter = match &begun {
             Begun::Run => &gauges.ran,
@@ -431,13 +437,13 @@ impl Handler<Mail<Create>> for Creations {
             Begun::Refused(..) => &gauges.refused,
         };
         counter.fetch_add(1, Relaxed);
-        // Before the answer, so that who has it sees what it changed.
+        // Before responding, so that the caller sees up-to-date statistics.
         self.publish();
         match begun {
-            Begun::Run => self.first(asked),
+            Begun::Run => self.first(request),
             Begun::Wait => {}
-            Begun::Completed(waiter, reply) => waiter.tell(Ok(reply)),
-            Begun::Refused(waiter, error) => waiter.tell(Err(error)),
+            Begun::Completed(waiter, reply) => waiter.respond(Ok(reply)),
+            Begun::Refused(waiter, error) => waiter.respond(Err(error)),
         }
     }
 }
@@ -447,7 +453,7 @@ impl Handler<Mail<New>> for Creations {
 
     fn handle(&mut self, mail: Mail<New>, _: &mut Self::Context) {
         let New { key, command } = mail.open();
-        if self.asking.remove(&key) {
+        if self.looking_up.remove(&key) {
             self.run(key, command);
         }
     }
@@ -456,15 +462,14 @@ impl Handler<Mail<New>> for Creations {
 impl Handler<Mail<Recall>> for Creations {
     type Result = ();
 
-    /// A key that is being asked for is not known: two gateways that ask each other must not wait for
-    /// each other.
+    /// A key that is being looked up counts as unknown, or two gateways could wait for each other.
     fn handle(&mut self, mail: Mail<Recall>, _: &mut Self::Context) {
-        let Recall { key, back } = mail.open();
+        let Recall { key, caller } = mail.open();
         self.attempts.evict_expired(self.now());
-        let known = self.attempts.contains(&key) && !self.asking.contains(&key);
+        let known = self.attempts.contains(&key) && !self.looking_up.contains(&key);
         match known {
-            true => back.reply(Bytes::from_static(b"\x01")),
-            false => back.responder.reply(Bytes::new()),
+            true => caller.reply(Bytes::from_static(b"\x01")),
+            false => caller.responder.reply(Bytes::new()),
         }
     }
 }
@@ -473,13 +478,13 @@ impl Handler<Mail<Ended>> for Creations {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Ended>, context: &mut Self::Context) {
-        let Ended { key, answer } = mail.open();
-        self.asking.remove(&key);
-        let waiters = self.attempts.finish(key, &answer, self.now());
+        let Ended { key, response } = mail.open();
+        self.looking_up.remove(&key);
+        let waiters = self.attempts.finish(key, &response, self.now());
         self.publish();
         self.set_timer(context);
         for waiter in waiters {
-            waiter.tell(answer.clone());
+            waiter.respond(response.clone());
         }
     }
 }

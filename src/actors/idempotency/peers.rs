@@ -1,8 +1,8 @@
-//! The other gateways of the fleet, as far as they keep idempotency keys: those that proved to know
-//! `fleet.secret`. Without one each gateway keeps its own.
+//! The other gateways that own idempotency keys: those authenticated by `fleet.secret`. Without a
+//! secret, each gateway owns the keys that it receives.
 //!
-//! A creation goes to the gateway that keeps its key. When the fleet changed not long ago, another one
-//! may have answered it before: then all are asked first.
+//! A creation is relayed to the owner of its key. If the fleet changed recently, a previous owner
+//! may have executed it, so all gateways are queried first.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
-use super::mac::{Proof, Question};
-use super::relay::{Asked, decode_answer};
+use super::mac::{MessageAuth, RequestTag};
+use super::relay::{RelayRequest, decode_response};
 use crate::fleet::FleetHandle;
 use crate::shared::Shared;
 use crate::ticket::CommandResult;
@@ -23,34 +23,34 @@ use beegate_net::{Messenger, RequestError};
 use beegate_routing::idempotency::IdempotencyKey;
 use beegate_wire::Address;
 
-/// Subject of a creation for who keeps its key. In another partition group than the default one it ends with
-/// the group, so that a gateway which does not know that carries out nothing.
+/// The subject of a creation relayed to its key's owner. Other partition groups than the default
+/// one append their name, so that a gateway that lacks the group executes nothing.
 pub const CREATE: &str = "beegate-create-once";
-/// Subject of the question whether somebody knows a key.
+/// The subject of a key lookup.
 pub const RECALL: &str = "beegate-recall";
-/// How long the others may take to say whether they know a key: who is that slow is as good as gone.
+/// The timeout of a key lookup. A slower gateway is treated as gone.
 const RECALL_TIMEOUT: Duration = Duration::from_secs(1);
-/// What an answer may take longer than its command, to come from there to here.
-const WAY_BACK: Duration = Duration::from_millis(500);
+/// Added to a relayed command's timeout, for the response to travel back.
+const RESPONSE_MARGIN: Duration = Duration::from_millis(500);
 
-/// See the module. Cheap to clone.
+/// The client for requests to other gateways. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Peers {
     shared: Shared,
     messenger: Messenger,
     fleet: FleetHandle,
-    pub(super) proof: Proof,
+    pub(super) auth: MessageAuth,
 }
 
 impl Peers {
-    /// The gateways that this door knows.
+    /// Sends through `messenger` to the members of `fleet`.
     #[must_use]
     pub fn new(shared: Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
-        let proof = Proof::new(shared.clone(), messenger.endpoint().advertised().clone());
-        Self { shared, messenger, fleet, proof }
+        let auth = MessageAuth::new(shared.clone(), messenger.endpoint().advertised().clone());
+        Self { shared, messenger, fleet, auth }
     }
 
-    /// The subject in the partition group that these keys are of.
+    /// The subject for this partition group.
     pub fn subject(&self, name: &str) -> String {
         match self.shared.is_default_group() {
             true => name.to_owned(),
@@ -58,18 +58,18 @@ impl Peers {
         }
     }
 
-    /// The gateways before ours in the order of those that keep this key; empty if we do.
+    /// The gateways that rank before this one as owners of `key`; empty if we own it.
     #[must_use]
     pub fn before_us(&self, key: &IdempotencyKey) -> Vec<Address> {
         let view = self.fleet.view();
         if view.members.len() < 2 {
             return Vec::new();
         }
-        let before = owners(&view, key.bytes()).into_iter().take_while(|keeper| !keeper.own);
-        before.filter_map(|keeper| self.address(&keeper.gossip_id.0)).collect()
+        let before = owners(&view, key.bytes()).into_iter().take_while(|owner| !owner.own);
+        before.filter_map(|owner| self.address(&owner.gossip_id.0)).collect()
     }
 
-    /// All others that answer just now and are trusted.
+    /// All other gateways that are alive and authenticated.
     fn others(&self, view: &FleetView) -> Vec<Address> {
         let others =
             view.members.iter().filter(|one| !one.own && !one.suspect && one.authenticated);
@@ -81,28 +81,29 @@ impl Peers {
         view.members.iter().find(|member| &*member.id.0 == id)?.address.parse().ok()
     }
 
-    /// Has the gateway there carry out a creation. `None` if it provably did not.
+    /// Relays a creation to the gateway at `there`. `None` if it certainly was not executed.
     pub async fn create(
         &self,
         there: &Address,
-        asked: &Asked,
+        request: &RelayRequest,
         timeout: Duration,
     ) -> Option<CommandResult> {
         let subject = self.subject(CREATE);
-        let bytes = self.proof.question(&subject, there, asked.encode(timeout));
-        let question = Question::of(&bytes);
-        let kind = asked.command.as_ref().map(|command| command.kind);
+        let bytes = self.auth.sign_request(&subject, there, request.encode(timeout));
+        let tag = RequestTag::of(&bytes);
+        let kind = request.command.as_ref().map(|command| command.kind);
         let intent = kind.unwrap_or(CommandKind::CreateProcessInstance).intent_name();
-        let waits = timeout.saturating_add(WAY_BACK);
+        let waits = timeout.saturating_add(RESPONSE_MARGIN);
         match self.messenger.request(there, &subject, bytes, waits).await {
-            Ok(answer) => {
-                let proven = self.proof.check_answer(&question, &answer);
-                let read = proven.map_err(|why| format!("is not proven: its sender {why}"));
+            Ok(response) => {
+                let verified = self.auth.check_response(&tag, &response);
+                let read =
+                    verified.map_err(|why| format!("is not authenticated: its sender {why}"));
                 let read = read.and_then(|()| {
-                    decode_answer(&answer, intent).map_err(|error| error.to_string())
+                    decode_response(&response, intent).map_err(|error| error.to_string())
                 });
                 read.unwrap_or_else(|why| {
-                    let text = format!("the answer of the gateway at {there} {why}");
+                    let text = format!("the response of the gateway at {there} {why}");
                     Some(Err(GatewayError::Internal(text)))
                 })
             }
@@ -119,31 +120,31 @@ impl Peers {
         }
     }
 
-    /// The first of these gateways that says that it knows the key.
-    pub async fn recall(&self, others: Vec<Address>, asked: &Asked) -> Option<Address> {
-        let (asked, subject) = (asked.encode(Duration::ZERO), &self.subject(RECALL));
-        let mut answers: FuturesUnordered<_> = others
+    /// The first of these gateways that reports having the key.
+    pub async fn recall(&self, others: Vec<Address>, request: &RelayRequest) -> Option<Address> {
+        let (request, subject) = (request.encode(Duration::ZERO), &self.subject(RECALL));
+        let mut responses: FuturesUnordered<_> = others
             .into_iter()
             .map(async |there| {
-                let bytes = self.proof.question(subject, &there, asked.clone());
-                let question = Question::of(&bytes);
-                let answer = self.messenger.request(&there, subject, bytes, RECALL_TIMEOUT).await;
-                let knows = |answer: bytes::Bytes| {
-                    !answer.is_empty() && self.proof.check_answer(&question, &answer).is_ok()
+                let bytes = self.auth.sign_request(subject, &there, request.clone());
+                let tag = RequestTag::of(&bytes);
+                let response = self.messenger.request(&there, subject, bytes, RECALL_TIMEOUT).await;
+                let knows = |response: bytes::Bytes| {
+                    !response.is_empty() && self.auth.check_response(&tag, &response).is_ok()
                 };
-                answer.is_ok_and(knows).then_some(there)
+                response.is_ok_and(knows).then_some(there)
             })
             .collect();
-        while let Some(answer) = answers.next().await {
-            if answer.is_some() {
-                return answer;
+        while let Some(response) = responses.next().await {
+            if response.is_some() {
+                return response;
             }
         }
         None
     }
 }
 
-/// Sees when gateways come and go.
+/// Tracks when the fleet's membership last changed.
 #[derive(Debug)]
 pub struct Changes {
     shape: u64,
@@ -152,15 +153,15 @@ pub struct Changes {
 }
 
 impl Changes {
-    /// A gateway that just started: the keys that it is to keep were kept by others.
+    /// A start counts as a change, because other gateways owned our keys until now.
     #[must_use]
     pub fn new(now: Millis) -> Self {
         Self { shape: 0, members: BTreeSet::new(), changed: now }
     }
 
-    /// Whom to ask before a key that nobody knows here is new: all others, if the fleet changed within
-    /// the time for which keys are remembered.
-    pub fn ask(&mut self, peers: &Peers, ttl: Millis, now: Millis) -> Vec<Address> {
+    /// The gateways to query before a key counts as new: all others if the fleet changed within
+    /// `ttl`, otherwise none.
+    pub fn peers_to_query(&mut self, peers: &Peers, ttl: Millis, now: Millis) -> Vec<Address> {
         let view = peers.fleet.view();
         if view.shape != self.shape {
             let id = |member: &beegate_fleet::FleetMember| Arc::clone(&member.gossip_id.0);

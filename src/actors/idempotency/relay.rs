@@ -1,7 +1,7 @@
-//! What gateways of a fleet tell each other of creations with an idempotency key, as bytes.
+//! The wire format of idempotent creations that are relayed between gateways.
 //!
-//! A version byte and bincode 2's standard form. Texts and records are read where they lie, so that no
-//! length that is announced costs memory.
+//! A version byte followed by bincode 2's standard encoding. Strings and records are borrowed from
+//! the input, so a declared length allocates nothing.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -17,24 +17,24 @@ use beegate_model::{
 use beegate_routing::idempotency::{Fingerprint, IdempotencyKey};
 use beegate_wire::record::{AuthInfo, CreatedNames, Record as _};
 
-/// The form written, and the only one read.
+/// The only version that is written and read.
 const VERSION: u8 = 1;
-/// What the limit of a gateway that answers for another is called here.
-const THEIR_LIMIT: &str = "of the gateway that keeps this idempotency key";
+/// The limit's name in an overload error that the key's owner returned.
+const OWNER_LIMIT: &str = "of the gateway that keeps this idempotency key";
 
-/// A creation for the gateway that keeps its key, or the question whether it knows the key.
+/// A creation relayed to its key's owner, or a lookup of the key.
 #[derive(Clone, Debug)]
-pub struct Asked {
+pub struct RelayRequest {
     /// The key.
     pub key: IdempotencyKey,
-    /// Of what is asked for.
+    /// The fingerprint of the creation.
     pub fingerprint: Fingerprint,
-    /// The creation; none for the question.
+    /// The creation; `None` for a lookup.
     pub command: Option<Command>,
 }
 
 #[derive(BorrowDecode, Encode)]
-struct AskedForm<'a> {
+struct RequestForm<'a> {
     key: [u8; 32],
     fingerprint: [u8; 32],
     command: Option<CommandForm<'a>>,
@@ -43,7 +43,7 @@ struct AskedForm<'a> {
 #[derive(BorrowDecode, Encode)]
 struct CommandForm<'a> {
     with_result: bool,
-    /// The counter of gRPC's creations; REST uses that of all commands.
+    /// Whether it uses the round-robin of gRPC creations; REST uses that of all commands.
     creation_route: bool,
     transport_retry: bool,
     operation_reference: Option<i64>,
@@ -52,13 +52,13 @@ struct CommandForm<'a> {
     authorization: &'a [u8],
 }
 
-/// Why bytes of another gateway cannot be used.
+/// ReturnReason a message from another gateway cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RelayError {
-    /// Another version of beegate wrote them.
+    /// Another version of beegate wrote it.
     #[error("version {0:?} of the message is not known")]
     Version(Option<u8>),
-    /// They are not what their version says.
+    /// It is malformed.
     #[error("cannot be read: {0}")]
     Malformed(String),
 }
@@ -78,8 +78,8 @@ fn read<'a, F: BorrowDecode<'a, ()>>(bytes: &'a [u8]) -> Result<F, RelayError> {
     read.map(|(form, _)| form).map_err(|error| RelayError::Malformed(error.to_string()))
 }
 
-impl Asked {
-    /// The bytes; `timeout` is how long the asking gateway waits.
+impl RelayRequest {
+    /// Encodes it. `timeout` is how long the sender waits.
     #[must_use]
     pub fn encode(&self, timeout: Duration) -> Bytes {
         let command = self.command.as_ref().map(|it| (it, AuthInfo::to_relayed(&it.authorization)));
@@ -93,15 +93,15 @@ impl Asked {
             authorization,
         });
         let (key, fingerprint) = (*self.key.bytes(), *self.fingerprint.bytes());
-        write(AskedForm { key, fingerprint, command })
+        write(RequestForm { key, fingerprint, command })
     }
 
-    /// Reads the bytes.
+    /// Decodes a request.
     ///
     /// # Errors
     /// [`RelayError`].
     pub fn decode(bytes: &Bytes) -> Result<Self, RelayError> {
-        let form: AskedForm<'_> = read(bytes)?;
+        let form: RequestForm<'_> = read(bytes)?;
         let command = form.command.map(|form| Command {
             kind: match form.with_result {
                 true => CommandKind::CreateProcessInstanceWithResult,
@@ -123,7 +123,7 @@ impl Asked {
     }
 }
 
-/// Where a creation goes: one with a business id to the partition of its hash.
+/// The route of a creation. A business id is hashed to a partition.
 fn route(form: &CommandForm<'_>, record: &Bytes) -> Route {
     match CreatedNames::from_bytes(record) {
         Ok(names) if !names.business_id.is_empty() => {
@@ -135,8 +135,8 @@ fn route(form: &CommandForm<'_>, record: &Bytes) -> Route {
 }
 
 #[derive(BorrowDecode, Encode)]
-enum AnswerForm<'a> {
-    /// The gateway that was asked does not know the key.
+enum ResponseForm<'a> {
+    /// The receiver does not have the key.
     NotKnown,
     Created {
         partition: u16,
@@ -163,7 +163,7 @@ enum ErrorForm<'a> {
     Timeout(Text<'a>),
     InvalidArgument(Text<'a>),
     NoTopology,
-    /// With the failure that says most, if a broker gave it.
+    /// With the most informative failure, if it came from a broker.
     AllPartitionsFailed(Option<(u8, Text<'a>)>),
     Unavailable(Text<'a>),
     ConnectionClosed(Text<'a>),
@@ -210,7 +210,7 @@ impl<'a> ErrorForm<'a> {
         }
     }
 
-    /// The same as an error of this gateway.
+    /// Converts it into a local error.
     fn error(self, intent: &'static str) -> GatewayError {
         match self {
             Self::Rejected { rejection, reason } => GatewayError::Rejected {
@@ -225,8 +225,8 @@ impl<'a> ErrorForm<'a> {
             Self::Timeout(cause) => GatewayError::Timeout { cause: cause.into_owned() },
             Self::InvalidArgument(text) => GatewayError::InvalidArgument(text.into_owned()),
             Self::NoTopology => GatewayError::NoTopology,
-            Self::AllPartitionsFailed(most) => GatewayError::AllPartitionsFailed {
-                attempts: most
+            Self::AllPartitionsFailed(max) => GatewayError::AllPartitionsFailed {
+                attempts: max
                     .map(|(code, message)| GatewayError::Broker {
                         code: ErrorCode::from_wire(code),
                         message: message.into_owned(),
@@ -242,7 +242,7 @@ impl<'a> ErrorForm<'a> {
                 GatewayError::LeaderChanged { detail: detail.into_owned() }
             }
             Self::Overloaded(detail) => {
-                GatewayError::Overloaded { limit: THEIR_LIMIT, detail: detail.into_owned() }
+                GatewayError::Overloaded { limit: OWNER_LIMIT, detail: detail.into_owned() }
             }
             Self::ShuttingDown => GatewayError::ShuttingDown,
             Self::KeyReused => GatewayError::IdempotencyKeyReused,
@@ -254,40 +254,40 @@ impl<'a> ErrorForm<'a> {
     }
 }
 
-/// The bytes of an answer; `None`: the key is not known here.
+/// Encodes a response; `None` means that the key is unknown.
 #[must_use]
-pub fn encode_answer(answer: Option<&CommandResult>) -> Bytes {
-    write(match answer {
-        None => AnswerForm::NotKnown,
-        Some(Ok(reply)) => AnswerForm::Created {
+pub fn encode_response(response: Option<&CommandResult>) -> Bytes {
+    write(match response {
+        None => ResponseForm::NotKnown,
+        Some(Ok(reply)) => ResponseForm::Created {
             partition: reply.partition.0,
             key: reply.key.0,
             value_type: reply.value_type.to_wire(),
             intent: reply.intent,
             value: &reply.value,
         },
-        Some(Err(error)) => AnswerForm::Failed(ErrorForm::of(error)),
+        Some(Err(error)) => ResponseForm::Failed(ErrorForm::of(error)),
     })
 }
 
-/// Reads the bytes of an answer to a command with this intent.
+/// Decodes the response to a command with this intent.
 ///
 /// # Errors
 /// [`RelayError`].
-pub fn decode_answer(
+pub fn decode_response(
     bytes: &Bytes,
     intent: &'static str,
 ) -> Result<Option<CommandResult>, RelayError> {
     Ok(match read(bytes)? {
-        AnswerForm::NotKnown => None,
-        AnswerForm::Created { partition, key, value_type, intent, value } => Some(Ok(Reply {
+        ResponseForm::NotKnown => None,
+        ResponseForm::Created { partition, key, value_type, intent, value } => Some(Ok(Reply {
             partition: PartitionId(partition),
             key: Key(key),
             value_type: ValueType::from_wire(value_type),
             intent,
             value: bytes.slice_ref(value),
         })),
-        AnswerForm::Failed(error) => Some(Err(error.error(intent))),
+        ResponseForm::Failed(error) => Some(Err(error.error(intent))),
     })
 }
 
@@ -297,9 +297,9 @@ mod tests {
 
     use super::*;
 
-    fn asked(command: Option<Command>) -> Asked {
+    fn request(command: Option<Command>) -> RelayRequest {
         let key = IdempotencyKey::new(Some("me"), b"order-1").expect("legal");
-        Asked { key, fingerprint: Fingerprint::from_bytes([7; 32]), command }
+        RelayRequest { key, fingerprint: Fingerprint::from_bytes([7; 32]), command }
     }
 
     fn command(route: Route) -> Command {
@@ -316,28 +316,29 @@ mod tests {
     }
 
     #[test]
-    fn creations_arrive_as_they_were_sent() {
+    fn creations_round_trip() {
         for route in [Route::Creation, Route::RoundRobin] {
-            let sent = asked(Some(command(route)));
-            let read = Asked::decode(&sent.encode(Duration::from_millis(1500))).expect("readable");
+            let sent = request(Some(command(route)));
+            let read =
+                RelayRequest::decode(&sent.encode(Duration::from_millis(1500))).expect("readable");
             assert_eq!((read.key, read.fingerprint), (sent.key, sent.fingerprint));
             let expected =
                 Command { timeout: Some(Duration::from_millis(1500)), ..sent.command.unwrap() };
             assert_eq!(format!("{:?}", read.command.unwrap()), format!("{expected:?}"));
         }
-        let question = Asked::decode(&asked(None).encode(Duration::ZERO)).expect("readable");
-        assert!(question.command.is_none());
+        let lookup = RelayRequest::decode(&request(None).encode(Duration::ZERO)).expect("readable");
+        assert!(lookup.command.is_none());
     }
 
     /// Released gateways would read MsgPack claims as "default tenant only".
     #[test]
     fn the_caller_is_relayed_as_a_jwt() {
-        let bytes = asked(Some(command(Route::Creation))).encode(Duration::ZERO);
+        let bytes = request(Some(command(Route::Creation))).encode(Duration::ZERO);
         assert!(bytes.ends_with(&AuthInfo::to_relayed(&AuthInfo::anonymous())));
     }
 
     #[test]
-    fn answers_arrive_as_they_were_given() {
+    fn responses_round_trip() {
         let reply = Reply {
             partition: PartitionId(3),
             key: Key(-1),
@@ -348,7 +349,7 @@ mod tests {
         let broker = |code| GatewayError::Broker { code, message: "m".to_owned() };
         let detail = || "d".to_owned();
         let rejection = RejectionType::NotFound;
-        let answers = [
+        let responses = [
             Ok(reply),
             Err(GatewayError::Rejected { intent: "CREATE", rejection, reason: detail() }),
             Err(broker(ErrorCode::InternalError)),
@@ -366,20 +367,20 @@ mod tests {
             Err(GatewayError::IdempotencyKeyReused),
             Err(GatewayError::OutcomeUnknown { cause: detail() }),
         ];
-        for answer in answers {
-            let bytes = encode_answer(Some(&answer));
-            assert_eq!(decode_answer(&bytes, "CREATE"), Ok(Some(answer)));
+        for response in responses {
+            let bytes = encode_response(Some(&response));
+            assert_eq!(decode_response(&bytes, "CREATE"), Ok(Some(response)));
         }
-        assert_eq!(decode_answer(&encode_answer(None), "CREATE"), Ok(None));
+        assert_eq!(decode_response(&encode_response(None), "CREATE"), Ok(None));
         let ours = GatewayError::Overloaded { limit: "limits.in_flight", detail: detail() };
-        let read = decode_answer(&encode_answer(Some(&Err(ours))), "CREATE").expect("readable");
+        let read = decode_response(&encode_response(Some(&Err(ours))), "CREATE").expect("readable");
         let Some(Err(error @ GatewayError::Overloaded { .. })) = read else { panic!("{read:?}") };
         assert!(error.to_string().contains("limits.in_flight"), "{error}");
     }
 
     proptest! {
         #[test]
-        fn hostile_bytes_are_an_error_or_an_answer(
+        fn arbitrary_bytes_do_not_panic(
             mut bytes in proptest::collection::vec(any::<u8>(), 0..200),
             known: bool,
         ) {
@@ -387,9 +388,9 @@ mod tests {
                 *first = VERSION;
             }
             let bytes = Bytes::from(bytes);
-            let (asked, answer) = (Asked::decode(&bytes), decode_answer(&bytes, "CREATE"));
+            let (request, response) = (RelayRequest::decode(&bytes), decode_response(&bytes, "CREATE"));
             if bytes.first() != Some(&VERSION) {
-                prop_assert!(asked.is_err() && answer.is_err());
+                prop_assert!(request.is_err() && response.is_err());
             }
         }
     }

@@ -1,8 +1,7 @@
-//! Activated jobs on their way from job activation to a client, and what becomes of them.
+//! Activated jobs in transit to a client, and the outcome of their delivery.
 //!
-//! Part of the door: frontends get [`JobDelivery`] and say how it ended. Invariant: each delivery is
-//! settled exactly once, by being dropped if by nothing else; what was not delivered goes back to the
-//! broker.
+//! Frontends receive a [`JobDelivery`] and report its outcome. Invariant: each delivery is settled
+//! exactly once, at the latest on drop, and undelivered jobs return to the broker.
 
 use std::fmt;
 
@@ -18,15 +17,14 @@ pub struct ActivatedJob {
     pub record: JobRecord,
 }
 
-/// A job of a delivery that the client does not get.
+/// A job of a delivery that is returned instead of delivered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Returned {
     /// Its index in the delivery.
     pub index: usize,
-    /// How long the broker keeps it to itself. Zero for a job that another poll can deliver.
+    /// Its retry backoff. Zero for a job that another poll can deliver.
     pub pause: Millis,
-    /// Why this one, where the delivery's reason does not say enough. It then costs the job one of
-    /// its retries: no delivery can succeed.
+    /// ReturnReason this job can never be delivered. If set, the job loses one retry.
     pub fault: Option<String>,
 }
 
@@ -38,40 +36,40 @@ impl Returned {
     }
 }
 
-/// What became of a delivery.
+/// The outcome of a delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Delivered {
     /// All jobs were handed to the client.
     All,
     /// All but these.
     Except {
-        /// The jobs to give back.
+        /// The jobs to return.
         returned: Vec<Returned>,
-        /// Why, for the broker.
+        /// The error message for the broker.
         reason: String,
     },
-    /// None: the client went away.
+    /// None, because the client is gone.
     Nothing,
 }
 
-/// Told how many jobs of a delivery the frontend keeps, at most once.
+/// Called at most once, with the number of jobs that the frontend keeps.
 pub type OnTaken = Box<dyn FnOnce(usize) + Send>;
-/// Told what became of a delivery, once.
+/// Called once, with the outcome of a delivery.
 pub type OnDelivered = Box<dyn FnOnce(Delivered) + Send>;
-/// Told when delivered jobs turn out to be unread, or may be; and which of the delivery's jobs were
-/// returned before.
+/// Called if delivered jobs turn out to be unread or possibly unread, with the indices of the jobs
+/// that were already returned.
 pub type OnUnconfirmed = Box<dyn FnOnce(Unconfirmed, &[usize]) + Send>;
 
-/// What is known of delivered jobs whose client's connection ended right after.
+/// What is known about delivered jobs whose connection closed right afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unconfirmed {
-    /// The client's system says that it threw them away unread.
+    /// The client's OS discarded them unread.
     Unread,
-    /// Nobody can know.
+    /// It cannot be determined.
     Unknown,
 }
 
-/// Gives delivered jobs back after all. Dropping it means that the client has them.
+/// Returns jobs after they were delivered. Dropping it means that the client has them.
 pub struct Recall {
     on_unconfirmed: OnUnconfirmed,
     returned: Vec<usize>,
@@ -89,21 +87,21 @@ impl Recall {
         (self.on_unconfirmed)(Unconfirmed::Unread, &self.returned);
     }
 
-    /// The client went away, and whether it read them cannot be known.
+    /// The client is gone, and may or may not have read them.
     pub fn unknown(self) {
         (self.on_unconfirmed)(Unconfirmed::Unknown, &self.returned);
     }
 }
 
-/// Jobs on their way to a client. Dropping it gives them back to the broker.
+/// Jobs in transit to a client. Dropping it returns them to the broker.
 ///
-/// Two facts are told of it. *Taken*: the frontend holds the jobs and they count for the poll, so
-/// the next partition may be asked; a frontend that answers all jobs at once says so first.
-/// *Delivered*: the client's connection took them; this says taken too when nobody did before.
+/// The frontend reports two events. *Taken*: it holds the jobs and they count towards the poll, so
+/// the next partition may be queried; a frontend that sends all jobs in one response reports this
+/// first. *Delivered*: the client's connection accepted them, which implies taken.
 pub struct JobDelivery {
     /// The jobs.
     pub jobs: Vec<ActivatedJob>,
-    /// How many there were at first: frontends take them out.
+    /// The original number of jobs, since frontends move them out.
     count: usize,
     on_taken: Option<OnTaken>,
     on_delivered: Option<OnDelivered>,
@@ -117,37 +115,37 @@ impl fmt::Debug for JobDelivery {
 }
 
 impl JobDelivery {
-    /// Jobs for a client; `on_delivered` gets to know what became of them.
+    /// Creates a delivery that reports its outcome to `on_delivered`.
     #[must_use]
     pub fn new(jobs: Vec<ActivatedJob>, on_delivered: OnDelivered) -> Self {
         let count = jobs.len();
         Self { jobs, count, on_taken: None, on_delivered: Some(on_delivered), on_unconfirmed: None }
     }
 
-    /// The same, with someone who waits until the jobs are taken.
+    /// Adds a callback for when the jobs are taken.
     #[must_use]
     pub fn with_on_taken(mut self, on_taken: OnTaken) -> Self {
         self.on_taken = Some(on_taken);
         self
     }
 
-    /// The same, with someone who can give jobs back after they were delivered.
+    /// Adds a callback that can return jobs after they were delivered.
     #[must_use]
     pub fn with_on_unconfirmed(mut self, on_unconfirmed: OnUnconfirmed) -> Self {
         self.on_unconfirmed = Some(on_unconfirmed);
         self
     }
 
-    /// For a frontend that may learn later that its client did not read the jobs that it is about
-    /// to call delivered, all but the `returned`. At most once.
+    /// For a frontend that may later learn that its client did not read the jobs. Covers all but
+    /// the `returned` ones. Returns `Some` at most once.
     pub fn recall(&mut self, returned: &[Returned]) -> Option<Recall> {
         let on_unconfirmed = self.on_unconfirmed.take()?;
         Some(Recall { on_unconfirmed, returned: returned.iter().map(|one| one.index).collect() })
     }
 
-    /// The frontend holds all jobs and will deliver them; whoever sent them goes on.
+    /// Reports that the frontend holds all jobs and will deliver them, so the poll continues.
     pub fn take(&mut self) {
-        self.tell_taken(self.count);
+        self.report_taken(self.count);
     }
 
     /// All jobs were handed to the client.
@@ -155,12 +153,12 @@ impl JobDelivery {
         self.settle(Delivered::All);
     }
 
-    /// All jobs but these were handed to the client; these are given back with this reason.
+    /// All jobs but `returned` were handed to the client; those go back with `reason`.
     pub fn delivered_except(mut self, returned: Vec<Returned>, reason: String) {
         self.settle(Delivered::Except { returned, reason });
     }
 
-    fn tell_taken(&mut self, count: usize) {
+    fn report_taken(&mut self, count: usize) {
         if let Some(on_taken) = self.on_taken.take() {
             on_taken(count);
         }
@@ -169,9 +167,9 @@ impl JobDelivery {
     fn settle(&mut self, delivered: Delivered) {
         let Some(on_delivered) = self.on_delivered.take() else { return };
         match &delivered {
-            Delivered::All => self.tell_taken(self.count),
+            Delivered::All => self.report_taken(self.count),
             Delivered::Except { returned, .. } => {
-                self.tell_taken(self.count.saturating_sub(returned.len()));
+                self.report_taken(self.count.saturating_sub(returned.len()));
             }
             Delivered::Nothing => {}
         }

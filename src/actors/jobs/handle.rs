@@ -1,8 +1,8 @@
-//! The job half of the gateway: starts its actors, and brings them what clients and brokers send.
+//! Starts the job actors, and routes client calls and broker messages to them.
 
 use std::sync::Arc;
 
-use crate::jobs::give_back::GiveBack;
+use crate::jobs::job_return::JobReturner;
 use crate::jobs::polling::{self, Activate, JobActivation, JobsAvailable};
 use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
 use crate::jobs::streams::{self, JobStreamActor, Open, Recreate};
@@ -37,7 +37,7 @@ impl JobActor {
 pub struct Jobs {
     activation: polling::Shards,
     streams: streams::Shards,
-    /// The partition group whose jobs they are.
+    /// Their partition group.
     group: Arc<str>,
 }
 
@@ -45,25 +45,26 @@ impl Jobs {
     /// Starts the job actors. They follow the cluster view on their own.
     #[must_use]
     pub fn start(shared: &Shared, submitter: Submitter, messenger: Messenger) -> Self {
-        let give_back = GiveBack::new(submitter.clone());
-        let activation = polling::Shards::start(shared, &submitter, &give_back);
-        let streams = streams::Shards::start(shared, &messenger, &give_back);
+        let returner = JobReturner::new(submitter.clone());
+        let activation = polling::Shards::start(shared, &submitter, &returner);
+        let streams = streams::Shards::start(shared, &messenger, &returner);
         Self { activation, streams, group: Arc::clone(shared.group()) }
     }
 
-    /// The actors that answer polls.
+    /// The actors that serve polls.
     #[cfg(test)]
     pub(crate) fn activation(&self) -> &polling::Shards {
         &self.activation
     }
 
-    /// The actors that keep streams.
+    /// The actors that serve streams.
     #[cfg(test)]
     pub(crate) fn streams(&self) -> &streams::Shards {
         &self.streams
     }
 
-    /// Takes what brokers send about jobs of the group. Those of the default one have both names for it.
+    /// Registers the handlers for this group's job messages. The default group accepts
+    /// `stream-recreate` with and without its prefix.
     pub fn register(&self, handlers: &mut Handlers) {
         let of_group = |name: &str| format!("{}-{name}", self.group);
         let (available, recreate) = (of_group(JOBS_AVAILABLE), of_group("stream-recreate"));
@@ -96,28 +97,29 @@ impl Jobs {
         }
     }
 
-    /// Takes a job that a broker pushes.
+    /// Handles a job that a broker pushes.
     pub fn push(&self, message: Message, responder: Responder) {
         self.streams.push(&message.payload, responder);
     }
 
-    /// Clients with a job stream. A moment behind while streams are opened.
+    /// The number of open job streams. It lags slightly while streams are being opened.
     #[must_use]
     pub fn open_streams(&self) -> usize {
         self.streams.open()
     }
 
-    /// Ends all polls at once and all streams in batches, and tells the brokers to forget these.
+    /// Ends all polls at once and all streams in batches, and unregisters the streams at the
+    /// brokers.
     pub fn retire(&self) {
-        self.tell(Retire { for_good: true });
+        self.broadcast(Retire { permanently: true });
     }
 
-    /// Ends the polls and streams that there are, all at once.
+    /// Ends all current polls and streams at once.
     pub fn end(&self) {
-        self.tell(Retire { for_good: false });
+        self.broadcast(Retire { permanently: false });
     }
 
-    fn tell(&self, retire: Retire) {
+    fn broadcast(&self, retire: Retire) {
         self.activation.all().for_each(|one| one.send(retire));
         self.streams.all().for_each(|one| one.send(retire));
     }

@@ -1,8 +1,8 @@
 //! Job activation: long polls, job streams, and the delivery of jobs to clients.
 
 pub(crate) mod delivery;
-pub mod give_back;
 mod handle;
+pub mod job_return;
 pub mod polling;
 pub mod queue;
 pub mod streams;

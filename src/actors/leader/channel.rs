@@ -1,9 +1,10 @@
-//! A socket to a broker with its two pumps, for one or more partitions that the broker leads.
+//! A socket to a broker with its reader and writer tasks, for one or more partitions that the
+//! broker leads.
 //!
-//! The writer encodes the queued commands of all of them into one burst and flushes it once. The reader
-//! brings each reply to the partition that asked, whose slot is part of the message's id.
+//! The writer encodes the queued commands of all these partitions into one burst and flushes once.
+//! The reader routes each reply to its partition, whose slot is part of the message id.
 //!
-//! State is borrowed between awaits, never across one.
+//! State is never borrowed across an await.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
@@ -30,32 +31,32 @@ use beegate_runtime::task;
 use beegate_wire::frame::Frame;
 use beegate_wire::heartbeat::Role;
 
-/// So many bits of a message's id count the messages; those above them are the slot.
+/// The low bits of a message id are a sequence number; the bits above them are the slot.
 const SEQUENCE_BITS: u32 = 46;
 /// The slot of heartbeats, which no partition gets.
 const HEARTBEATS: usize = u16::MAX as usize;
-/// A reply to one partition tells the others that the broker lives, but no more often than this.
+/// A reply to one partition counts as a sign of life for the others, at most this often.
 const SIGN_OF_LIFE: Millis = Millis(50);
 
-/// See the module. Dropping it closes the socket.
+/// A shared socket to a broker. Dropping it closes the socket.
 pub(super) struct Channel {
     state: Rc<State>,
     distrusted: Cell<bool>,
     _pumps: [AbortOnDropHandle<()>; 2],
 }
 
-/// What the partitions and the pumps share.
+/// Shared by the partitions, the reader and the writer.
 struct State {
     /// By slot.
     users: RefCell<Vec<Option<User>>>,
     /// Slots with commands that are not encoded yet.
     ready: RefCell<VecDeque<usize>>,
-    /// Whether to send a heartbeat now, however long until the next regular one.
+    /// Whether to send a heartbeat now, ahead of the regular one.
     ping: Cell<bool>,
     wake: Notify,
     keep_alive: RefCell<KeepAlive>,
     sequence: Cell<i64>,
-    /// Why it ended.
+    /// ReturnReason it closed.
     ended: OnceCell<String>,
 }
 
@@ -64,14 +65,14 @@ struct User {
     lost: Box<dyn Fn(String)>,
 }
 
-/// A partition's place on a channel, until it is dropped.
+/// A partition's registration on a channel, until it is dropped.
 pub(super) struct Slot {
     channel: Rc<Channel>,
     number: usize,
 }
 
 impl Channel {
-    /// Takes a connection into use. A panic of a pump counts as that of the actor with this `cell`.
+    /// Starts the reader and writer. If one panics, that counts as a panic of the actor of `cell`.
     pub fn open(connection: Connection<Stream>, clock: Clock, cell: &Arc<ActorCell>) -> Self {
         let state = Rc::new(State {
             users: RefCell::default(),
@@ -90,14 +91,14 @@ impl Channel {
         Self { state, distrusted: Cell::new(false), _pumps: pumps }
     }
 
-    /// Whether further partitions may use it.
-    pub fn is_sound(&self) -> bool {
+    /// Whether more partitions may join it.
+    pub fn is_joinable(&self) -> bool {
         let is_doubted =
             self.state.users.borrow().iter().flatten().any(|user| user.mux.health.misses_broker());
         !is_doubted && !self.distrusted.get() && self.state.ended.get().is_none()
     }
 
-    /// Carries the requests of `mux` from now on. `lost` is told why the channel ended.
+    /// Registers `mux`. `lost` is called with the cause when the channel closes.
     pub fn join(self: Rc<Self>, mux: Rc<Mux>, lost: impl Fn(String) + 'static) -> Slot {
         if let Some(cause) = self.state.ended.get() {
             lost(cause.clone());
@@ -114,24 +115,24 @@ impl Channel {
 }
 
 impl Slot {
-    /// The id for a request. Whoever has the slot later gets other ones.
+    /// A new request id. A later user of the slot gets different ids.
     pub fn next_id(&self) -> i64 {
         self.channel.state.next_id(self.number)
     }
 
-    /// Has the writer come for the partition's commands.
+    /// Notifies the writer that the partition has queued commands.
     pub fn schedule(&self) {
         self.channel.state.ready.borrow_mut().push_back(self.number);
         self.channel.state.wake.notify_one();
     }
 
-    /// Asks the broker for a sign of life.
+    /// Sends a heartbeat.
     pub fn ping(&self) {
         self.channel.state.ping.set(true);
         self.channel.state.wake.notify_one();
     }
 
-    /// The process at the other end may be gone: no further partition shall use the channel.
+    /// Stops more partitions from joining the channel, because the peer process may be gone.
     pub fn distrust(&self) {
         self.channel.distrusted.set(true);
     }
@@ -173,7 +174,7 @@ impl State {
     where
         R: AsyncRead + Unpin,
     {
-        let (mut frames, mut all_told) = (Vec::new(), Millis(0));
+        let (mut frames, mut all_notified) = (Vec::new(), Millis(0));
         loop {
             let result = reader.read(&mut frames).await;
             let at = instant();
@@ -181,13 +182,17 @@ impl State {
             self.keep_alive.borrow_mut().read(at);
             for frame in frames.drain(..) {
                 let is_heartbeat = self.keep_alive.borrow_mut().intercept(&frame);
-                if is_heartbeat || now >= all_told + SIGN_OF_LIFE {
-                    all_told = now;
-                    self.users.borrow().iter().flatten().for_each(|user| user.mux.hear(now));
+                if is_heartbeat || now >= all_notified + SIGN_OF_LIFE {
+                    all_notified = now;
+                    self.users
+                        .borrow()
+                        .iter()
+                        .flatten()
+                        .for_each(|user| user.mux.record_received(now));
                 }
                 if is_heartbeat {
-                    // The writer's timer need not ring only to find the connection at rest.
-                    self.rest_if_idle();
+                    // Saves the writer a timer wakeup that would only find the connection idle.
+                    self.pause_heartbeats_if_idle();
                     self.wake.notify_one();
                 } else {
                     self.receive(frame, now);
@@ -208,7 +213,7 @@ impl State {
                 }
             }
             Frame::Request { subject, .. } => {
-                // Peers ask over connections of their own (cluster-protocol §1.4).
+                // Peers send requests over their own connections (cluster-protocol §1.4).
                 log::debug!("event=request_on_own_connection subject={subject}");
             }
         }
@@ -218,9 +223,9 @@ impl State {
     where
         W: AsyncWrite + Unpin,
     {
-        // One timer for all pauses: to move it to a later time costs next to nothing.
+        // One timer for all waits, because resetting it to a later time is nearly free.
         let mut timer = pin!(tokio::time::sleep(HEARTBEAT_TIMEOUT));
-        // What stays unsent once the reader has ended may still go elsewhere.
+        // Commands still unsent when the reader ends can be retried elsewhere.
         while self.ended.get().is_none() {
             self.fill(&mut writer);
             if writer.buffered() > 0 {
@@ -261,21 +266,21 @@ impl State {
         let due = || self.keep_alive.borrow().due(now);
         match due() {
             Due::Send => {
-                self.rest_if_idle();
+                self.pause_heartbeats_if_idle();
                 due()
             }
             other => other,
         }
     }
 
-    fn rest_if_idle(&self) {
+    fn pause_heartbeats_if_idle(&self) {
         let is_idle = |user: &User| user.mux.table.borrow().is_empty();
         if self.users.borrow().iter().flatten().all(is_idle) {
             self.keep_alive.borrow_mut().idle();
         }
     }
 
-    /// Fills a burst, from each partition in turn.
+    /// Fills a burst from the partitions, round-robin.
     fn fill<W: AsyncWrite + Unpin>(&self, writer: &mut FramedWriter<W>) {
         while writer.buffered() < BURST_BYTES {
             let Some(slot) = self.ready.borrow_mut().pop_front() else { return };

@@ -1,4 +1,4 @@
-//! A partition's open connection to its leader: its waiting requests, and its slot on a channel.
+//! A partition's open connection to its leader: its pending requests and its slot on a channel.
 //!
 //! Everything here lives on the thread of its [`LeaderConnection`](super::LeaderConnection).
 
@@ -20,16 +20,17 @@ use beegate_routing::health::{End, PING_AFTER};
 use beegate_routing::{Concurrency, versions};
 use beegate_runtime::clock::iso_duration;
 
-/// Why a connection is not used any more.
+/// ReturnReason a connection is no longer used.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ending<'a> {
-    /// It closed, for this reason.
+    /// It closed, with this cause.
     Closed(&'a str),
-    /// Its broker does not lead any more, because of this.
+    /// Its broker lost the leadership, with this cause.
     Deposed(&'a str),
 }
 
-/// The actor's handle. Dropping it leaves the channel and drops what waits, which answers it.
+/// The actor's handle to a connection. Dropping it leaves the channel and fails the pending
+/// requests.
 pub(super) struct OpenConnection {
     pub generation: u64,
     opened: Millis,
@@ -38,7 +39,7 @@ pub(super) struct OpenConnection {
 }
 
 impl OpenConnection {
-    /// Takes a channel into use. `lost` is told why it ended.
+    /// Joins a channel. `lost` is called with the cause when the channel closes.
     pub fn open(
         partition: &Partition,
         generation: u64,
@@ -49,9 +50,9 @@ impl OpenConnection {
         let opened = partition.shared.clock().now();
         let health = HealthCheck::new(partition, opened);
         health.suspect(is_suspected(&partition.shared.view(), target.broker), opened);
-        let most = partition.shared.admission().adaptive_most();
-        if let Some(most) = most {
-            partition.gauges.throttle.set(most);
+        let max = partition.shared.admission().adaptive_max();
+        if let Some(max) = max {
+            partition.gauges.throttle.set(max);
         }
         let name = format!("command-api-{}", partition.id);
         let subject = versions::subject(partition.shared.group(), &name, target.release);
@@ -64,37 +65,37 @@ impl OpenConnection {
             table: RefCell::default(),
             unsent: RefCell::default(),
             queue: RefCell::default(),
-            heard: Cell::new(false),
+            has_received: Cell::new(false),
             confirmed: Cell::new(false),
             health,
-            concurrency: RefCell::new(most.map(Concurrency::new)),
+            concurrency: RefCell::new(max.map(Concurrency::new)),
         });
         let slot = channel.join(Rc::clone(&mux), lost);
         Self { generation, opened, mux, slot }
     }
 
-    /// Whom it is connected to.
+    /// The leader that it is connected to.
     pub fn target(&self) -> &Target {
         &self.mux.target
     }
 
-    /// Since when.
+    /// When it was opened.
     pub fn opened(&self) -> Millis {
         self.opened
     }
 
-    /// Whether anything was ever received.
-    pub fn heard(&self) -> bool {
-        self.mux.heard.get()
+    /// Whether anything has been received.
+    pub fn has_received(&self) -> bool {
+        self.mux.has_received.get()
     }
 
-    /// Whether no request waits.
+    /// Whether no request is pending.
     pub fn is_idle(&self) -> bool {
         self.mux.table.borrow().is_empty()
     }
 
-    /// Whether no request waits and nothing was learnt that must be forgotten.
-    pub fn is_at_rest(&self) -> bool {
+    /// Whether it is idle and has no concurrency limit that has yet to expire.
+    pub fn is_quiescent(&self) -> bool {
         self.is_idle() && !self.mux.concurrency.borrow().as_ref().is_some_and(Concurrency::limits)
     }
 
@@ -102,7 +103,7 @@ impl OpenConnection {
     pub fn send(&self, ticket: Ticket) {
         let mux = &self.mux;
         let id = self.slot.next_id();
-        let request = Request { began: mux.now(), written: None, asked: None, ticket };
+        let request = Request { began: mux.now(), written: None, metered: None, ticket };
         let replaced = mux.table.borrow_mut().allocate(id, request.ticket.deadline(), request);
         debug_assert!(replaced.is_none(), "message ids are unique");
         let mut unsent = mux.unsent.borrow_mut();
@@ -112,34 +113,34 @@ impl OpenConnection {
         unsent.push_back(id);
     }
 
-    /// When [`OpenConnection::expire`] or [`OpenConnection::check`] next has something to do.
+    /// When [`OpenConnection::expire`] or [`OpenConnection::check`] is next due.
     pub fn next_deadline(&self) -> Option<Millis> {
         let mux = &self.mux;
-        // What the writer cannot get rid of is watched from when it does.
+        // Health checks of a queued request start once it is written, so check again soon.
         let unsent = !mux.unsent.borrow().is_empty() && !mux.health.is_retired();
-        let look = unsent.then(|| mux.now() + PING_AFTER);
+        let recheck = unsent.then(|| mux.now() + PING_AFTER);
         let deadline = mux.table.borrow().next_deadline();
-        deadline.into_iter().chain(mux.health.next_check()).chain(look).min()
+        deadline.into_iter().chain(mux.health.next_check()).chain(recheck).min()
     }
 
-    /// Judges whether the broker answers, and asks it for a sign of life if need be.
+    /// Checks that the broker responds, and sends a heartbeat if needed.
     pub fn check(&self, now: Millis) {
         if self.mux.health.check(now) {
             self.slot.ping();
         }
     }
 
-    /// Takes note of what gossip thinks of the broker.
+    /// Records whether gossip suspects the broker.
     pub fn suspect(&self, suspected: bool, now: Millis) {
         if self.mux.health.suspect(suspected, now) {
             self.slot.ping();
         }
     }
 
-    /// Sends nothing more; gives back what was not sent. `next` leads now.
+    /// Stops sending and returns the unsent commands. `next` is the new leader.
     pub fn retire(&self, next: Option<&Target>) -> Vec<Ticket> {
         let mux = &self.mux;
-        // A new term at the same address may be that of a new process.
+        // A new term at the same address may belong to a new process.
         let is_back = next.is_some_and(|next| next.address == mux.target.address);
         if is_back || !mux.partition.gauges.breaker.is_healthy() {
             self.slot.distrust();
@@ -150,7 +151,7 @@ impl OpenConnection {
         unsent.into_iter().filter_map(|id| table.cancel(id)).map(|r| r.ticket).collect()
     }
 
-    /// Answers requests whose time is over.
+    /// Fails the requests that have timed out.
     pub fn expire(&self, now: Millis) {
         let mux = &self.mux;
         loop {
@@ -162,7 +163,7 @@ impl OpenConnection {
                 mux.health.ended(ticket.command().kind, now, End::TimedOut);
             }
             mux.partition.gauges.timeouts.fetch_add(1, Relaxed);
-            // Each attempt gets what is left of the time; the first one, all of it.
+            // The first attempt gets the full timeout, later ones the remainder.
             let given = if ticket.attempt() == 1 || ticket.command().route == Route::Creation {
                 ticket.timeout()
             } else {
@@ -178,14 +179,14 @@ impl OpenConnection {
         }
     }
 
-    /// Lets go of requests that nobody waits for any more.
+    /// Removes abandoned requests.
     pub fn sweep(&self, now: Millis) {
-        self.mux.forget_limit(now);
+        self.mux.expire_limit(now);
         let abandoned = |request: &Request| request.ticket.is_abandoned();
         let mut table = self.mux.table.borrow_mut();
         for id in table.ids_where(abandoned) {
-            let given_up = table.orphan(id, now, note);
-            if let Some(Request { ticket, written: Some(_), .. }) = given_up {
+            let abandoned_request = table.orphan(id, now, note);
+            if let Some(Request { ticket, written: Some(_), .. }) = abandoned_request {
                 self.mux.health.ended(ticket.command().kind, now, End::Abandoned);
             }
         }
@@ -194,8 +195,8 @@ impl OpenConnection {
         gauges.orphans.store(table.orphans() as u64, Relaxed);
     }
 
-    /// Ends the connection and fails what waits: certainly unsent commands may be sent elsewhere,
-    /// the others may have been executed.
+    /// Closes the connection and fails its pending requests. Unsent commands may be retried
+    /// elsewhere; the others may have been executed.
     pub fn close(self, ending: Ending<'_>) {
         let Target { partition, address, broker, .. } = &self.mux.target;
         for mut request in self.mux.table.borrow_mut().drain() {

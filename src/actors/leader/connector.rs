@@ -1,4 +1,4 @@
-//! What leader connections need to connect, and what they find out by it.
+//! What leader connections need in order to connect, and the hints that they report.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,12 +6,12 @@ use std::sync::Arc;
 use super::target::Target;
 use beegate_net::Endpoint;
 
-/// What all leader connections need to connect.
+/// Shared by all leader connections.
 #[derive(Clone)]
 pub struct Connector {
     /// Our identity on the transport.
     pub endpoint: Endpoint,
-    /// Told what connections find out about leaders before gossip does.
+    /// Receives what connections learn about leaders before gossip does.
     pub leader_hint: Arc<dyn Fn(LeaderHint) + Send + Sync>,
 }
 
@@ -21,22 +21,22 @@ impl fmt::Debug for Connector {
     }
 }
 
-/// Something was found out about a leadership.
+/// An observation about a partition's leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderHint {
-    /// In which partition group.
+    /// The partition group.
     pub group: Arc<str>,
-    /// Which.
+    /// The presumed leader.
     pub target: Target,
-    /// What.
+    /// The observation.
     pub evidence: Evidence,
 }
 
-/// What speaks for or against a leadership.
+/// Evidence for or against a leadership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Evidence {
     /// The broker executed or rejected a command.
     Responded,
-    /// The broker said that it does not lead, or cannot be reached: why.
+    /// The broker denied being the leader or is unreachable, with the cause.
     Lost(String),
 }

@@ -1,4 +1,4 @@
-//! Connecting to the leader, and what follows when that fails or a connection ends.
+//! Connecting to the leader, and reconnecting after a failure.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -42,7 +42,7 @@ impl LeaderConnection {
                 let lost = move |cause| mailbox.send(ConnectionLost { generation, cause });
                 let connection =
                     OpenConnection::open(&self.partition, generation, target, channel, lost);
-                // What waited for the connection did not wait for its turn.
+                // Time spent connecting does not count as queue time.
                 let connected = instant();
                 for mut ticket in self.pending.drain(..) {
                     ticket.queue(connected);
@@ -63,13 +63,13 @@ impl LeaderConnection {
                     _ => GatewayError::Connect { detail: text },
                 };
                 self.fail_pending(&error);
-                self.rest(&target, error, context);
+                self.back_off(&target, error, context);
             }
         }
     }
 
-    /// Waits before the next attempt to connect.
-    fn rest(&mut self, target: &Target, error: GatewayError, context: &mut Context<Self>) {
+    /// Backs off before the next connection attempt.
+    fn back_off(&mut self, target: &Target, error: GatewayError, context: &mut Context<Self>) {
         self.failures = self.failures.saturating_add(1);
         let pause = RECONNECT.pause(self.failures);
         if self.failures == 1 {
@@ -80,13 +80,13 @@ impl LeaderConnection {
             );
         }
         self.partition.gauges.losses.fetch_add(1, Relaxed);
-        // Connecting is the probe, so commands need not be.
+        // The connection attempts probe the broker, so commands need not.
         self.partition.set_health(Some(Fault::Unreachable), true);
         self.partition.leader_lost(target, &error.to_string());
-        self.state = State::Resting(error);
+        self.state = State::BackingOff(error);
         let generation = self.generation;
         context.run_later(pause, move |this, context| {
-            if this.generation == generation && matches!(this.state, State::Resting(_)) {
+            if this.generation == generation && matches!(this.state, State::BackingOff(_)) {
                 this.dial(context);
             }
         });
@@ -101,21 +101,23 @@ impl LeaderConnection {
         }
         match std::mem::replace(&mut self.state, State::Idle) {
             State::Up(connection) if is_lost(&connection) => {
-                if connection.heard() {
+                if connection.has_received() {
                     self.failures = 0;
                 }
-                let steady = connection.heard() && self.now() - connection.opened() >= STEADY;
+                let steady =
+                    connection.has_received() && self.now() - connection.opened() >= STEADY;
                 let target = connection.target().clone();
                 connection.close(ending);
                 if self.target.is_none() {
                     self.publish();
                 } else if steady {
-                    // Perhaps only the connection broke; if the broker did, that shows at once.
+                    // Perhaps only the connection broke. If the broker is down, the attempt fails
+                    // at once.
                     self.partition.gauges.losses.fetch_add(1, Relaxed);
                     self.dial(context);
                 } else {
                     let error = self.unreachable(&lost.cause);
-                    self.rest(&target, error, context);
+                    self.back_off(&target, error, context);
                 }
             }
             other => self.state = other,

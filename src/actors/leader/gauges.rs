@@ -1,4 +1,4 @@
-//! Figures of a leader connection that are read without asking it.
+//! The published statistics of a leader connection.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,17 +9,17 @@ use crate::runtime::cell::Observe;
 use beegate_model::Millis;
 use beegate_routing::{CircuitBreaker, Throttle};
 
-/// Least time between two hints to the topology.
+/// The minimum interval between two hints to the topology.
 const HINT_INTERVAL: Millis = Millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct Gauges {
-    /// State of the connection, published on every change of the cluster. Not an `ArcSwap`, whose every store
-    /// visits all threads.
+    /// The connection state, published on every cluster change. Not an `ArcSwap`, because each of
+    /// its stores visits all threads.
     connection: Mutex<Value>,
-    /// Whether the leader answers.
+    /// Whether the leader responds.
     pub breaker: Arc<CircuitBreaker>,
-    /// How much the leader takes.
+    /// The leader's adaptive concurrency limit.
     pub throttle: Arc<Throttle>,
     pub in_flight: AtomicU64,
     pub pending: AtomicU64,
@@ -37,16 +37,16 @@ pub(super) struct Gauges {
 }
 
 impl Gauges {
-    /// Of a partition that may be given so many commands at once.
-    pub fn new(most: Option<usize>) -> Self {
-        Self { throttle: most.map_or_else(Arc::default, Throttle::new), ..Self::default() }
+    /// `max` is the upper bound of the adaptive concurrency limit, if that is enabled.
+    pub fn new(max: Option<usize>) -> Self {
+        Self { throttle: max.map_or_else(Arc::default, Throttle::new), ..Self::default() }
     }
 
     pub fn connection(&self) -> MutexGuard<'_, Value> {
         self.connection.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the topology may be told again that the leader seems wrong.
+    /// Whether another hint about a lost leader may be sent to the topology.
     pub fn may_hint(&self, now: Millis) -> bool {
         let last = self.last_hint.load(Relaxed);
         let due = now - Millis(last) >= HINT_INTERVAL;
@@ -56,7 +56,7 @@ impl Gauges {
         due
     }
 
-    /// Moves the average latency a sixteenth towards this attempt's, given in milliseconds.
+    /// Adds an attempt's latency to the moving average, with a weight of one sixteenth.
     pub fn took(&self, millis: u64) {
         let (old, new) = (self.latency_us.load(Relaxed), millis.saturating_mul(1000));
         let moved = old - old / 16 + new / 16;

@@ -1,4 +1,4 @@
-//! Feeds the [`FailureDetector`] of a connection and publishes what it finds.
+//! Feeds a connection's [`FailureDetector`] and publishes its verdict.
 
 use std::cell::{Cell, RefCell};
 
@@ -7,16 +7,16 @@ use beegate_model::{CommandKind, Millis};
 use beegate_routing::health::{End, is_prompt};
 use beegate_routing::{FailureDetector, Fault};
 
-/// See the module.
+/// The health check of one connection.
 pub(super) struct HealthCheck {
     detector: RefCell<FailureDetector>,
     partition: Partition,
-    /// Whether another connection speaks for the partition by now.
+    /// Whether another connection now determines the partition's health.
     retired: Cell<bool>,
 }
 
 impl HealthCheck {
-    /// Of a connection that was established now: a healthy one.
+    /// Marks the partition as healthy, because a connection was just established.
     pub fn new(partition: &Partition, now: Millis) -> Self {
         partition.set_health(None, false);
         Self {
@@ -26,53 +26,53 @@ impl HealthCheck {
         }
     }
 
-    /// A command was sent.
+    /// Records a sent command.
     pub fn sent(&self, kind: CommandKind, now: Millis) {
         if is_prompt(kind) {
             self.note(|detector| detector.sent(now));
         }
     }
 
-    /// A command that was sent ended.
+    /// Records the outcome of a sent command.
     pub fn ended(&self, kind: CommandKind, now: Millis, end: End) {
         if is_prompt(kind) {
             self.note(|detector| detector.ended(now, end));
         }
     }
 
-    /// The answer to a command came after it had ended.
-    pub fn answered_late(&self, now: Millis) {
+    /// Records a reply to a command that had already ended.
+    pub fn responded_late(&self, now: Millis) {
         self.note(|detector| detector.responded(now));
     }
 
-    /// Bytes came.
+    /// Records received bytes.
     pub fn received(&self, now: Millis) {
         self.note(|detector| detector.received(now));
     }
 
-    /// What gossip thinks of the broker. True if it should be sent a heartbeat.
+    /// Records whether gossip suspects the broker. Returns whether to send a heartbeat.
     pub fn suspect(&self, suspected: bool, now: Millis) -> bool {
         self.note(|detector| detector.suspect(suspected));
         self.check(now)
     }
 
-    /// Judges. True if the broker should be sent a heartbeat.
+    /// Updates the verdict. Returns whether to send a heartbeat.
     pub fn check(&self, now: Millis) -> bool {
         self.note(|detector| detector.check(now));
         !self.retired.get() && self.detector.borrow_mut().take_ping(now)
     }
 
-    /// When [`HealthCheck::check`] next has something.
+    /// When [`HealthCheck::check`] is next due.
     pub fn next_check(&self) -> Option<Millis> {
         self.detector.borrow().next_check().filter(|_| !self.retired.get())
     }
 
-    /// Whether the broker as a whole may be gone.
+    /// Whether the entire broker may be gone.
     pub fn misses_broker(&self) -> bool {
         matches!(self.detector.borrow().fault(), Some(Fault::Silent | Fault::Suspected))
     }
 
-    /// Stops speaking for the partition.
+    /// Stops publishing the partition's health.
     pub fn retire(&self) {
         self.retired.set(true);
     }
@@ -86,7 +86,7 @@ impl HealthCheck {
         let before = detector.fault();
         change(&mut detector);
         let after = detector.fault();
-        // The usual case costs no more than this comparison.
+        // The healthy case costs only this comparison.
         if (before.is_some() || after.is_some()) && !self.retired.get() {
             self.partition.set_health(after, detector.is_waiting());
         }

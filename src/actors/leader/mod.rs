@@ -1,13 +1,13 @@
 //! The connection to the leader of one partition.
 //!
-//! Dispatcher → **leader connection** → wire → broker; the answer goes straight from the
-//! connection's request table to whoever waits. Follows the leader in the cluster view, pipelines
-//! all commands over one connection, opens it anew after it broke, and tells whether the leader
-//! answers.
+//! Dispatcher → **leader connection** → wire → broker; the response goes straight from the
+//! connection's request table to the caller. The actor follows the leader in the cluster view,
+//! pipelines all commands over one connection, reconnects when it breaks, and publishes whether the
+//! leader responds.
 //!
-//! Invariants: a command in here ends with its answer, goes back to the dispatcher, or answers from
-//! being dropped; only what is certainly unsent is reported as not executed; what a broker cannot
-//! answer any more fails at once, not at its deadline.
+//! Invariants: a command gets its response, returns to the dispatcher, or fails on drop; only a
+//! command that was certainly not sent is reported as not executed; a command that its broker can
+//! no longer respond to fails at once, not at its deadline.
 
 mod channel;
 mod connection;
@@ -49,19 +49,19 @@ pub(super) use pool::Pool;
 pub use target::Target;
 use target::is_suspected;
 
-/// Kind of this actor.
+/// The kind of this actor.
 pub const KIND: &str = Holder::LeaderConnection.name();
 
-/// How often given-up requests are cleared out and figures published, while there is something to do.
+/// How often a busy connection removes abandoned requests and publishes its statistics.
 const SWEEP: Millis = Millis(1_000);
-/// A connection that held this long and brought something is opened anew at once when it breaks.
+/// A connection that lasted this long and received data is reopened without backoff.
 const STEADY: Millis = Millis(1_000);
 
 /// A command for the partition.
 #[derive(Debug)]
 pub struct Transmit(pub Ticket);
 
-/// A connection ended.
+/// A connection has closed.
 #[derive(Debug)]
 pub struct ConnectionLost {
     generation: u64,
@@ -75,19 +75,19 @@ enum State {
     Dialing,
     /// Connected.
     Up(OpenConnection),
-    /// Between two attempts to connect; commands fail with this.
-    Resting(GatewayError),
+    /// Backing off between connection attempts; commands fail with this error.
+    BackingOff(GatewayError),
 }
 
-/// A connection to a broker that led the partition before.
+/// A connection to the partition's previous leader.
 struct Retiring {
     end: Millis,
     connection: OpenConnection,
-    /// Why it does not lead any more.
+    /// ReturnReason that broker is no longer the leader.
     cause: String,
 }
 
-/// See the module.
+/// The actor for one partition on one data thread.
 pub struct LeaderConnection {
     mailbox: Mailbox<Self>,
     partition: Partition,
@@ -97,7 +97,7 @@ pub struct LeaderConnection {
     state: State,
     pending: VecDeque<Ticket>,
     retiring: Vec<Retiring>,
-    /// Attempts to connect that failed in a row.
+    /// Consecutive failed connection attempts.
     failures: u32,
     generation: u64,
     health_log: HealthLog,
@@ -105,20 +105,20 @@ pub struct LeaderConnection {
     alarm: Alarm,
 }
 
-/// How the dispatcher reaches the leader of a partition. It stays the same through all restarts.
+/// The dispatcher's handle to a leader connection. It stays valid across restarts.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderHandle {
     pub mailbox: Mailbox<LeaderConnection>,
-    /// What may be in flight there.
+    /// The limit of commands in flight to the partition.
     pub budget: Budget,
-    /// Whether the leader answers.
+    /// Whether the leader responds.
     pub breaker: Arc<CircuitBreaker>,
-    /// How much the leader takes.
+    /// The leader's adaptive concurrency limit.
     pub throttle: Arc<Throttle>,
 }
 
-/// Starts the leader connection of a partition on the data thread `thread`, which is the caller's. `retry` gets
-/// commands for which another attempt may follow; it must only pass them on.
+/// Starts a partition's leader connection on data thread `thread`, which must be the current one.
+/// `retry` receives commands that may be retried, and must not block.
 pub(super) fn start(
     shared: &Shared,
     connector: &Connector,
@@ -127,7 +127,7 @@ pub(super) fn start(
     thread: usize,
     pool: Pool,
 ) -> LeaderHandle {
-    let gauges = Arc::new(Gauges::new(shared.admission().adaptive_most()));
+    let gauges = Arc::new(Gauges::new(shared.admission().adaptive_max()));
     let (breaker, throttle) = (Arc::clone(&gauges.breaker), Arc::clone(&gauges.throttle));
     let observed: Arc<Gauges> = Arc::clone(&gauges);
     let labels = [vec![("partition", id.to_string())], of_thread(thread)].concat();
@@ -173,7 +173,7 @@ impl LeaderConnection {
             return;
         }
         if matches!(self.state, State::Idle) {
-            // The dispatcher may have seen a view that is still on its way here.
+            // The dispatcher may have seen a view whose notification has not arrived here yet.
             self.follow_view(context);
         }
         self.sweep_soon(context);
@@ -184,7 +184,7 @@ impl LeaderConnection {
                 connection.send(ticket);
             }
             State::Dialing => self.pending.push_back(ticket),
-            State::Resting(error) => {
+            State::BackingOff(error) => {
                 return self.partition.settle(ticket, None, Err(error.clone()));
             }
             State::Idle => {
@@ -205,7 +205,7 @@ impl LeaderConnection {
         };
         let moved = match &self.state {
             State::Up(connection) => *connection.target() != found,
-            State::Dialing | State::Resting(_) => known.is_none_or(|known| known != found),
+            State::Dialing | State::BackingOff(_) => known.is_none_or(|known| known != found),
             State::Idle => true,
         };
         if moved {
@@ -232,7 +232,7 @@ impl LeaderConnection {
             State::Idle => ("no_leader", None),
             State::Dialing => ("connecting", None),
             State::Up(_) => ("connected", None),
-            State::Resting(error) => ("backing_off", Some(error.to_string())),
+            State::BackingOff(error) => ("backing_off", Some(error.to_string())),
         };
         *self.partition.gauges.connection() = json!({
             "state": state,
@@ -247,7 +247,7 @@ impl LeaderConnection {
     }
 }
 
-/// The JVM gateway's words, and which partition.
+/// The JVM gateway's message, plus the partition.
 pub(super) fn no_leader(partition: PartitionId) -> GatewayError {
     let detail = format!("no remote address found: partition {partition} has no known leader");
     GatewayError::Connect { detail }

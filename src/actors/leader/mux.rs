@@ -1,7 +1,7 @@
-//! The requests of one partition on a channel: from the queue into a burst, and from a reply to an answer.
+//! The requests of one partition on a channel: encodes queued commands and matches replies.
 //!
-//! Invariant: a request counts as sent from the moment it enters the burst, so what is reported as unsent was
-//! certainly not executed.
+//! Invariant: a request counts as sent as soon as it is in a burst, so a command that is reported
+//! as unsent was certainly not executed.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -29,7 +29,7 @@ use beegate_runtime::clock::instant;
 use beegate_wire::frame::Status;
 use beegate_wire::sbe::ExecuteCommandRequest;
 
-/// A burst is flushed when it has this size, in bytes; the rest follows in the next one.
+/// A burst is flushed once it has this many bytes.
 pub(super) const BURST_BYTES: usize = 256 << 10;
 
 /// A request on the connection.
@@ -39,43 +39,43 @@ pub(super) struct Request {
     pub began: Millis,
     /// When it was written, if it was.
     pub written: Option<Instant>,
-    /// The same for the metrics, until it has an outcome.
-    pub asked: Option<PendingRequest>,
+    /// Its entry in the transport metrics, until it has an outcome.
+    pub metered: Option<PendingRequest>,
 }
 
 impl Request {
-    /// Counts how the request ended, as the transport sees it.
+    /// Records the outcome in the transport metrics.
     pub fn count(&mut self, outcome: Outcome) {
-        if let Some(asked) = self.asked.take() {
-            asked.ended(outcome, instant());
+        if let Some(metered) = self.metered.take() {
+            metered.ended(outcome, instant());
         }
     }
 }
 
-/// What is remembered of a request that was given up.
+/// What remains of an abandoned request.
 pub(super) type Note = CommandKind;
 
-/// Shared by the actor and the pumps.
+/// Shared by the actor and the channel's reader and writer.
 pub(super) struct Mux {
     pub partition: Partition,
     pub target: Target,
     pub subject: String,
-    /// What is sent here, in numbers.
+    /// The transport metrics of this subject and broker.
     pub traffic: Row,
     pub table: RefCell<RequestTable<Request, Note>>,
     /// Ids of requests that are not encoded yet.
     pub unsent: RefCell<VecDeque<i64>>,
-    /// How long they wait.
+    /// How long they are queued.
     pub queue: RefCell<QueueTime>,
-    pub heard: Cell<bool>,
-    /// Whether the topology was told that the broker answers as leader.
+    pub has_received: Cell<bool>,
+    /// Whether the topology was notified that the broker acts as leader.
     pub confirmed: Cell<bool>,
     pub health: HealthCheck,
-    /// How many commands the leader takes at once, where that is to be learnt.
+    /// The adaptive concurrency limit, if enabled.
     pub concurrency: RefCell<Option<Concurrency>>,
 }
 
-/// An unsent request leaves nothing that a reply could be late for.
+/// An unsent request leaves no note, because it cannot get a late reply.
 pub(super) fn note(request: &Request) -> Option<Note> {
     request.written.map(|_| request.ticket.command().kind)
 }
@@ -85,7 +85,7 @@ impl Mux {
         self.partition.shared.clock().now()
     }
 
-    /// Encodes queued commands until the burst is large enough.
+    /// Encodes queued commands until the burst is full.
     pub fn fill<W>(&self, writer: &mut FramedWriter<W>)
     where
         W: AsyncWrite + Unpin,
@@ -114,7 +114,7 @@ impl Mux {
             match writer.command(id, &self.subject, &command) {
                 Ok(()) => {
                     request.written = Some(at);
-                    request.asked = Some(self.traffic.request_sent(command.encoded_len(), at));
+                    request.metered = Some(self.traffic.request_sent(command.encoded_len(), at));
                     self.health.sent(request.ticket.command().kind, now);
                     self.partition.gauges.sent.fetch_add(1, Relaxed);
                 }
@@ -143,15 +143,15 @@ impl Mux {
         }
     }
 
-    /// The broker gave a sign of life.
-    pub fn hear(&self, now: Millis) {
-        self.heard.set(true);
+    /// Records a sign of life from the broker.
+    pub fn record_received(&self, now: Millis) {
+        self.has_received.set(true);
         self.health.received(now);
     }
 
-    /// Takes a reply.
+    /// Handles a reply.
     pub fn complete(&self, id: i64, status: Status, payload: &Bytes, now: Millis) {
-        self.hear(now);
+        self.record_received(now);
         let gauges = &self.partition.gauges;
         let completed = self.table.borrow_mut().complete(id);
         match completed {
@@ -160,16 +160,16 @@ impl Mux {
                 gauges.received.fetch_add(1, Relaxed);
                 let kind = request.ticket.command().kind;
                 self.health.ended(kind, now, End::Responded);
-                let answer = interpret(kind, &self.subject, &self.target, status, payload);
-                self.confirm(&answer);
-                self.settle(request, answer);
+                let response = interpret(kind, &self.subject, &self.target, status, payload);
+                self.confirm(&response);
+                self.settle(request, response);
             }
             Completion::Orphan(kind) => {
                 gauges.late.fetch_add(1, Relaxed);
-                self.health.answered_late(now);
+                self.health.responded_late(now);
                 if kind == CommandKind::ActivateJobs {
-                    let answer = interpret(kind, &self.subject, &self.target, status, payload);
-                    if let Ok(reply) = answer {
+                    let response = interpret(kind, &self.subject, &self.target, status, payload);
+                    if let Ok(reply) = response {
                         self.partition.shared.late_jobs(self.partition.id, reply);
                     }
                 }
@@ -180,20 +180,20 @@ impl Mux {
         }
     }
 
-    /// Tells the topology once that the broker acts as the leader.
-    fn confirm(&self, answer: &CommandResult) {
-        let leads = matches!(answer, Ok(_) | Err(GatewayError::Rejected { .. }));
+    /// Notifies the topology, once, that the broker acts as leader.
+    fn confirm(&self, response: &CommandResult) {
+        let leads = matches!(response, Ok(_) | Err(GatewayError::Rejected { .. }));
         if leads && !self.health.is_retired() && !self.confirmed.replace(true) {
             self.partition.hint(&self.target, Evidence::Responded);
         }
     }
 
-    fn learn(&self, request: &Request, answer: &CommandResult) {
+    fn update_limit(&self, request: &Request, response: &CommandResult) {
         let mut concurrency = self.concurrency.borrow_mut();
-        let Some(learnt) = concurrency.as_mut().filter(|_| request.written.is_some()) else {
+        let Some(limiter) = concurrency.as_mut().filter(|_| request.written.is_some()) else {
             return;
         };
-        let sign = match answer {
+        let feedback = match response {
             Ok(_) | Err(GatewayError::Rejected { .. }) => Feedback::Accepted,
             Err(GatewayError::Broker { code: ErrorCode::ResourceExhausted, .. }) => {
                 Feedback::Refused
@@ -202,27 +202,27 @@ impl Mux {
         };
         let throttle = &self.partition.gauges.throttle;
         if is_prompt(request.ticket.command().kind)
-            && let Some(limit) = learnt.record(sign, throttle.in_flight(), self.now())
+            && let Some(limit) = limiter.record(feedback, throttle.in_flight(), self.now())
             && !self.health.is_retired()
         {
             throttle.set(limit);
         }
     }
 
-    /// Forgets what was learnt of a leader that has refused nothing for a while.
-    pub fn forget_limit(&self, now: Millis) {
-        if let Some(learnt) = self.concurrency.borrow_mut().as_mut()
-            && let Some(limit) = learnt.expire_limit(now)
+    /// Lifts the concurrency limit of a leader that has not rejected anything for a while.
+    pub fn expire_limit(&self, now: Millis) {
+        if let Some(limiter) = self.concurrency.borrow_mut().as_mut()
+            && let Some(limit) = limiter.expire_limit(now)
             && !self.health.is_retired()
         {
             self.partition.gauges.throttle.set(limit);
         }
     }
 
-    pub fn settle(&self, request: Request, answer: CommandResult) {
-        self.learn(&request, &answer);
-        let Request { ticket, began, written, asked: _ } = request;
+    pub fn settle(&self, request: Request, response: CommandResult) {
+        self.update_limit(&request, &response);
+        let Request { ticket, began, written, metered: _ } = request;
         let attempt = Attempt { target: &self.target, began, written };
-        self.partition.settle(ticket, Some(attempt), answer);
+        self.partition.settle(ticket, Some(attempt), response);
     }
 }

@@ -1,4 +1,4 @@
-//! What a leader connection keeps through its restarts, and whom it tells what it sees.
+//! The state of a leader connection that survives restarts, and the reporting of outcomes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId};
 use beegate_routing::{Fault, Next};
 use beegate_runtime::clock::instant;
 
-/// An attempt that was made over a connection.
+/// One attempt to send a command over a connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Attempt<'a> {
     pub target: &'a Target,
@@ -24,16 +24,16 @@ pub(super) struct Attempt<'a> {
     pub written: Option<Instant>,
 }
 
-/// Takes back a command whose attempt failed with this, because another attempt may follow.
+/// Receives a command that may be retried, with the error of its last attempt.
 pub(crate) type Retry = Arc<dyn Fn(Ticket, GatewayError) + Send + Sync>;
 
-/// A partition, as its leader connection knows and tells of it. It outlives restarts of the actor.
+/// A partition as its leader connection sees it.
 #[derive(Clone)]
 pub(super) struct Partition {
     pub shared: Shared,
     pub connector: Connector,
     pub id: PartitionId,
-    /// The actor, seen from outside.
+    /// The actor's published state.
     pub cell: Arc<ActorCell>,
     pub retry: Retry,
     pub gauges: Arc<Gauges>,
@@ -41,8 +41,13 @@ pub(super) struct Partition {
 }
 
 impl Partition {
-    /// Ends an attempt: with an answer to whoever waits, or for another one.
-    pub fn settle(&self, mut ticket: Ticket, attempt: Option<Attempt<'_>>, answer: CommandResult) {
+    /// Ends an attempt: responds to the caller, or hands the command back for a retry.
+    pub fn settle(
+        &self,
+        mut ticket: Ticket,
+        attempt: Option<Attempt<'_>>,
+        response: CommandResult,
+    ) {
         let kind = ticket.command().kind;
         if let Some(Attempt { target, began, written }) = attempt {
             let now = instant();
@@ -50,42 +55,42 @@ impl Partition {
             let took = (self.shared.clock().at(now) - began).0.max(0).unsigned_abs();
             self.gauges.took(took);
             let took = Duration::from_millis(took);
-            self.requests.ended(kind, took, answer.as_ref().err());
-            if let Err(error) = &answer
+            self.requests.ended(kind, took, response.as_ref().err());
+            if let Err(error) = &response
                 && denies_leadership(error)
             {
                 self.leader_lost(target, &error.to_string());
             }
         }
-        if let Err(error) = &answer
+        if let Err(error) = &response
             && ticket.after_failure(error) != Next::Fail
             && !ticket.is_abandoned()
         {
             self.cell.sent();
             return (self.retry)(ticket, error.clone());
         }
-        if let Some(Ok(reply)) = ticket.answer(answer)
+        if let Some(Ok(reply)) = ticket.respond(response)
             && kind == CommandKind::ActivateJobs
         {
             self.shared.late_jobs(self.id, reply);
         }
     }
 
-    /// Rare, however many commands fail: each may take gossip's state apart.
+    /// Rate-limited, because each hint may make the topology re-evaluate the gossip state.
     pub fn leader_lost(&self, target: &Target, cause: &str) {
         if self.gauges.may_hint(self.shared.clock().now()) {
             self.hint(target, Evidence::Lost(cause.to_owned()));
         }
     }
 
-    /// Tells the topology.
+    /// Notifies the topology.
     pub fn hint(&self, target: &Target, evidence: Evidence) {
         let (group, target) = (Arc::clone(self.shared.group()), target.clone());
         (self.connector.leader_hint)(LeaderHint { group, target, evidence });
     }
 
-    /// Publishes what is wrong with the leader, if anything is; `busy` as for
-    /// [`CircuitBreaker::set`](beegate_routing::CircuitBreaker::set).
+    /// Publishes the leader's fault, if any. See
+    /// [`CircuitBreaker::set`](beegate_routing::CircuitBreaker::set) for `busy`.
     pub fn set_health(&self, fault: Option<Fault>, busy: bool) {
         if self.gauges.breaker.set(self.shared.clock().now(), fault, busy) {
             self.requests.set_ejected(fault.is_some());

@@ -1,7 +1,8 @@
 //! The channels of one data thread, by broker.
 //!
-//! The first partitions have a channel each, so that in a usual cluster none feels another's trouble. The
-//! others share one for each broker, so that their commands share reads and writes (ADR 0012).
+//! The first partitions each have their own channel, so that in a typical cluster no partition
+//! affects another. The rest share one channel per broker, which batches their reads and writes
+//! (ADR 0012).
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -15,14 +16,14 @@ use beegate_model::PartitionId;
 use beegate_net::DialError;
 use beegate_wire::Address;
 
-/// Partitions up to this one share no channel.
-const ALONE: PartitionId = PartitionId(8);
+/// Partitions up to this id have their own channel.
+const LAST_DEDICATED: PartitionId = PartitionId(8);
 
-/// How an attempt to connect ended, for all who waited for it.
+/// The result of a connection attempt, shared by all partitions that waited for it.
 pub(super) type Dialed = Result<Rc<Channel>, Rc<DialError>>;
 type Dialing = LocalBoxFuture<'static, Dialed>;
 
-/// See the module. It keeps nothing alive: a channel closes with its last partition.
+/// The shared channels. It holds weak references: a channel closes with its last partition.
 #[derive(Clone, Default)]
 pub(crate) struct Pool(Rc<RefCell<HashMap<Address, Entry>>>);
 
@@ -36,7 +37,7 @@ impl Entry {
         match self {
             Self::Dialing(dialing) => Some(dialing.upgrade()?.boxed_local()),
             Self::Open(channel) => {
-                let channel = channel.upgrade().filter(|channel| channel.is_sound())?;
+                let channel = channel.upgrade().filter(|channel| channel.is_joinable())?;
                 Some(ready(Ok(channel)).boxed_local())
             }
         }
@@ -44,10 +45,10 @@ impl Entry {
 }
 
 impl Pool {
-    /// A channel for this partition to the broker at `address`.
+    /// Returns a channel to the broker at `address` for this partition.
     pub(super) fn connect(&self, partition: &Partition, address: &Address) -> Dialing {
         let dialing = dial(partition.clone(), address.clone());
-        if partition.id <= ALONE {
+        if partition.id <= LAST_DEDICATED {
             return dialing.boxed_local();
         }
         let mut entries = self.0.borrow_mut();

@@ -1,4 +1,4 @@
-//! What a broker's reply to a command means (command-api §1.5).
+//! Interprets a broker's reply to a command (command-api §1.5).
 
 use bytes::Bytes;
 
@@ -9,8 +9,8 @@ use beegate_model::{CommandKind, ErrorCode, PartitionId, RecordType, Reply};
 use beegate_wire::frame::Status;
 use beegate_wire::sbe::{CommandReply, ErrorResponse, ExecuteCommandResponse};
 
-/// Turns a reply frame into the answer to a command of this kind that was sent to `subject` at the
-/// target. Failures name the partition; the JVM gateway's texts come first.
+/// Converts a reply frame into the result of a command that was sent to `subject` at `target`.
+/// Errors begin with the JVM gateway's message and name the partition.
 pub(super) fn interpret(
     kind: CommandKind,
     subject: &str,
@@ -53,7 +53,7 @@ fn decode(kind: CommandKind, partition: PartitionId, payload: &Bytes) -> Command
     }
 }
 
-/// Most texts of brokers name the partition. An error about the request itself need not.
+/// Most broker messages name the partition. An error about the request itself need not.
 fn name_partition(code: ErrorCode, message: String, partition: PartitionId) -> String {
     let of_request = matches!(code, ErrorCode::MalformedRequest | ErrorCode::ProcessNotFound);
     if of_request || message.to_ascii_lowercase().contains("partition") {
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn rejections_name_the_intent_that_was_asked_for() {
+    fn rejections_name_the_requested_intent() {
         let rejection = ExecuteCommandResponse {
             record_type: RecordType::CommandRejection,
             rejection_type: RejectionType::NotFound,
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_of_the_transport_have_errors_of_their_own() {
+    fn transport_failures_have_distinct_errors() {
         let read = |status, payload: &'static [u8]| {
             let (target, payload) = (target(1, "10.0.0.7"), Bytes::from_static(payload));
             let kind = CommandKind::CompleteJob;

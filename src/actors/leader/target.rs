@@ -1,25 +1,25 @@
-//! Who leads a partition, as a leader connection sees it.
+//! The leader of a partition, as a leader connection sees it.
 
 use beegate_model::{BrokerId, ClusterView, MemberState, PartitionId, Release};
 use beegate_wire::Address;
 
-/// A leadership as the view has it.
+/// A partition's leader according to the cluster view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Of this partition,
+    /// The partition.
     pub partition: PartitionId,
-    /// by this broker,
+    /// The leading broker.
     pub broker: BrokerId,
-    /// which listens here for commands,
+    /// The broker's command API address.
     pub address: Address,
-    /// in this term;
+    /// The leadership term.
     pub term: i64,
-    /// and is of this release.
+    /// The broker's release.
     pub release: Release,
 }
 
 impl Target {
-    /// The partition's leader in the view.
+    /// Looks up the partition's leader in the view.
     pub(super) fn find(view: &ClusterView, partition: PartitionId) -> Option<Self> {
         let seen = view.partition(partition.0.into())?;
         let broker = view.broker(seen.leader?)?;
@@ -41,7 +41,7 @@ impl Target {
     }
 }
 
-/// Whether gossip suspects the member that this broker is.
+/// Whether gossip suspects this broker.
 pub(super) fn is_suspected(view: &ClusterView, broker: BrokerId) -> bool {
     view.broker(broker).is_some_and(|broker| {
         let is_it = |address: &str| address == broker.internal_address;

@@ -1,4 +1,5 @@
-//! Deadlines of a leader connection: one timer for requests, retired connections, health and sweeps.
+//! The deadlines of a leader connection: one timer for requests, retired connections, health checks
+//! and sweeps.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering::Relaxed;
@@ -12,13 +13,12 @@ use beegate_error::GatewayError;
 use beegate_model::Millis;
 use beegate_runtime::clock::iso_duration;
 
-/// How long a broker that lost the leadership may still answer what it was sent: what is on the wire
-/// already. The new leader does not know who asked, so nothing comes later.
+/// How long to wait for replies that a deposed leader has already sent. None can come later,
+/// because the new leader does not know who sent the requests.
 pub(super) const RETIREMENT: Millis = Millis(200);
 
 impl LeaderConnection {
-    /// Keeps the present connection only for the answers that are on their way; what it did not
-    /// send yet waits again.
+    /// Keeps the current connection only for outstanding replies, and requeues its unsent commands.
     pub(super) fn retire(&mut self, cause: String, context: &mut Context<Self>) {
         match std::mem::replace(&mut self.state, State::Idle) {
             State::Up(connection) => {
@@ -29,8 +29,8 @@ impl LeaderConnection {
                     self.arm_for(end, context);
                 }
             }
-            // An attempt to connect that still goes on has no effect any more.
-            State::Dialing | State::Resting(_) => self.generation += 1,
+            // Invalidates a connection attempt that is still running.
+            State::Dialing | State::BackingOff(_) => self.generation += 1,
             State::Idle => {}
         }
     }
@@ -41,7 +41,7 @@ impl LeaderConnection {
         }
     }
 
-    /// Answers what is overdue, and looks after the broker.
+    /// Fails overdue requests and checks the broker's health.
     pub(super) fn due(&mut self, context: &mut Context<Self>) {
         self.alarm.fired();
         let now = self.now();
@@ -59,10 +59,10 @@ impl LeaderConnection {
             connection.close(Ending::Deposed(&cause));
         }
         self.expire_pending(now);
-        // The last sweep need not wait for its time.
-        if self.next_sweep.is_some_and(|at| at <= now || self.is_at_rest()) {
+        // The final sweep can run early.
+        if self.next_sweep.is_some_and(|at| at <= now || self.is_quiescent()) {
             self.sweep();
-            self.next_sweep = (!self.is_at_rest()).then_some(now + SWEEP);
+            self.next_sweep = (!self.is_quiescent()).then_some(now + SWEEP);
         }
         if let Some(next) = self.next_deadline() {
             self.arm_for(next, context);
@@ -71,8 +71,9 @@ impl LeaderConnection {
 
     fn expire_pending(&mut self, now: Millis) {
         let overdue = |ticket: &Ticket| ticket.deadline() <= now;
-        let (expired, kept): (VecDeque<_>, VecDeque<_>) = self.pending.drain(..).partition(overdue);
-        self.pending = kept;
+        let (expired, remaining): (VecDeque<_>, VecDeque<_>) =
+            self.pending.drain(..).partition(overdue);
+        self.pending = remaining;
         for ticket in expired {
             let (after, partition) = (iso_duration(ticket.timeout()), self.partition.id);
             let cause = format!("Request timed out after {after} (partition {partition})");
@@ -93,12 +94,12 @@ impl LeaderConnection {
         current.into_iter().chain(retiring).chain(pending).chain(self.next_sweep).min()
     }
 
-    /// Makes sure that the one timer fires at `at` or before.
+    /// Ensures that the timer fires no later than `at`.
     pub(super) fn arm_for(&mut self, at: Millis, context: &mut Context<Self>) {
         self.alarm.set_by(at, self.partition.shared.clock(), context, Self::due);
     }
 
-    /// Sees to it that there is a sweep, and others after it until nothing is left to look after.
+    /// Schedules a sweep. Sweeps repeat until the actor is idle.
     pub(super) fn sweep_soon(&mut self, context: &mut Context<Self>) {
         if self.next_sweep.is_none() {
             let at = self.now() + SWEEP;
@@ -107,17 +108,17 @@ impl LeaderConnection {
         }
     }
 
-    fn is_at_rest(&self) -> bool {
+    fn is_quiescent(&self) -> bool {
         let connected = match &self.state {
-            State::Up(connection) => connection.is_at_rest(),
+            State::Up(connection) => connection.is_quiescent(),
             State::Idle => true,
-            State::Dialing | State::Resting(_) => false,
+            State::Dialing | State::BackingOff(_) => false,
         };
         let waits = !self.pending.is_empty() || !self.retiring.is_empty();
         connected && !waits && self.health_log.is_settled(&self.partition.gauges.breaker)
     }
 
-    /// Lets go of what nobody waits for any more.
+    /// Removes abandoned requests.
     pub(super) fn sweep(&mut self) {
         let now = self.now();
         if self.health_log.should_log(&self.partition.gauges.breaker, now) {

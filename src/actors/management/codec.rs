@@ -1,5 +1,5 @@
-//! Management operations as requests to brokers, and their answers (command-api §1.2, §8;
-//! cluster-protocol §5.4).
+//! Encodes management operations as broker requests, and decodes the responses (command-api §1.2,
+//! §8; cluster-protocol §5.4).
 
 use bytes::{Bytes, BytesMut};
 use serde_json::value::RawValue;
@@ -19,10 +19,10 @@ use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
 use beegate_wire::sbe::backup::{BackupListResponse, BackupRequest, BackupStatusResponse};
 use beegate_wire::sbe::{ExecuteCommandResponse, Message, Reply};
 
-/// What a request for the list has for an id.
+/// The backup id in a list request.
 const NO_BACKUP: i64 = -1;
 
-/// Subject and payload of the request to one target.
+/// The subject and payload of the request to one target.
 pub(super) fn request(
     operation: &ManagementOperation,
     target: &Target,
@@ -30,11 +30,11 @@ pub(super) fn request(
 ) -> (String, Bytes) {
     let partition = partition(target);
     let backup = |kind, backup_id| {
-        // The empty pattern is what brokers from 8.8 read; older ones ignore it.
+        // Brokers from 8.8 on read the empty pattern; older ones ignore it.
         let request = BackupRequest { partition: partition.0, kind, backup_id, pattern: true };
         (subject(DEFAULT_GROUP, &format!("backup-api-{partition}"), to.release), encode(&request))
     };
-    // Orders to leaders name no broker, all others the one they go to (command-api §8).
+    // Requests to leaders name no broker; all others name their recipient (command-api §8).
     let broker = to.broker.and_then(|broker| u16::try_from(broker.node()).ok());
     let admin = |kind, broker, key: Key, payload| {
         let request = AdminRequest { partition: partition.0, kind, broker, key: key.0, payload };
@@ -60,8 +60,8 @@ pub(super) fn request(
     }
 }
 
-/// What a target answered.
-pub(super) fn answer(
+/// Decodes a target's response.
+pub(super) fn response(
     operation: &ManagementOperation,
     target: &Target,
     payload: &Bytes,
@@ -72,7 +72,7 @@ pub(super) fn answer(
         }
         ManagementOperation::FlowControl => {
             let AdminResponse { payload } = read(payload)?;
-            // The broker's own text, so that nothing in it is lost.
+            // Passed on verbatim, so that no field is lost.
             let json: Box<RawValue> = serde_json::from_slice(&payload).map_err(unreadable)?;
             Ok(BrokerResponse::FlowControl(json.get().to_owned()))
         }
@@ -96,13 +96,13 @@ pub(super) fn answer(
                 let detail = PartitionBackup {
                     partition_id: PartitionId(entry.partition),
                     state: entry.status,
-                    failure_reason: said(entry.failure_reason),
-                    created_at: said(entry.created_at),
+                    failure_reason: non_empty(entry.failure_reason),
+                    created_at: non_empty(entry.created_at),
                     last_updated_at: None,
                     snapshot_id: None,
                     checkpoint_position: None,
                     broker_id: None,
-                    broker_version: said(entry.broker_version),
+                    broker_version: non_empty(entry.broker_version),
                 };
                 (entry.backup_id, detail)
             });
@@ -111,7 +111,7 @@ pub(super) fn answer(
     }
 }
 
-/// Why there is no answer.
+/// Converts a transport error.
 pub(super) fn failed(target: &Target, error: &RequestError) -> ManagementError {
     let text = format!("{target}: {error}");
     match error {
@@ -126,7 +126,7 @@ pub(super) fn failed(target: &Target, error: &RequestError) -> ManagementError {
     }
 }
 
-/// The partition a target stands for; the coordinator stands for none.
+/// The target's partition; 0 for the coordinator.
 fn partition(target: &Target) -> PartitionId {
     match target {
         Target::Coordinator(_) => PartitionId(0),
@@ -142,7 +142,7 @@ fn exporting(mode: ExportingMode) -> AdminRequestType {
     }
 }
 
-/// The partition's newest checkpoint: the backup it just began, or an earlier one.
+/// The partition's newest checkpoint: the backup that it just started, or an earlier one.
 fn checkpoint(response: &ExecuteCommandResponse) -> Result<BrokerResponse, ManagementError> {
     if response.record_type == RecordType::CommandRejection {
         return Err(ManagementError::Failed(response.rejection_reason.clone()));
@@ -160,17 +160,17 @@ fn detail(partition: PartitionId, status: BackupStatusResponse) -> PartitionBack
     PartitionBackup {
         partition_id: partition,
         state: status.status,
-        failure_reason: said(status.failure_reason),
-        created_at: said(status.created_at),
-        last_updated_at: said(status.last_updated),
-        snapshot_id: said(status.snapshot_id),
+        failure_reason: non_empty(status.failure_reason),
+        created_at: non_empty(status.created_at),
+        last_updated_at: non_empty(status.last_updated),
+        snapshot_id: non_empty(status.snapshot_id),
         checkpoint_position: status.checkpoint_position.filter(|_| exists),
         broker_id: status.broker.filter(|_| exists),
-        broker_version: said(status.broker_version),
+        broker_version: non_empty(status.broker_version),
     }
 }
 
-fn said(text: String) -> Option<String> {
+fn non_empty(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 

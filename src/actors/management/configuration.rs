@@ -1,4 +1,4 @@
-//! Requests about the cluster configuration, and its messages as plain data
+//! Encodes requests about the cluster configuration, and converts the responses to the model
 //! (cluster-protocol §5.3, §5.4; monitoring §5.1).
 
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use beegate_wire::configuration::{
     message_correlation::Correlation, operation::Step, response, subject,
 };
 
-/// How the JVM gateway writes the time of what never happened.
+/// The JVM gateway's timestamp for something that never happened.
 const NEVER: &str = "0000-01-01T00:00:00Z";
 
 /// Subject and payload of a request.
@@ -61,8 +61,8 @@ pub(super) fn request(request: &ConfigurationRequest) -> (String, Bytes) {
         }
         R::PatchCluster { add, remove, partitions, replication_factor, dry_run } => {
             let patch = wire::ClusterPatchRequest {
-                members_to_add: texts(&add),
-                members_to_remove: texts(&remove),
+                members_to_add: strings(&add),
+                members_to_remove: strings(&remove),
                 new_partition_count: partitions,
                 new_replication_factor: replication_factor,
                 dry_run,
@@ -70,7 +70,7 @@ pub(super) fn request(request: &ConfigurationRequest) -> (String, Bytes) {
             (subject::CLUSTER_PATCH, patch.encode_to_vec())
         }
         R::ForceRemoveBrokers { brokers, dry_run } => {
-            let remove = wire::ForceRemoveRequest { members_to_remove: texts(&brokers), dry_run };
+            let remove = wire::ForceRemoveRequest { members_to_remove: strings(&brokers), dry_run };
             (subject::BROKER_FORCE_REMOVE, remove.encode_to_vec())
         }
         R::DisableExporter { exporter: exporter_id, dry_run } => {
@@ -88,9 +88,9 @@ pub(super) fn request(request: &ConfigurationRequest) -> (String, Bytes) {
 /// Decodes the coordinator's response.
 pub(super) fn response(payload: &Bytes) -> Result<ManagementOutcome, ManagementError> {
     let unreadable = |cause: String| ManagementError::Unreadable(cause);
-    let answer =
+    let response =
         wire::Response::decode(payload.clone()).map_err(|error| unreadable(error.to_string()))?;
-    match answer.response {
+    match response.response {
         Some(response::Response::ClusterTopology(topology)) => {
             configuration(&topology).map(ManagementOutcome::Configuration)
         }
@@ -106,21 +106,21 @@ pub(super) fn response(payload: &Bytes) -> Result<ManagementOutcome, ManagementE
             };
             Err(ManagementError::Refused { refusal, message: error.error_message })
         }
-        None => Err(unreadable("the answer is of an unknown kind".to_owned())),
+        None => Err(unreadable("the response is of an unknown kind".to_owned())),
     }
 }
 
 fn members(brokers: &[MemberId], dry_run: bool) -> Vec<u8> {
-    wire::MembersRequest { member_ids: texts(brokers), dry_run }.encode_to_vec()
+    wire::MembersRequest { member_ids: strings(brokers), dry_run }.encode_to_vec()
 }
 
 fn scale(brokers: &[MemberId], replication_factor: Option<u32>, dry_run: bool) -> Vec<u8> {
     let new_replication_factor = replication_factor;
-    let member_ids = texts(brokers);
+    let member_ids = strings(brokers);
     wire::MemberScaleRequest { member_ids, dry_run, new_replication_factor }.encode_to_vec()
 }
 
-fn texts(brokers: &[MemberId]) -> Vec<String> {
+fn strings(brokers: &[MemberId]) -> Vec<String> {
     brokers.iter().map(ToString::to_string).collect()
 }
 
@@ -236,46 +236,46 @@ fn replica(id: i32, replica: &PartitionState) -> ConfiguredPartition {
     }
 }
 
-/// A step as the JVM gateway shows it.
+/// A step as the JVM gateway reports it.
 fn step(operation: &Operation) -> Result<ChangeStep, ManagementError> {
     let Some(kind) = &operation.step else { return Ok(unknown_step()) };
     let by = Some(number(&operation.member_id)?);
-    let shown = |operation, partition_id| ChangeStep {
+    let base = |operation, partition_id| ChangeStep {
         operation,
         broker_id: by,
         partition_id,
         ..ChangeStep::default()
     };
     Ok(match kind {
-        Step::MemberJoin(_) => shown("BROKER_ADD", None),
-        Step::MemberLeave(_) => shown("BROKER_REMOVE", None),
+        Step::MemberJoin(_) => base("BROKER_ADD", None),
+        Step::MemberLeave(_) => base("BROKER_REMOVE", None),
         Step::MemberRemove(remove) => {
             let removed = vec![number(&remove.member_to_remove)?];
-            ChangeStep { brokers: removed, ..shown("BROKER_REMOVE", None) }
+            ChangeStep { brokers: removed, ..base("BROKER_REMOVE", None) }
         }
         Step::PartitionJoin(join) => {
-            let shown = shown("PARTITION_JOIN", Some(join.partition_id));
-            ChangeStep { priority: Some(join.priority), ..shown }
+            let base = base("PARTITION_JOIN", Some(join.partition_id));
+            ChangeStep { priority: Some(join.priority), ..base }
         }
-        Step::PartitionLeave(leave) => shown("PARTITION_LEAVE", Some(leave.partition_id)),
+        Step::PartitionLeave(leave) => base("PARTITION_LEAVE", Some(leave.partition_id)),
         Step::PartitionReconfigurePriority(change) => {
-            let shown = shown("PARTITION_RECONFIGURE_PRIORITY", Some(change.partition_id));
-            ChangeStep { priority: Some(change.priority), ..shown }
+            let base = base("PARTITION_RECONFIGURE_PRIORITY", Some(change.partition_id));
+            ChangeStep { priority: Some(change.priority), ..base }
         }
         Step::PartitionForceReconfigure(force) => {
             let remain = force.members.iter().map(|id| number(id)).collect::<Result<_, _>>()?;
-            let shown = shown("PARTITION_FORCE_RECONFIGURE", Some(force.partition_id));
-            ChangeStep { brokers: remain, ..shown }
+            let base = base("PARTITION_FORCE_RECONFIGURE", Some(force.partition_id));
+            ChangeStep { brokers: remain, ..base }
         }
         Step::PartitionDisableExporter(disable) => {
-            let shown = shown("PARTITION_DISABLE_EXPORTER", Some(disable.partition_id));
-            ChangeStep { exporter_id: Some(disable.exporter_id.clone()), ..shown }
+            let base = base("PARTITION_DISABLE_EXPORTER", Some(disable.partition_id));
+            ChangeStep { exporter_id: Some(disable.exporter_id.clone()), ..base }
         }
         Step::PartitionEnableExporter(enable) => {
-            let shown = shown("PARTITION_ENABLE_EXPORTER", Some(enable.partition_id));
-            ChangeStep { exporter_id: Some(enable.exporter_id.clone()), ..shown }
+            let base = base("PARTITION_ENABLE_EXPORTER", Some(enable.partition_id));
+            ChangeStep { exporter_id: Some(enable.exporter_id.clone()), ..base }
         }
-        // The JVM gateway has no word for it.
+        // The JVM gateway has no name for this step.
         Step::PartitionBootstrap(_) => unknown_step(),
     })
 }
@@ -285,7 +285,7 @@ fn unknown_step() -> ChangeStep {
 }
 
 fn number(id: &str) -> Result<i32, ManagementError> {
-    let unreadable = |_| ManagementError::Unreadable(format!("broker id '{id}' is no number"));
+    let unreadable = |_| ManagementError::Unreadable(format!("broker id '{id}' is not a number"));
     id.parse().map_err(unreadable)
 }
 

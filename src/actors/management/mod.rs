@@ -1,11 +1,11 @@
-//! Management operations: asks the brokers that an operation concerns and folds their answers.
+//! Management operations: sends requests to the brokers concerned and combines their responses.
 //!
-//! Beside the path of a command: the door passes operations in, the answer goes straight back to
-//! the caller. Who is asked and what answers mean is decided in [`routing::management`]; here are
-//! the sockets and the deadline. An operation that was begun goes on when its caller went away or
-//! the actor is restarted; each one that changes something leaves one line in the log.
+//! This is off the command path. [`routing::management`] decides which brokers to contact and what
+//! their responses mean; this module does the I/O and enforces the deadline. A started operation
+//! continues if its caller goes away or the actor restarts. Each operation that changes something
+//! is logged.
 //!
-//! Invariant: at most `RUNNING_MAX` operations at a time, each of which ends by its deadline.
+//! Invariant: at most `RUNNING_MAX` operations run at a time, and each ends by its deadline.
 //!
 //! [`routing::management`]: beegate_routing::management
 
@@ -37,29 +37,29 @@ use beegate_routing::management::{
 use beegate_runtime::task;
 use beegate_wire::Address;
 
-/// Kind of this actor.
+/// The kind of this actor.
 pub const KIND: &str = "management";
 
-/// Operations at a time.
+/// The maximum number of concurrent operations.
 const RUNNING_MAX: usize = 16;
-/// Targets of one operation that are asked at a time.
-const ASKED_MAX: usize = 64;
-/// How long the coordinator of the cluster configuration may take (cluster-protocol §5.4).
+/// The maximum number of concurrent requests per operation.
+const REQUESTS_MAX: usize = 64;
+/// The timeout for the coordinator of the cluster configuration (cluster-protocol §5.4).
 const CONFIGURATION_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause before a target is asked again (command-api §3.6).
+/// The delay before a request is retried (command-api §3.6).
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// Result of an operation.
 pub type ManagementResult = Result<ManagementOutcome, ManagementError>;
 
-/// An operation to be carried out.
+/// Requests an operation.
 #[derive(Debug)]
 pub struct Manage {
-    /// What.
+    /// The operation.
     pub operation: ManagementOperation,
-    /// Who asked, for the log.
+    /// Who requested it, for the log.
     pub asked_by: String,
-    /// Where the result goes; it may be gone.
+    /// Receives the result. The caller may have gone away.
     pub reply: oneshot::Sender<ManagementResult>,
 }
 
@@ -71,7 +71,7 @@ struct ManagementParts {
     state: Arc<State>,
 }
 
-/// What is visible of the operations. It outlives restarts of the actor, as they do.
+/// The published statistics. Like the operations, they survive restarts of the actor.
 #[derive(Debug, Default)]
 struct State {
     running: AtomicUsize,
@@ -91,7 +91,7 @@ impl Observe for State {
     }
 }
 
-/// Counts an operation for as long as it runs, however it ends.
+/// Counts an operation as running until it is dropped.
 struct Running(Arc<State>);
 
 impl Running {
@@ -108,7 +108,7 @@ impl Drop for Running {
     }
 }
 
-/// See the module.
+/// The management actor.
 pub struct Management {
     parts: ManagementParts,
 }
@@ -146,7 +146,7 @@ impl Handler<Mail<Manage>> for Management {
         let parts = self.parts.clone();
         let cell = Arc::clone(self.parts.mailbox.cell());
         task::spawn_here(supervise::guarded(cell, async move {
-            let result = parts.carry_out(&operation, &asked_by).await;
+            let result = parts.run(&operation, &asked_by).await;
             drop(running);
             reply.send(result).ok();
         }));
@@ -154,13 +154,13 @@ impl Handler<Mail<Manage>> for Management {
 }
 
 impl ManagementParts {
-    async fn carry_out(&self, operation: &ManagementOperation, asked_by: &str) -> ManagementResult {
+    async fn run(&self, operation: &ManagementOperation, asked_by: &str) -> ManagementResult {
         let began = Instant::now();
-        let mut result = self.ask_all(operation, began, asked_by).await;
-        // Setting the limits is answered with what they are now.
+        let mut result = self.request_all(operation, began, asked_by).await;
+        // The response to setting the limits is their new value.
         if matches!(operation, ManagementOperation::SetFlowControl(_)) && result.is_ok() {
             let limits = ManagementOperation::FlowControl;
-            result = self.ask_all(&limits, Instant::now(), asked_by).await;
+            result = self.request_all(&limits, Instant::now(), asked_by).await;
         }
         let took_ms = began.elapsed().as_millis();
         log_end(operation, asked_by, &took_ms.to_string(), &result);
@@ -176,7 +176,7 @@ impl ManagementParts {
         result
     }
 
-    async fn ask_all(
+    async fn request_all(
         &self,
         operation: &ManagementOperation,
         began: Instant,
@@ -184,9 +184,9 @@ impl ManagementParts {
     ) -> ManagementResult {
         let targets = targets(operation, &self.shared.view())?;
         let deadline = began + self.timeout(operation);
-        let asked = targets.into_iter().map(|target| async move {
-            let answer = self.ask(operation, &target, deadline).await;
-            if let Err(cause) = &answer {
+        let requests = targets.into_iter().map(|target| async move {
+            let response = self.request(operation, &target, deadline).await;
+            if let Err(cause) = &response {
                 log::warn!(
                     "event=management_request_failed operation={} asked_by={asked_by} \
                      target=\"{target}\" cause={:?}",
@@ -194,10 +194,10 @@ impl ManagementParts {
                     cause.to_string(),
                 );
             }
-            (target, answer)
+            (target, response)
         });
-        let answers = futures::stream::iter(asked).buffered(ASKED_MAX).collect().await;
-        fold(operation, answers)
+        let responses = futures::stream::iter(requests).buffered(REQUESTS_MAX).collect().await;
+        fold(operation, responses)
     }
 
     fn timeout(&self, operation: &ManagementOperation) -> Duration {
@@ -207,8 +207,8 @@ impl ManagementParts {
         }
     }
 
-    /// Asks one target, again where that may help, until the deadline.
-    async fn ask(
+    /// Sends the request to one target, retrying transient failures until the deadline.
+    async fn request(
         &self,
         operation: &ManagementOperation,
         target: &Target,
@@ -216,7 +216,7 @@ impl ManagementParts {
     ) -> Result<BrokerResponse, ManagementError> {
         loop {
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let failure = match self.ask_once(operation, target, remaining).await {
+            let failure = match self.request_once(operation, target, remaining).await {
                 Err(failure) if should_retry(operation, &failure) => failure,
                 result => return result,
             };
@@ -227,7 +227,7 @@ impl ManagementParts {
         }
     }
 
-    async fn ask_once(
+    async fn request_once(
         &self,
         operation: &ManagementOperation,
         target: &Target,
@@ -241,7 +241,7 @@ impl ManagementParts {
         self.count_sent();
         let reply = self.messenger.request(&address, &subject, payload, remaining).await;
         let reply = reply.map_err(|error| codec::failed(target, &error))?;
-        codec::answer(operation, target, &reply)
+        codec::response(operation, target, &reply)
     }
 
     fn count_sent(&self) {
@@ -249,7 +249,7 @@ impl ManagementParts {
     }
 }
 
-/// One line for who looks later at who changed what.
+/// Logs who changed what.
 fn log_end(
     operation: &ManagementOperation,
     asked_by: &str,
@@ -267,7 +267,7 @@ fn log_end(
         "event=management_operation operation={} parameters={:?} asked_by={asked_by} \
          took_ms={took_ms} outcome={outcome}",
         operation.name(),
-        // What came from outside, and the quotes in it, must not look like more of the line.
+        // Escaped, so that quotes in client input cannot forge fields of the line.
         format!("{operation:?}"),
     );
 }

@@ -1,4 +1,4 @@
-//! Requests and answers against recorded bytes.
+//! Checks requests and responses against recorded bytes.
 
 use std::path::Path;
 
@@ -99,13 +99,13 @@ fn to(broker: Option<BrokerId>) -> Destination {
 }
 
 #[test]
-fn answers_of_the_coordinator_are_read_as_recorded() {
-    let answer = |file| configuration::response(&vector(&format!("cluster/{file}.hex")));
+fn coordinator_responses_are_decoded_as_recorded() {
+    let decode = |file| configuration::response(&vector(&format!("cluster/{file}.hex")));
     let refused =
         ManagementError::Refused { refusal: Refusal::NotAllowed, message: "no".to_owned() };
-    assert_eq!(answer("topology-resp-error"), Err(refused));
+    assert_eq!(decode("topology-resp-error"), Err(refused));
 
-    let Ok(ManagementOutcome::Change(change)) = answer("topology-resp-change") else {
+    let Ok(ManagementOutcome::Change(change)) = decode("topology-resp-change") else {
         panic!("no change")
     };
     let at = "2023-11-14T22:13:20.000000005Z";
@@ -124,7 +124,8 @@ fn answers_of_the_coordinator_are_read_as_recorded() {
     });
     assert_eq!(serde_json::to_value(change).expect("JSON"), planned);
 
-    let Ok(ManagementOutcome::Configuration(whole)) = answer("topology-resp-topology") else {
+    let Ok(ManagementOutcome::Configuration(configuration)) = decode("topology-resp-topology")
+    else {
         panic!("no configuration")
     };
     let expected = json!({
@@ -149,7 +150,7 @@ fn answers_of_the_coordinator_are_read_as_recorded() {
             "messageCorrelation": {"strategy": "HashMod", "partitionCount": 3},
         },
     });
-    assert_eq!(serde_json::to_value(whole).expect("JSON"), expected);
+    assert_eq!(serde_json::to_value(configuration).expect("JSON"), expected);
 }
 
 #[test]
@@ -178,7 +179,7 @@ fn requests_to_partitions_are_as_recorded() {
         (ManagementOperation::DeleteBackup(7), "backup-delete"),
         (ManagementOperation::ListBackups, "backup-list"),
     ] {
-        // The empty pattern for newer brokers comes after it.
+        // The empty pattern for newer brokers follows the recorded bytes.
         let (expected, found) =
             (vector(&format!("command/raw/{file}.req.hex")), bytes(operation, zero));
         assert_eq!(found.get(..expected.len()), Some(&expected[..]), "{file}");
@@ -192,19 +193,19 @@ fn requests_to_partitions_are_as_recorded() {
 fn errors_of_partitions_keep_code_and_text() {
     let leader = Target::Leader(PartitionId(1));
     let payload = vector("command/raw/backup-list.rsp.hex");
-    let error = codec::answer(&ManagementOperation::ListBackups, &leader, &payload);
+    let error = codec::response(&ManagementOperation::ListBackups, &leader, &payload);
     let Err(ManagementError::Broker { code, message }) = error else { panic!("{error:?}") };
     assert_eq!(code, beegate_model::ErrorCode::UnsupportedMessage);
     assert!(message.contains("No backup store is configured"), "{message}");
 
     let limits = vector("command/raw/admin-get-flow-control.rsp.hex");
-    let answer = codec::answer(&ManagementOperation::FlowControl, &leader, &limits);
-    let Ok(BrokerResponse::FlowControl(json)) = answer else { panic!("{answer:?}") };
+    let response = codec::response(&ManagementOperation::FlowControl, &leader, &limits);
+    let Ok(BrokerResponse::FlowControl(json)) = response else { panic!("{response:?}") };
     assert!(json.contains("requestLimiter"), "{json}");
 
     let garbage = Bytes::from_static(b"garbage");
     for operation in [ManagementOperation::FlowControl, ManagementOperation::TakeBackup(1)] {
-        let answer = codec::answer(&operation, &leader, &garbage);
-        assert!(matches!(answer, Err(ManagementError::Unreadable(_))), "{answer:?}");
+        let response = codec::response(&operation, &leader, &garbage);
+        assert!(matches!(response, Err(ManagementError::Unreadable(_))), "{response:?}");
     }
 }

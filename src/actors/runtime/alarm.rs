@@ -1,16 +1,16 @@
-//! The one timer of an actor, set to the earliest of its deadlines.
+//! An actor's single timer, set to the earliest of its deadlines.
 
 use actix::{Actor, AsyncContext as _, Context, SpawnHandle};
 
 use beegate_model::Millis;
 use beegate_runtime::clock::Clock;
 
-/// See the module. Whoever it wakes says so with [`Alarm::fired`] and sets it anew.
+/// A timer that only moves earlier. Its callback must call [`Alarm::fired`] and set it again.
 #[derive(Debug, Default)]
 pub(crate) struct Alarm(Option<(Millis, SpawnHandle)>);
 
 impl Alarm {
-    /// Wakes at `due` or before: what it is set to stays if that is earlier.
+    /// Ensures that `wake` is called no later than `due`.
     pub(crate) fn set_by<A: Actor<Context = Context<A>>>(
         &mut self,
         due: Millis,
@@ -26,7 +26,7 @@ impl Alarm {
         }
     }
 
-    /// It woke the actor.
+    /// Records that the timer has fired.
     pub(crate) fn fired(&mut self) {
         self.0 = None;
     }

@@ -1,8 +1,8 @@
-//! What is visible of each actor from outside, without asking it.
+//! The published state of each actor, readable without sending it a message.
 //!
-//! The supervisor and the mailbox write atomics in the actor's [`ActorCell`]; the admin endpoint,
-//! the watchdog and the metrics read them. A stuck actor therefore still shows. What an actor tells
-//! about itself comes from an [`Observe`] that reads shared counters or a published document.
+//! The supervisor and the mailbox write atomics in the actor's [`ActorCell`]; the admin port, the
+//! watchdog and the metrics read them, so even a stuck actor is visible. Actor-specific state comes
+//! from an [`Observe`] that reads shared counters or a published document.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,12 +15,12 @@ use serde_json::Value;
 use beegate_model::{ActorSnapshot, ActorState, Millis, RestartCounts};
 use beegate_runtime::clock::Clock;
 
-/// Work waiting without the actor running for longer than this makes it count as stalled.
+/// An actor is stalled if it has had work for this long without running.
 pub const STALL_TIME: Millis = Millis(5_000);
 
-/// An actor's own state, as it wants to be seen. Must not wait for anything.
+/// Exposes an actor's specific state. Must not block.
 pub trait Observe: Send + Sync {
-    /// The state now.
+    /// The current state.
     fn observe(&self) -> Value;
 }
 
@@ -31,14 +31,14 @@ impl Observe for ArcSwap<Value> {
     }
 }
 
-/// For actors that have nothing to tell.
+/// For actors that publish nothing.
 impl Observe for () {
     fn observe(&self) -> Value {
         Value::Null
     }
 }
 
-/// One actor, seen from outside. It outlives restarts of the actor.
+/// The published state of one actor. It survives restarts.
 pub struct ActorCell {
     name: String,
     kind: &'static str,
@@ -47,11 +47,11 @@ pub struct ActorCell {
     state: AtomicU8,
     /// Whether the actor is inside a poll right now.
     polling: AtomicBool,
-    /// Whether it ends on purpose.
+    /// Whether it is stopping on purpose.
     exiting: AtomicBool,
     started: AtomicI64,
     last_poll: AtomicI64,
-    /// When somebody first saw work wait for it; older than `last_poll` if nobody did since then.
+    /// When pending work was first observed; older than `last_poll` if none has been since.
     seen_waiting: AtomicI64,
     panics: AtomicU64,
     errors: AtomicU64,
@@ -109,7 +109,7 @@ impl ActorCell {
         self.kind
     }
 
-    /// Where it is in its life.
+    /// Its lifecycle state.
     #[must_use]
     pub fn state(&self) -> ActorState {
         match self.state.load(Relaxed) {
@@ -121,25 +121,25 @@ impl ActorCell {
         }
     }
 
-    /// The actor passed a message or a command on.
+    /// Counts a message or command that the actor sent.
     pub fn sent(&self) {
         self.messages_out.fetch_add(1, Relaxed);
     }
 
-    /// A command was passed on in the actor's name, without its mailbox.
-    pub(crate) fn passed_on(&self) {
+    /// Counts a command that was sent on the actor's behalf, bypassing its mailbox.
+    pub(crate) fn count_direct(&self) {
         self.last_poll.store(self.clock.now().0, Relaxed);
         self.received();
         self.sent();
     }
 
-    /// Announces that the actor ends on purpose: its supervisor will not restart it.
+    /// Marks the actor as stopping on purpose, so that its supervisor does not restart it.
     pub fn exit(&self) {
         self.exiting.store(true, Relaxed);
     }
 
-    /// Whether there is work but the actor did not run for [`STALL_TIME`]: it, or another one on its
-    /// thread, blocks.
+    /// Whether the actor has had work for [`STALL_TIME`] without running, because it or another
+    /// actor on its thread blocks.
     #[must_use]
     pub fn stalled(&self) -> bool {
         if !self.has_work() || self.state() != ActorState::Running {
@@ -161,7 +161,7 @@ impl ActorCell {
         self.polling.load(Relaxed) || self.depth.load(Relaxed) > 0
     }
 
-    /// The actor now.
+    /// A snapshot of the actor.
     #[must_use]
     pub fn snapshot(&self) -> ActorSnapshot {
         ActorSnapshot {
@@ -296,7 +296,7 @@ impl Registry {
         cell
     }
 
-    /// Forgets an actor that ended.
+    /// Removes an actor that has stopped.
     pub fn remove(&self, cell: &ActorCell) {
         let mut cells = self.cells.write().unwrap_or_else(PoisonError::into_inner);
         cells.remove(cell.name());
@@ -309,13 +309,13 @@ impl Registry {
         cells.values().cloned().collect()
     }
 
-    /// All actors now, by name. Never waits for an actor.
+    /// Snapshots of all actors, by name. Never waits for an actor.
     #[must_use]
     pub fn snapshots(&self) -> Vec<ActorSnapshot> {
         self.cells().iter().map(|cell| cell.snapshot()).collect()
     }
 
-    /// The actors of some kinds now, by name: there may be thousands of sessions.
+    /// Snapshots of the actors of some kinds, by name. There may be thousands of sessions.
     #[must_use]
     pub fn snapshots_of(&self, wanted: impl Fn(&str) -> bool) -> Vec<ActorSnapshot> {
         self.cells().iter().filter(|cell| wanted(cell.kind())).map(|cell| cell.snapshot()).collect()
@@ -351,7 +351,7 @@ mod tests {
         assert!(!cell.stalled(), "nothing to do");
         wait_long();
         cell.queued();
-        assert!(!cell.stalled(), "its first work after a rest has just come");
+        assert!(!cell.stalled(), "its first work after being idle has just arrived");
         wait_long();
         assert!(cell.stalled());
         assert!(cell.snapshot().stalled);

@@ -3,19 +3,19 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// One of something that is open, until it is dropped.
+/// Adds one to a counter until it is dropped.
 #[derive(Debug)]
 pub struct Counted(Arc<AtomicU64>);
 
 impl Counted {
-    /// Counts in `count`.
+    /// Increments `count`.
     #[must_use]
     pub fn count(count: &Arc<AtomicU64>) -> Self {
         count.fetch_add(1, Relaxed);
         Self(Arc::clone(count))
     }
 
-    /// The same, unless there are `limit` already.
+    /// Increments `count` unless it has reached `limit`.
     #[must_use]
     pub fn count_up_to(count: &Arc<AtomicU64>, limit: u64) -> Option<Self> {
         count.fetch_update(Relaxed, Relaxed, |open| (open < limit).then_some(open + 1)).ok()?;

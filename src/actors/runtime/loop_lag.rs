@@ -1,8 +1,8 @@
-//! How late a thread is (its event loop's lag): how long whoever is ready waits for its turn there.
+//! Event loop lag: how long a ready task waits until its thread polls it.
 //!
-//! Commands wait in their sockets until the thread reads them, where no queue of ours shows it. They wait
-//! about as long as one turn of the loop takes, in which everything that was ready is polled once. This
-//! measures a turn now and then, while commands come; an idle thread is not woken for it.
+//! Commands wait in their sockets until the thread reads them, which none of our queues shows. That
+//! takes about one iteration of the event loop. This module times an iteration periodically while
+//! commands arrive; it never wakes an idle thread.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -11,23 +11,23 @@ use std::time::{Duration, Instant};
 use beegate_runtime::clock::instant;
 use beegate_runtime::task;
 
-/// Between two looks.
+/// The interval between two measurements.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// See the module. Of the thread that it is made on.
+/// Measures the lag of the thread that it is created on.
 #[derive(Debug, Default)]
 pub(crate) struct LoopLag(Rc<Last>);
 
 #[derive(Debug, Default)]
 struct Last {
     measuring: Cell<bool>,
-    /// How long the last measured turn took, and when it ended.
+    /// The duration and end of the last measured iteration.
     turn: Cell<Option<(Duration, Instant)>>,
 }
 
 impl LoopLag {
-    /// How late the thread is `now`, when it has something to do.
-    pub(crate) fn look(&self, now: Instant) -> Duration {
+    /// The thread's lag at `now`. Starts a new measurement if one is due.
+    pub(crate) fn measure(&self, now: Instant) -> Duration {
         let (turn, age) = match self.0.turn.get() {
             Some((turn, ended)) => (turn, now.saturating_duration_since(ended)),
             None => (Duration::ZERO, Duration::MAX),
@@ -41,7 +41,7 @@ impl LoopLag {
                 last.measuring.set(false);
             }));
         }
-        // The next turn may take as long; after more than that the thread had nothing to do.
+        // The next iteration may take as long. After a longer gap the thread was idle.
         if age <= turn + PAUSE { turn } else { Duration::ZERO }
     }
 }
@@ -50,7 +50,7 @@ impl LoopLag {
 mod tests {
     use super::*;
 
-    /// Polls whoever else is ready.
+    /// Lets the other ready tasks run.
     async fn turn() {
         for _ in 0..4 {
             tokio::task::yield_now().await;
@@ -58,14 +58,14 @@ mod tests {
     }
 
     #[actix_rt::test]
-    async fn tells_how_long_others_take_and_forgets_it_after_a_pause() {
+    async fn measures_busy_tasks_and_resets_when_idle() {
         const BUSY: Duration = Duration::from_millis(30);
         let lag = LoopLag::default();
-        assert_eq!(lag.look(instant()), Duration::ZERO, "nothing is known");
+        assert_eq!(lag.measure(instant()), Duration::ZERO, "nothing is known");
         drop(actix_rt::spawn(async { std::thread::sleep(BUSY) }));
         turn().await;
-        let late = lag.look(instant());
+        let late = lag.measure(instant());
         assert!(late >= BUSY, "{late:?}");
-        assert_eq!(lag.look(instant() + late + 2 * PAUSE), Duration::ZERO, "it was idle");
+        assert_eq!(lag.measure(instant() + late + 2 * PAUSE), Duration::ZERO, "it was idle");
     }
 }

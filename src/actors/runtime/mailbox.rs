@@ -1,8 +1,8 @@
-//! An actor's address that counts what waits behind it.
+//! An actor address that tracks the depth of its mailbox.
 //!
-//! actix tells nobody how long a mailbox is, and its capacity bounds nothing. So messages travel as
-//! [`Mail`], which counts itself in the receiver's cell from being sent until being opened or
-//! dropped. How much may be waiting is decided earlier, by permits ([`admission`](crate::admission::permits)).
+//! actix does not expose a mailbox's length, and its capacity bounds nothing. Messages are
+//! therefore wrapped in [`Mail`], which is counted in the receiver's cell until it is opened or
+//! dropped. The depth is bounded earlier, by [permits](crate::admission::permits).
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use actix::{Actor, Addr, Context, Handler, Message};
 
 use crate::runtime::cell::ActorCell;
 
-/// A message on its way.
+/// A queued message.
 #[derive(Debug)]
 pub struct Mail<M> {
     message: Option<M>,
@@ -29,7 +29,7 @@ impl<M> Mail<M> {
         Self { message: Some(message), cell: Arc::clone(cell) }
     }
 
-    /// The message; it counts as received.
+    /// Takes the message and counts it as received.
     #[must_use]
     pub fn open(mut self) -> M {
         self.cell.received();
@@ -67,8 +67,8 @@ impl<A: Actor<Context = Context<A>>> Mailbox<A> {
         Self { addr: Arc::new(addr), cell }
     }
 
-    /// Sends a message. It is dropped when the actor ended for good; what must not get lost answers
-    /// from its own drop, as a [`Ticket`](crate::ticket::Ticket) does.
+    /// Sends a message. If the actor has stopped permanently, the message is dropped; one that must
+    /// not be lost responds on drop, as a [`Ticket`](crate::ticket::Ticket) does.
     pub fn send<M>(&self, message: M)
     where
         M: Send + 'static,
@@ -78,13 +78,13 @@ impl<A: Actor<Context = Context<A>>> Mailbox<A> {
         self.addr.do_send(Mail::new(message, &self.cell));
     }
 
-    /// The receiver, seen from outside.
+    /// The receiver's published state.
     #[must_use]
     pub fn cell(&self) -> &Arc<ActorCell> {
         &self.cell
     }
 
-    /// Whether the actor still takes messages.
+    /// Whether the actor still accepts messages.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.addr.connected()

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::supervise::{Backoff, Policy};
 
-/// Pause before an actor is restarted.
+/// The backoff before an actor is restarted.
 const RESTART: Backoff = Backoff { first: Duration::from_millis(20), max: Duration::from_secs(1) };
-/// Pause before a connection is opened again.
+/// The backoff before a connection is reopened.
 pub(crate) const RECONNECT: Backoff =
     Backoff { first: Duration::from_millis(50), max: Duration::from_secs(5) };
-/// For actors of which there is one: without it the process is of no use.
+/// For actors that the process cannot work without.
 const ESSENTIAL: Policy =
     Policy::Escalate { backoff: RESTART, failures: 5, within: Duration::from_secs(60) };
 

@@ -1,13 +1,13 @@
-//! Where actors run.
+//! The threads that actors run on.
 //!
-//! One control arbiter (topology, management) and as many data arbiters as there are cores. Each of these
-//! has clients' connections, their sessions, a dispatcher and connections to leaders, so that a command
-//! stays on one thread from the client to the broker and back. They belong to an actix system on a thread
-//! of its own, so that actors can be started from any thread. Or all actors share the thread of
-//! whoever starts them: that is how a simulation has many gateways on one thread.
+//! There is one data arbiter per core. Each has client connections, their sessions, a dispatcher
+//! and leader connections, so a command stays on one thread from the client to the broker and back.
+//! Cluster arbiters handle messages from other members, mainly pushed jobs. The first of them is
+//! the control arbiter (topology, management), and on a small machine it is the only one.
 //!
-//! Cluster arbiters take what other members send, above all pushed jobs. The control arbiter is the first, and
-//! on a small machine the only one.
+//! The arbiters belong to an actix system on its own thread, so actors can be started from any
+//! thread. Alternatively all actors share their starter's thread, which lets a simulation run many
+//! gateways on one.
 
 use std::future::Future;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -24,14 +24,16 @@ use tokio_util::sync::CancellationToken;
 use crate::runtime::counter::Counted;
 use beegate_runtime::task;
 
-/// Data arbiters for each cluster arbiter: with four, pushed jobs filled those long before the cores.
+/// Data arbiters per cluster arbiter. With four, pushed jobs saturated the cluster arbiters long
+/// before the cores.
 const DATA_PER_CLUSTER: usize = 2;
-/// Data arbiters that do not count for this. With a second cluster arbiter, jobs change threads more often.
+/// Data arbiters that do not count towards that ratio. A second cluster arbiter makes jobs cross
+/// threads more often.
 const DATA_UNCOUNTED: usize = 4;
-/// The id of a job stream has one byte to say which it is of.
+/// A job stream's id has one byte for the index of its arbiter.
 const CLUSTER_MAX: usize = 256;
 
-/// Starts actors on its places. Cheap to clone.
+/// Owns the threads that actors are started on. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Spawner {
     inner: Arc<Inner>,
@@ -43,17 +45,17 @@ struct Inner {
     cluster: Vec<Executor>,
     data: Vec<Executor>,
     operators: Executor,
-    /// Clients' connections of each data arbiter.
+    /// The number of client connections on each data arbiter.
     clients: Vec<Arc<AtomicU64>>,
     next: AtomicUsize,
-    /// None when the actors share somebody's thread.
+    /// `None` if the actors share their starter's thread.
     threads: Option<Threads>,
 }
 
-/// The thread of a client's connection, until it is dropped.
+/// A connection's assignment to a thread, counted until it is dropped.
 #[derive(Debug)]
 pub struct ServingThread {
-    /// The number of the data thread; 0 for the one of operators.
+    /// The index of the data thread; 0 for the operator thread.
     pub number: usize,
     /// Where the connection is served.
     pub executor: Executor,
@@ -63,15 +65,15 @@ pub struct ServingThread {
 /// A thread that polls the actors that were started on it.
 #[derive(Clone, Debug)]
 pub enum Executor {
-    /// A thread of our own.
+    /// A dedicated thread.
     Arbiter(ArbiterHandle),
     /// The [`LocalSet`](tokio::task::LocalSet) of the caller, until this token is cancelled.
     Here(CancellationToken),
 }
 
 impl Executor {
-    /// Calls `start` there. From any thread for an arbiter, otherwise from the place itself. False if
-    /// the place has ended.
+    /// Calls `start` on this executor. An arbiter accepts this from any thread, `Here` only from
+    /// its own. Returns `false` if the executor has stopped.
     pub fn run(&self, start: impl FnOnce() + Send + 'static) -> bool {
         match self {
             Self::Arbiter(arbiter) => arbiter.spawn_fn(start),
@@ -83,7 +85,7 @@ impl Executor {
         }
     }
 
-    /// Polls there what `make` gives. Where and when as with [`Executor::run`].
+    /// Spawns the future that `make` returns, under the rules of [`Executor::run`].
     pub fn spawn<F>(&self, make: impl FnOnce() -> F + Send + 'static) -> bool
     where
         F: Future<Output = ()> + 'static,
@@ -92,7 +94,8 @@ impl Executor {
         self.run(move || there.keep(make()))
     }
 
-    /// Polls `task` until it is ready or the place ends. To be called on the place.
+    /// Spawns `task`, which runs until it completes or the executor stops. Must be called on the
+    /// executor's thread.
     pub fn keep(&self, task: impl Future<Output = ()> + 'static) {
         match self {
             Self::Arbiter(_) => drop(task::spawn_here(task)),
@@ -109,20 +112,20 @@ struct Threads {
     first: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// Labels that tell an actor from the one of the same kind on the first data thread.
+/// The labels that distinguish an actor from its counterpart on the first data thread.
 #[must_use]
 pub fn of_thread(thread: usize) -> Vec<(&'static str, String)> {
     if thread == 0 { Vec::new() } else { vec![("thread", thread.to_string())] }
 }
 
-/// The one of `shards` that is in charge of a name.
+/// The shard that owns `name`.
 #[must_use]
 pub fn by_name<'a, T>(shards: &'a [T], name: &str) -> &'a T {
     let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
     &shards[hash as usize % shards.len()]
 }
 
-/// What the system's thread tells once it is up.
+/// What the system's thread reports once it has started.
 struct Started {
     system: System,
     cluster: Vec<ArbiterHandle>,
@@ -131,11 +134,10 @@ struct Started {
 }
 
 impl Spawner {
-    /// Starts the threads: some for the cluster, one for what operators ask, and `data` (at least one) for the
-    /// data path.
+    /// Starts the cluster threads, the operator thread and `data` (at least one) data threads.
     ///
     /// # Errors
-    /// The system refuses a thread.
+    /// A thread cannot be spawned.
     pub fn start(data: usize) -> io::Result<Self> {
         let (report, started) = mpsc::sync_channel(1);
         let thread = std::thread::Builder::new()
@@ -149,8 +151,8 @@ impl Spawner {
         Ok(Self::new(cluster, Executor::Arbiter(operators), data, Some(threads)))
     }
 
-    /// Starts no thread: all actors run on the [`LocalSet`](tokio::task::LocalSet) of the caller, and
-    /// whatever starts actors must be called there.
+    /// Starts no threads: all actors run on the caller's [`LocalSet`](tokio::task::LocalSet), and
+    /// must be started there.
     #[must_use]
     pub fn here() -> Self {
         let here = Executor::Here(CancellationToken::new());
@@ -169,7 +171,7 @@ impl Spawner {
         Self { inner: Arc::new(inner) }
     }
 
-    /// The number of data arbiters that fits the machine when the configuration leaves it open.
+    /// The number of data arbiters if none is configured: one per core.
     #[must_use]
     pub fn default_data_arbiters() -> usize {
         std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get)
@@ -187,26 +189,26 @@ impl Spawner {
         &self.inner.cluster
     }
 
-    /// The runtimes of those beside the control arbiter.
+    /// The runtimes of the cluster arbiters other than the control arbiter.
     pub async fn other_cluster_runtimes(&self) -> Vec<Handle> {
         let mut runtimes = Vec::new();
-        for place in self.cluster().iter().skip(1) {
-            let (tell, told) = oneshot::channel();
-            place.run(move || drop(tell.send(Handle::current())));
-            // One that has ended has none.
-            runtimes.extend(told.await);
+        for executor in self.cluster().iter().skip(1) {
+            let (sender, receiver) = oneshot::channel();
+            executor.run(move || drop(sender.send(Handle::current())));
+            // A stopped arbiter has none.
+            runtimes.extend(receiver.await);
         }
         runtimes
     }
 
-    /// The arbiter that answers operators: how they ask must delay neither commands nor gossip.
+    /// The arbiter for admin and monitoring requests, which must not delay commands or gossip.
     #[must_use]
     pub fn for_operator(&self) -> ServingThread {
-        let place = self.inner.operators.clone();
-        ServingThread { number: 0, executor: place, _client: Counted::count(&Arc::default()) }
+        let executor = self.inner.operators.clone();
+        ServingThread { number: 0, executor, _client: Counted::count(&Arc::default()) }
     }
 
-    /// The data arbiter of what there is one of.
+    /// The data arbiter for singleton tasks.
     #[must_use]
     pub fn first(&self) -> &Executor {
         self.nth(0)
@@ -218,16 +220,16 @@ impl Spawner {
         self.inner.data.len()
     }
 
-    /// The number of a data arbiter, each in turn.
+    /// The index of the next data arbiter, round-robin.
     #[must_use]
     pub fn next(&self) -> usize {
         self.inner.next.fetch_add(1, Relaxed) % self.data_threads()
     }
 
-    /// The data arbiter with the fewest clients' connections among the first `most`, for one more.
+    /// Assigns a connection to the least loaded of the first `max` data arbiters.
     #[must_use]
-    pub fn for_client(&self, most: usize) -> ServingThread {
-        let clients = self.inner.clients.iter().take(most.max(1)).enumerate();
+    pub fn for_client(&self, max: usize) -> ServingThread {
+        let clients = self.inner.clients.iter().take(max.max(1)).enumerate();
         let fewest = clients.min_by_key(|(_, clients)| clients.load(Relaxed));
         let (number, clients) = fewest.expect("there is at least one data arbiter");
         ServingThread {
@@ -244,7 +246,7 @@ impl Spawner {
         data.get(n % data.len()).expect("there is at least one data arbiter")
     }
 
-    /// Ends all actors and joins the threads. Blocks for as long as a handler runs.
+    /// Stops all actors and joins the threads. Blocks while a handler is running.
     pub fn stop(&self) {
         let Some(threads) = &self.inner.threads else { return self.inner.end_here() };
         threads.system.stop();
@@ -281,14 +283,14 @@ impl Drop for Inner {
 
 fn run_system(data: usize, report: &mpsc::SyncSender<io::Result<Started>>) {
     let runner = System::new();
-    // This thread is the first for the cluster; one more is for operators.
+    // This thread is the first cluster arbiter; one more is for operators.
     let count =
         data + (data.saturating_sub(DATA_UNCOUNTED) / DATA_PER_CLUSTER).clamp(1, CLUSTER_MAX);
     let arbiters: io::Result<Vec<Arbiter>> = (0..count).map(|_| Arbiter::try_new()).collect();
     let arbiters = match arbiters {
         Ok(arbiters) => arbiters,
         Err(error) => {
-            // The starter is gone if this fails, so there is nobody to tell.
+            // Fails only if the caller is gone.
             report.send(Err(error)).ok();
             return;
         }

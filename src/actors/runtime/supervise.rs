@@ -1,9 +1,9 @@
 //! Supervision that survives panics.
 //!
-//! actix's own supervisor does not: a panic ends the actor's task and loses its mailbox. Here the
-//! actor's future is polled inside `catch_unwind`. After a panic, or an actor that stopped itself,
-//! the actor is rebuilt **at once** (what it held is dropped, so held tickets answer), then rests for
-//! the back-off and works on the same mailbox (ADR 0007).
+//! With actix's own supervisor, a panic ends the actor's task and loses its mailbox. Here the
+//! actor's future is polled inside `catch_unwind`. After a panic or an unexpected stop, the actor
+//! is rebuilt **immediately**, which drops its state and fails its tickets. It then waits for the
+//! backoff and resumes with the same mailbox (ADR 0007).
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -31,33 +31,33 @@ use beegate_runtime::random;
 /// What happens after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Policy {
-    /// The actor ends; its mailbox closes.
+    /// The actor stops and its mailbox closes.
     Never,
-    /// It is restarted, however often it fails, after a growing pause.
+    /// It is always restarted, with exponential backoff.
     Always(Backoff),
-    /// It is restarted until it failed `failures` times within `within`; then the process cannot do
-    /// its job and says so.
+    /// It is restarted unless it has failed `failures` times within `within`, which is fatal for
+    /// the process.
     Escalate {
-        /// Pause before a restart.
+        /// The backoff before a restart.
         backoff: Backoff,
-        /// Failures that are too many.
+        /// The number of failures that is fatal.
         failures: usize,
-        /// Time in which they count.
+        /// The window in which failures count.
         within: Duration,
     },
 }
 
-/// A pause that doubles from `first` to `max`, give or take a fifth.
+/// A delay that doubles from `first` to `max`, with 20% jitter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backoff {
-    /// First pause.
+    /// The first delay.
     pub first: Duration,
-    /// Longest pause.
+    /// The maximum delay.
     pub max: Duration,
 }
 
 impl Backoff {
-    /// The pause before the attempt after `failures` failures in a row (at least 1).
+    /// The delay after `failures` consecutive failures (at least 1).
     #[must_use]
     pub fn pause(&self, failures: u32) -> Duration {
         let doublings = failures.saturating_sub(1).min(16);
@@ -66,13 +66,13 @@ impl Backoff {
     }
 }
 
-/// Called when an actor that the gateway cannot do without failed too often: the process must end
-/// with a failure, so that the orchestrator starts it anew.
+/// Called when an essential actor has failed too often. The process must exit with a failure, so
+/// that the orchestrator restarts it.
 #[derive(Clone)]
 pub struct Fatal(Arc<dyn Fn(&str) + Send + Sync>);
 
 impl Fatal {
-    /// Calls this with one line that says why.
+    /// `callback` receives the reason as one line.
     pub fn new(callback: impl Fn(&str) + Send + Sync + 'static) -> Self {
         Self(Arc::new(callback))
     }
@@ -84,20 +84,20 @@ impl fmt::Debug for Fatal {
     }
 }
 
-/// Under whom an actor starts.
+/// How an actor is supervised.
 #[derive(Clone, Debug)]
 pub struct Supervision {
-    /// Where it is visible; it is removed from there when it ends.
+    /// Lists the actor until it stops.
     pub registry: Registry,
     /// What happens after a failure.
     pub policy: Policy,
-    /// Who is told when it fails too often.
+    /// Called if it fails too often.
     pub fatal: Fatal,
 }
 
-/// Starts a supervised actor in its place. `make` runs there and gets the actor's own mailbox.
+/// Starts a supervised actor on `executor`. `make` runs there and receives the actor's mailbox.
 pub fn start<A, F>(
-    place: &Executor,
+    executor: &Executor,
     cell: Arc<ActorCell>,
     supervision: Supervision,
     make: F,
@@ -106,8 +106,8 @@ where
     A: Actor<Context = Context<A>> + Supervised,
     F: FnOnce(Mailbox<A>) -> A + Send + 'static,
 {
-    let (mailbox, begin) = prepare(place.clone(), cell, supervision, make);
-    if !place.run(begin) {
+    let (mailbox, begin) = prepare(executor.clone(), cell, supervision, make);
+    if !executor.run(begin) {
         log::warn!(
             "event=actor_not_started actor={} cause=\"arbiter ended\"",
             mailbox.cell().name()
@@ -117,9 +117,9 @@ where
     mailbox
 }
 
-/// The same when called on that place: `make` may then hold what cannot leave the thread.
+/// Like [`start`], but called on the executor's thread, so `make` need not be `Send`.
 pub fn start_here<A>(
-    place: &Executor,
+    executor: &Executor,
     cell: Arc<ActorCell>,
     supervision: Supervision,
     make: impl FnOnce(Mailbox<A>) -> A + 'static,
@@ -127,14 +127,14 @@ pub fn start_here<A>(
 where
     A: Actor<Context = Context<A>> + Supervised,
 {
-    let (mailbox, begin) = prepare(place.clone(), cell, supervision, make);
+    let (mailbox, begin) = prepare(executor.clone(), cell, supervision, make);
     begin();
     mailbox
 }
 
-/// An actor's mailbox, and what starts the actor when it is called on its place.
+/// Returns an actor's mailbox, and a function that starts the actor on the executor's thread.
 fn prepare<A>(
-    place: Executor,
+    executor: Executor,
     cell: Arc<ActorCell>,
     supervision: Supervision,
     make: impl FnOnce(Mailbox<A>) -> A + 'static,
@@ -152,11 +152,11 @@ where
         match made {
             Ok(actor) => {
                 let context = Context::with_receiver(receiver).into_future(actor);
-                place.keep(Supervisor::new(context, cell, supervision));
+                executor.keep(Supervisor::new(context, cell, supervision));
             }
-            Err(text) => {
-                log::error!("event=actor_not_made actor={} panic=\"{text}\"", cell.name());
-                cell.panicked(text);
+            Err(message) => {
+                log::error!("event=actor_not_made actor={} panic=\"{message}\"", cell.name());
+                cell.panicked(message);
                 cell.set_state(ActorState::Failed);
             }
         }
@@ -164,8 +164,8 @@ where
     (mailbox, begin)
 }
 
-/// Runs a task that belongs to an actor on the actor's thread. When it panics, the panic counts as
-/// the actor's and the result is its text.
+/// Wraps a task that belongs to an actor. A panic counts as the actor's, and its message is
+/// returned.
 pub fn guarded<F: Future>(
     cell: Arc<ActorCell>,
     future: F,
@@ -174,9 +174,9 @@ pub fn guarded<F: Future>(
     std::future::poll_fn(move |task| match caught(&cell, || future.as_mut().poll(task)) {
         Ok(Poll::Pending) => Poll::Pending,
         Ok(Poll::Ready(output)) => Poll::Ready(Ok(output)),
-        Err(text) => {
-            cell.panicked(text.clone());
-            Poll::Ready(Err(text))
+        Err(message) => {
+            cell.panicked(message.clone());
+            Poll::Ready(Err(message))
         }
     })
 }
@@ -186,7 +186,7 @@ struct Supervisor<A: Actor<Context = Context<A>>> {
     context: ContextFut<A, Context<A>>,
     cell: Arc<ActorCell>,
     supervision: Supervision,
-    resting: Option<Pin<Box<Sleep>>>,
+    backoff_timer: Option<Pin<Box<Sleep>>>,
     /// Times of the latest failures, oldest first.
     failures: VecDeque<Instant>,
 }
@@ -195,10 +195,10 @@ impl<A> Supervisor<A>
 where
     A: Actor<Context = Context<A>> + Supervised,
 {
-    /// Failures remembered; also bounds the growth of the back-off.
-    const REMEMBERED: usize = 16;
-    /// After this long without a failure the back-off begins anew.
-    const FORGIVEN: Duration = Duration::from_secs(60);
+    /// How many failures are tracked. This also bounds the backoff.
+    const FAILURES_MAX: usize = 16;
+    /// The backoff resets after this long without a failure.
+    const BACKOFF_RESET: Duration = Duration::from_secs(60);
 
     fn new(
         context: ContextFut<A, Context<A>>,
@@ -206,24 +206,24 @@ where
         supervision: Supervision,
     ) -> Self {
         cell.started();
-        Self { context, cell, supervision, resting: None, failures: VecDeque::new() }
+        Self { context, cell, supervision, backoff_timer: None, failures: VecDeque::new() }
     }
 
-    /// Decides what follows a failure: `Ready` when the actor ends.
+    /// Handles a failure. Returns `Ready` if the actor stops.
     fn failed(&mut self, now: Instant) -> Poll<()> {
         let Some(backoff) = self.pause_policy() else { return self.end(ActorState::Failed) };
         self.note_failure(now);
         if let Policy::Escalate { failures, within, .. } = self.supervision.policy {
             let recent = self.failures.iter().filter(|&&at| now - at <= within).count();
             if recent >= failures {
-                let text = format!(
+                let message = format!(
                     "{} failed {recent} times within {} s",
                     self.cell.name(),
                     within.as_secs()
                 );
-                log::error!("event=actor_escalated actor={} cause=\"{text}\"", self.cell.name());
+                log::error!("event=actor_escalated actor={} cause=\"{message}\"", self.cell.name());
                 let ended = self.end(ActorState::Failed);
-                (self.supervision.fatal.0)(&text);
+                (self.supervision.fatal.0)(&message);
                 return ended;
             }
         }
@@ -231,15 +231,15 @@ where
         match caught(&self.cell, || context.restart()) {
             Ok(true) => {}
             Ok(false) => return self.end(ActorState::Stopped),
-            Err(text) => {
-                self.cell.panicked(text);
+            Err(message) => {
+                self.cell.panicked(message);
                 return self.end(ActorState::Failed);
             }
         }
         let pause = backoff.pause(u32::try_from(self.failures.len()).unwrap_or(u32::MAX));
         self.cell.set_state(ActorState::BackingOff);
         log::warn!("event=actor_restarts actor={} in_ms={}", self.cell.name(), pause.as_millis());
-        self.resting = Some(Box::pin(tokio::time::sleep(pause)));
+        self.backoff_timer = Some(Box::pin(tokio::time::sleep(pause)));
         Poll::Pending
     }
 
@@ -251,8 +251,8 @@ where
     }
 
     fn note_failure(&mut self, now: Instant) {
-        while self.failures.front().is_some_and(|&at| now - at > Self::FORGIVEN)
-            || self.failures.len() >= Self::REMEMBERED
+        while self.failures.front().is_some_and(|&at| now - at > Self::BACKOFF_RESET)
+            || self.failures.len() >= Self::FAILURES_MAX
         {
             self.failures.pop_front();
         }
@@ -277,9 +277,9 @@ where
     fn poll(self: Pin<&mut Self>, task: &mut TaskContext<'_>) -> Poll<()> {
         let this = self.get_mut();
         loop {
-            if let Some(resting) = &mut this.resting {
-                ready!(resting.as_mut().poll(task));
-                this.resting = None;
+            if let Some(backoff_timer) = &mut this.backoff_timer {
+                ready!(backoff_timer.as_mut().poll(task));
+                this.backoff_timer = None;
                 this.cell.started();
             }
             let context = &mut this.context;
@@ -287,7 +287,7 @@ where
                 Ok(Poll::Pending) => return Poll::Pending,
                 Ok(Poll::Ready(())) if this.cell.exits() => return this.end(ActorState::Stopped),
                 Ok(Poll::Ready(())) => this.cell.failed(),
-                Err(text) => this.cell.panicked(text),
+                Err(message) => this.cell.panicked(message),
             }
             if this.failed(instant()).is_ready() {
                 return Poll::Ready(());
@@ -301,24 +301,24 @@ thread_local! {
     static CURRENT: RefCell<Option<Arc<ActorCell>>> = const { RefCell::new(None) };
 }
 
-/// Runs a step of an actor, and its text if it panics.
+/// Runs one step of an actor, and returns the message of a panic.
 fn caught<T>(cell: &Arc<ActorCell>, step: impl FnOnce() -> T) -> Result<T, String> {
     let outer = CURRENT.with(|current| current.replace(Some(Arc::clone(cell))));
     cell.poll_begins();
     let result = catch_unwind(AssertUnwindSafe(step));
     cell.poll_ends();
     CURRENT.with(|current| current.replace(outer));
-    result.map_err(|payload| panic_text(&*payload))
+    result.map_err(|payload| panic_message(&*payload))
 }
 
-fn panic_text(payload: &(dyn Any + Send)) -> String {
-    let text = payload.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-    text.unwrap_or("panic without a text").to_owned()
+fn panic_message(payload: &(dyn Any + Send)) -> String {
+    let message = payload.downcast_ref::<&str>().copied();
+    let message = message.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+    message.unwrap_or("panic without a message").to_owned()
 }
 
-/// Makes panics inside actors one line of the log, with the actor's name. Others go where they went
-/// before. Only the first call has an effect.
+/// Logs a panic inside an actor as one line with the actor's name. Other panics go to the previous
+/// hook. Only the first call has an effect.
 pub fn install_panic_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -328,11 +328,11 @@ pub fn install_panic_hook() {
                 current.try_borrow().ok().and_then(|cell| cell.as_ref().map(|c| c.name().to_owned()))
             });
             let Some(actor) = actor else { return previous(info) };
-            let place = info.location().map(ToString::to_string).unwrap_or_default();
+            let location = info.location().map(ToString::to_string).unwrap_or_default();
             let backtrace = std::backtrace::Backtrace::capture();
             log::error!(
-                "event=actor_panicked actor={actor} at={place} text=\"{}\" backtrace=\"{backtrace}\"",
-                panic_text(info.payload()),
+                "event=actor_panicked actor={actor} at={location} text=\"{}\" backtrace=\"{backtrace}\"",
+                panic_message(info.payload()),
             );
         }));
     });

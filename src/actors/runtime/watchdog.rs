@@ -1,7 +1,7 @@
-//! Notices actors that have work and do not run.
+//! Detects actors that have work but do not run.
 //!
-//! A thread of its own looks at the actors' cells: whatever blocks an arbiter cannot block it. A
-//! stuck actor cannot be killed, only reported: here once in the log, and in every snapshot.
+//! A dedicated thread checks the actors' cells, so a blocked arbiter cannot block it. A stalled
+//! actor cannot be killed, only reported: once in the log, and in every snapshot.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -9,40 +9,40 @@ use std::time::Duration;
 
 use crate::runtime::cell::{Registry, STALL_TIME};
 
-/// Pause between two looks while an actor has work, and while none has.
+/// The interval between checks while an actor has work, and while none has.
 const INTERVAL: Duration = Duration::from_secs(1);
-const INTERVAL_AT_REST: Duration = Duration::from_millis(STALL_TIME.0.unsigned_abs());
+const IDLE_INTERVAL: Duration = Duration::from_millis(STALL_TIME.0.unsigned_abs());
 
-/// More than the allocator keeps for the next request of that size.
+/// Larger than the blocks that the allocator caches for reuse.
 const LARGE_BLOCK: usize = 2 << 20;
 
-/// Watches these actors until the gateway is gone.
+/// Watches the actors of `registry` until the gateway is dropped.
 ///
 /// # Errors
-/// The system refuses a thread.
+/// The thread cannot be spawned.
 pub fn start(registry: &Registry) -> io::Result<()> {
     let registry = registry.downgrade();
     let watch = move || {
         let mut stalled = BTreeSet::new();
         while let Some(registry) = registry.upgrade() {
-            let busy = look(&registry, &mut stalled);
+            let busy = check(&registry, &mut stalled);
             drop(registry);
-            let_free_memory_go();
+            release_free_memory();
             log::logger().flush();
-            std::thread::sleep(if busy { INTERVAL } else { INTERVAL_AT_REST });
+            std::thread::sleep(if busy { INTERVAL } else { IDLE_INTERVAL });
         }
     };
     std::thread::Builder::new().name("watchdog".to_owned()).spawn(watch).map(drop)
 }
 
-/// The allocator gives free memory back to the system only while a thread frees a large block. After
-/// a flood nobody may do that for hours. These bytes are never touched, so they cost no memory.
-fn let_free_memory_go() {
+/// The allocator returns free memory to the OS only when a large block is freed, which may not
+/// happen for hours after a load spike. These bytes are never touched, so they use no memory.
+fn release_free_memory() {
     drop(std::hint::black_box(Vec::<u8>::with_capacity(LARGE_BLOCK)));
 }
 
-/// Logs what stalled or recovered since the last look. True if any actor has work.
-fn look(registry: &Registry, stalled: &mut BTreeSet<String>) -> bool {
+/// Logs actors that stalled or recovered since the last check. Returns whether any has work.
+fn check(registry: &Registry, stalled: &mut BTreeSet<String>) -> bool {
     let cells = registry.cells();
     let now: BTreeSet<String> =
         cells.iter().filter(|cell| cell.stalled()).map(|cell| cell.name().to_owned()).collect();

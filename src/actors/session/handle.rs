@@ -19,14 +19,14 @@ use super::registry::Sessions;
 use super::state::SessionState;
 use crate::admission::budget::Purpose;
 use crate::admission::permits::Permits;
-use crate::admission::quotas::{Held, Wanted};
+use crate::admission::quotas::{Held, QuotaUse};
 use crate::client::SessionInfo;
 use crate::dispatcher::Dispatch;
 use crate::jobs::delivery::JobDelivery;
 use crate::jobs::queue::{DeliveryQueue, EndReason};
 use crate::paths::DataPath;
 use crate::runtime::mailbox::Mailbox;
-use crate::ticket::{Answered, Holder, ReplyTo, Ticket};
+use crate::ticket::{Holder, ReplyTo, Responded, Ticket};
 use beegate_error::GatewayError;
 use beegate_metrics::connections::Connections;
 use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJobs};
@@ -186,7 +186,7 @@ impl SessionHandle {
     #[must_use]
     pub fn activate_jobs(&self, poll: ActivateJobs) -> JobDeliveries {
         let tenants = poll.tenant_ids.iter().map(String::as_str);
-        let held = self.quota(Wanted::Work(Use::Call), tenants);
+        let held = self.quota(QuotaUse::Work(Use::Call), tenants);
         self.open_job_call(JobRequest::Poll(poll), held)
     }
 
@@ -194,7 +194,7 @@ impl SessionHandle {
     #[must_use]
     pub fn stream_jobs(&self, stream: StreamJobs) -> JobDeliveries {
         let tenants = stream.tenant_ids.iter().map(String::as_str);
-        let held = self.quota(Wanted::Work(Use::Stream), tenants);
+        let held = self.quota(QuotaUse::Work(Use::Stream), tenants);
         self.open_job_call(JobRequest::Stream(stream), held)
     }
 
@@ -204,27 +204,27 @@ impl SessionHandle {
     /// # Errors
     /// [`GatewayError::QuotaExceeded`].
     pub fn enter(&self) -> Result<OpenCall, GatewayError> {
-        let held = self.quota(Wanted::Work(Use::Call), std::iter::empty())?;
+        let held = self.quota(QuotaUse::Work(Use::Call), std::iter::empty())?;
         Ok(OpenCall { _held: held })
     }
 
     /// Acquires what a call needs from the quotas of its caller and its tenants.
     fn quota<'t>(
         &self,
-        wanted: Wanted,
+        wanted: QuotaUse,
         tenants: impl Iterator<Item = &'t str>,
     ) -> Result<Held, GatewayError> {
         let OpenSession { path, state, .. } = &*self.inner;
         let quotas = path.shared.quotas();
         let caller = self.caller.as_deref();
         let held = match &self.other_group {
-            None => quotas.admit(&state.seat, &state.info, caller, tenants, wanted),
+            None => quotas.admit(&state.accounts, &state.info, caller, tenants, wanted),
             // Tenants of different groups may have the same name.
             Some(other) => {
                 let tenants: Vec<_> =
                     tenants.map(|one| format!("{}/{one}", other.shared.group())).collect();
                 let tenants = tenants.iter().map(String::as_str);
-                quotas.admit(&state.seat, &state.info, caller, tenants, wanted)
+                quotas.admit(&state.accounts, &state.info, caller, tenants, wanted)
             }
         };
         held.inspect_err(|_| {
@@ -270,7 +270,7 @@ impl SessionHandle {
         if !mailbox.is_open() {
             return Err(GatewayError::ActorRestarted { actor: KIND, partition: None });
         }
-        let held = self.quota(Wanted::of(command.kind), tenant.into_iter())?;
+        let held = self.quota(QuotaUse::of(command.kind), tenant.into_iter())?;
         let (bytes, purpose) = (Ticket::bytes_of(command), Purpose::of(command.kind));
         let admission = path.shared.admission();
         let permits = admission.admit(bytes, &state.in_flight, purpose).inspect_err(|_| {
@@ -279,12 +279,12 @@ impl SessionHandle {
         Ok((held, permits))
     }
 
-    fn submit(&self, command: Command, permits: Permits, caller: oneshot::Sender<Answered>) {
+    fn submit(&self, command: Command, permits: Permits, caller: oneshot::Sender<Responded>) {
         let submitter = &self.path().submitter;
         let mut ticket = submitter.ticket(command, permits, ReplyTo::Caller(caller));
         let OpenSession { mailbox, state, .. } = &*self.inner;
         state.commands.fetch_add(1, Relaxed);
-        mailbox.cell().passed_on();
+        mailbox.cell().count_direct();
         ticket.held_by(Holder::Dispatcher);
         submitter.dispatcher(state.thread).send(Dispatch(ticket));
     }
@@ -326,7 +326,7 @@ impl JobDeliveries {
         self.queue.try_next()
     }
 
-    /// Why the session ended the call, if it did. A stream reports this to its client. A poll just
+    /// ReturnReason the session ended the call, if it did. A stream reports this to its client. A poll just
     /// ends, because clients drop the jobs of a failed poll, and the next one gets the error.
     #[must_use]
     pub fn end_reason(&self) -> Option<EndReason> {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::activity::Activity;
 use crate::admission::budget::{Budget, Permit};
-use crate::admission::quotas::Seat;
+use crate::admission::quotas::AccountCache;
 use crate::client::SessionInfo;
 use crate::runtime::cell::Observe;
 use crate::runtime::counter::Counted;
@@ -28,7 +28,7 @@ pub(super) struct SessionState {
     pub thread: usize,
     pub activity: Arc<Activity>,
     pub in_flight: Budget,
-    pub seat: Seat,
+    pub accounts: AccountCache,
     pub commands: AtomicU64,
     pub refused: AtomicU64,
     pub published: Published,
@@ -65,7 +65,7 @@ impl SessionState {
             thread,
             activity: Activity::new(),
             in_flight: shared.admission().session_budget(),
-            seat: Seat::default(),
+            accounts: AccountCache::default(),
             commands: AtomicU64::new(0),
             refused: AtomicU64::new(0),
             published: Published::default(),

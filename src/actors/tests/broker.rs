@@ -1,4 +1,4 @@
-//! A broker that does what a script says, over the real transport on loopback.
+//! A scripted broker that uses the real transport on loopback.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,7 +19,7 @@ use beegate_wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResp
 
 pub(crate) const CLUSTER: &str = "actors-test";
 
-/// A request that arrived, with the right to answer it.
+/// A received request and its responder.
 pub(crate) struct Arrived {
     pub partition: u16,
     pub request: ExecuteCommandRequest,
@@ -27,7 +27,7 @@ pub(crate) struct Arrived {
 }
 
 impl Arrived {
-    /// Answers with an event that carries the command's value back.
+    /// Responds with an event that echoes the command's value.
     pub fn complete(self) {
         let response = ExecuteCommandResponse {
             partition: self.partition,
@@ -42,13 +42,13 @@ impl Arrived {
         self.responder.reply(encoded(&response));
     }
 
-    /// Answers with an event that carries this value.
-    pub fn answer(mut self, value: Bytes) {
+    /// Responds with an event that carries this value.
+    pub fn respond(mut self, value: Bytes) {
         self.request.value = value;
         self.complete();
     }
 
-    /// Answers with an error reply.
+    /// Responds with an error.
     pub fn fail(self, code: ErrorCode, message: &str) {
         let error = ErrorResponse { code, message: message.to_owned() };
         self.responder.reply(encoded(&error));
@@ -61,7 +61,7 @@ fn encoded(message: &impl Message) -> Bytes {
     out.freeze()
 }
 
-/// What the broker does with each request, on its connection's task.
+/// Handles each request, on its connection's task.
 type Script = Arc<Mutex<Box<dyn FnMut(Arrived) + Send>>>;
 
 /// A running broker; dropping it closes its socket and connections.
@@ -72,7 +72,7 @@ pub(crate) struct FakeBroker {
 }
 
 impl FakeBroker {
-    /// Leads these partitions and answers each command at once.
+    /// Leads these partitions and responds to each command at once.
     pub async fn start(partitions: &[u16]) -> Self {
         Self::start_at(partitions, 0).await
     }
@@ -81,7 +81,7 @@ impl FakeBroker {
         Self::listen("", partitions, port).await
     }
 
-    /// The same in another partition group than the default one.
+    /// Leads these partitions of another group than the default one.
     pub async fn of_group(group: &str, partitions: &[u16]) -> Self {
         Self::listen(&format!("{group}-"), partitions, 0).await
     }
@@ -110,7 +110,7 @@ impl FakeBroker {
         Self { address, script, stop }
     }
 
-    /// Changes what it does from now on.
+    /// Replaces the script.
     pub fn on_command(&self, script: impl FnMut(Arrived) + Send + 'static) {
         *self.script.lock().unwrap() = Box::new(script);
     }

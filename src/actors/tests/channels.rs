@@ -29,7 +29,7 @@ impl Relayed {
                 let (mut near, _) = listener.accept().await.unwrap();
                 let mut far = TcpStream::connect(&behind).await.unwrap();
                 all.lock().unwrap().push(tokio::spawn(async move {
-                    // A reset is an end like another.
+                    // A reset ends the relay like a normal close.
                     let _end = tokio::io::copy_bidirectional(&mut near, &mut far).await;
                 }));
             }
@@ -53,16 +53,16 @@ fn led_by(term: i64, ninth: &Relayed, tenth: &Relayed) -> ClusterView {
     view(term, &leaders)
 }
 
-/// The same with one broker for both, and a session on the first thread.
-async fn stage() -> (Relayed, Gateway, SessionHandle, Shutdown) {
+/// One broker that leads both, and a session on the first thread.
+async fn fixture() -> (Relayed, Gateway, SessionHandle, Shutdown) {
     let relayed = Relayed::start().await;
     let (gateway, shutdown) = gateway(config(), led_by(1, &relayed, &relayed));
     let session = session(&gateway);
-    both_answer(&session).await;
+    both_respond(&session).await;
     (relayed, gateway, session, shutdown)
 }
 
-async fn both_answer(session: &SessionHandle) {
+async fn both_respond(session: &SessionHandle) {
     for partition in [9, 10] {
         assert_eq!(execute(session, keyed(partition, 1)).await.unwrap().partition.0, partition);
     }
@@ -90,7 +90,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
         }
         assert_eq!(relayed.accepted(), sockets);
         let mut arrived = relayed.broker.hold();
-        // Each partition has more than fits a burst.
+        // Each partition sends more than fits into a burst.
         let value = Bytes::from(vec![0x80; 130 << 10]);
         let command = |n: u16| Command { value: value.clone(), ..keyed(n / 3 + 1, n.into()) };
         let calls: Vec<_> = (0..120).map(|n| begin(&session, command(n))).collect();
@@ -109,7 +109,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
 
 #[tokio::test]
 async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_once() {
-    let (relayed, _gateway, session, _shutdown) = stage().await;
+    let (relayed, _gateway, session, _shutdown) = fixture().await;
     let mut arrived = relayed.broker.hold();
     let calls = [9, 10].map(|partition| (partition, begin(&session, keyed(partition, 2))));
     let _held = (arrived.recv().await, arrived.recv().await);
@@ -120,40 +120,40 @@ async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_
         assert!(detail.contains(&format!("partition {partition} ")), "{detail}");
     }
     relayed.broker.on_command(Arrived::complete);
-    both_answer(&session).await;
+    both_respond(&session).await;
     assert_eq!(relayed.accepted(), 2);
 }
 
 #[tokio::test]
 async fn a_socket_stays_until_its_last_partition_has_moved() {
-    let (old, gateway, session, _shutdown) = stage().await;
+    let (old, gateway, session, _shutdown) = fixture().await;
     let (new, mut arrived) = (Relayed::start().await, old.broker.hold());
     let [moved, stayed] = [9, 10].map(|partition| begin(&session, keyed(partition, 2)));
     let held = [arrived.recv().await.unwrap(), arrived.recv().await.unwrap()];
     gateway.publish(led_by(1, &new, &old));
     let error = moved.await.unwrap().unwrap_err();
     assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
-    // One of these comes for a slot that nobody has.
+    // One of these replies is for a slot that is no longer in use.
     held.into_iter().for_each(Arrived::complete);
     assert_eq!(stayed.await.unwrap().unwrap().key, keyed(10, 2).key);
 
     gateway.publish(led_by(1, &new, &new));
     eventually("closed", || old.open() == 0).await;
-    both_answer(&session).await;
+    both_respond(&session).await;
     assert_eq!((old.accepted(), new.accepted()), (1, 1));
 }
 
 #[tokio::test]
 async fn a_broker_that_leads_in_a_new_term_gets_a_new_socket() {
-    let (relayed, gateway, session, _shutdown) = stage().await;
+    let (relayed, gateway, session, _shutdown) = fixture().await;
     gateway.publish(led_by(2, &relayed, &relayed));
     eventually("replaced", || (relayed.accepted(), relayed.open()) == (2, 1)).await;
-    both_answer(&session).await;
+    both_respond(&session).await;
 }
 
 #[tokio::test]
-async fn a_partition_that_does_not_answer_is_ejected_alone() {
-    let (relayed, gateway, session, _shutdown) = stage().await;
+async fn only_the_unresponsive_partition_is_ejected() {
+    let (relayed, gateway, session, _shutdown) = fixture().await;
     relayed.broker.on_command(|arrived| {
         if arrived.partition == 10 {
             arrived.complete();
@@ -171,9 +171,9 @@ async fn a_partition_that_does_not_answer_is_ejected_alone() {
 #[tokio::test]
 async fn no_partition_joins_a_socket_that_is_silent() {
     let sockets = Arc::new(Mutex::new(Vec::new()));
-    let kept = Arc::clone(&sockets);
+    let cached = Arc::clone(&sockets);
     let address = raw_broker(move |socket, _| {
-        kept.lock().unwrap().push(socket);
+        cached.lock().unwrap().push(socket);
         async {}
     })
     .await;

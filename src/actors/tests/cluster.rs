@@ -24,7 +24,7 @@ use beegate_wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
 use beegate_wire::configuration::{self, ClusterTopology};
 use beegate_wire::swim::Version;
 
-/// Gossips that this broker leads partition 1; gives back the contact point.
+/// Gossips that this broker leads partition 1, and returns the contact point.
 pub(super) async fn announce(
     config: &Config,
     command: &Address,
@@ -33,7 +33,7 @@ pub(super) async fn announce(
     announce_one(config, command, stop, (0, None), |_, _| ()).await
 }
 
-/// What a broker says that leads these partitions.
+/// The gossip of a broker that leads these partitions.
 pub(super) fn info(number: i32, command: &Address, partitions: u16) -> BrokerInfo {
     let all = || (1..=partitions).map(PartitionId);
     BrokerInfo {
@@ -49,7 +49,7 @@ pub(super) fn info(number: i32, command: &Address, partitions: u16) -> BrokerInf
     }
 }
 
-/// The same of a broker of this number that knows that contact point, and serves more.
+/// Announces a broker with this id, contact point and additional handlers.
 pub(super) async fn announce_one(
     config: &Config,
     command: &Address,
@@ -80,7 +80,7 @@ pub(super) async fn announce_one(
     };
     let (events, mut seen) = tokio::sync::mpsc::channel(64);
     tokio::spawn(async move { while seen.recv().await.is_some() {} });
-    // Kept by the task: the driver ends when no handle is left.
+    // The task holds the handle, because the driver stops without one.
     let handle = candidate.membership();
     tokio::spawn(async move {
         tokio::select! {
@@ -92,7 +92,7 @@ pub(super) async fn announce_one(
 }
 
 #[tokio::test]
-async fn a_gateway_joins_finds_the_leader_and_shows_what_it_knows() {
+async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
     let mut config = config();
     config.cluster.member_id = "panics".to_owned();
     config.cluster.name = broker::CLUSTER.to_owned();
@@ -124,7 +124,7 @@ async fn a_gateway_joins_finds_the_leader_and_shows_what_it_knows() {
     let topology = actors.iter().find(|actor| actor.kind == "topology").unwrap();
     assert_eq!(topology.observed["partitions"][0]["leader"], 0);
 
-    // A denied leadership is doubted at once, and believed again soon.
+    // A denied leadership is doubted at once, and soon confirmed again.
     broker.on_command(|arrived| arrived.fail(ErrorCode::PartitionLeaderMismatch, "not me"));
     let rest = Command { transport_retry: false, ..keyed(1, 4) };
     let error = execute(&session(&gateway), rest).await.unwrap_err();
@@ -137,7 +137,7 @@ async fn a_gateway_joins_finds_the_leader_and_shows_what_it_knows() {
     assert!(denied.elapsed() < std::time::Duration::from_secs(1), "{:?}", denied.elapsed());
     eventually("confirmed", || gateway.view().partitions[0].leader_source == "reply").await;
 
-    // A topology that panics publishes the same again, and commands go on meanwhile.
+    // After a panic the topology publishes the same view, and commands continue meanwhile.
     let before = gateway.view();
     let stop_load = CancellationToken::new();
     let calls = Arc::new(AtomicUsize::new(0));
@@ -177,27 +177,27 @@ async fn a_gateway_joins_finds_the_leader_and_shows_what_it_knows() {
     assert_eq!(shutdown.stop(PATIENCE).await, 0);
 }
 
-/// A broker refuses what somebody asks whom it does not know, and logs that with a stack trace.
+/// A broker rejects requests from unknown members, and logs them with a stack trace.
 #[tokio::test]
-async fn brokers_are_asked_to_forget_earlier_streams_when_they_know_the_gateway() {
+async fn old_streams_are_removed_once_a_broker_has_discovered_the_gateway() {
     let mut config = config();
     config.cluster.name = broker::CLUSTER.to_owned();
     config.cluster.member_id = "gateway-0".to_owned();
     let broker = FakeBroker::start(&[1]).await;
     let stop = CancellationToken::new();
-    let (told, mut asked) = tokio::sync::mpsc::unbounded_channel();
+    let (report, mut requested) = tokio::sync::mpsc::unbounded_channel();
     let note = |number: i32| {
-        let told = told.clone();
+        let report = report.clone();
         move |handlers: &mut Handlers, membership: Membership| {
             handlers.on("stream-remove-all", move |message: Message, responder: Responder| {
                 let members = membership.members();
                 let knows = members.others.iter().any(|one| one.member.address == message.sender);
-                told.send((number, knows)).expect("the test waits");
+                report.send((number, knows)).expect("the test waits");
                 responder.reply(Bytes::new());
             });
         }
     };
-    // The gateway hears of the others from the first one, before they hear of it.
+    // The gateway discovers the others through the first one, before they discover it.
     let start = |number, contact| {
         announce_one(&config, &broker.address, stop.clone(), (number, contact), note(number))
     };
@@ -211,9 +211,9 @@ async fn brokers_are_asked_to_forget_earlier_streams_when_they_know_the_gateway(
     let (_gateway, shutdown) = started.await.unwrap();
     let mut all = BTreeMap::new();
     while all.len() < 4 {
-        let news = tokio::time::timeout(PATIENCE, asked.recv()).await;
-        let (number, knows) = news.expect("all are asked").expect("the brokers live");
-        assert!(all.insert(number, knows).is_none(), "broker {number} is asked once");
+        let news = tokio::time::timeout(PATIENCE, requested.recv()).await;
+        let (number, knows) = news.expect("all get the request").expect("the brokers live");
+        assert!(all.insert(number, knows).is_none(), "broker {number} gets one request");
     }
     assert!(all.values().all(|knows| *knows), "{all:?}");
     stop.cancel();

@@ -12,7 +12,7 @@ use beegate_model::{ErrorCode, ValueType};
 use beegate_wire::frame::{Handshake, cluster_preamble};
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 
-/// Accepts connections, shakes hands and then does what `act` says with each.
+/// Accepts connections, performs the handshake and passes each to `act`.
 pub(super) async fn raw_broker<F, A>(act: F) -> Address
 where
     F: Fn(TcpStream, usize) -> A + Send + Sync + 'static,
@@ -25,8 +25,8 @@ where
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut offer = [0; Handshake::LEN];
             stream.read_exact(&mut offer).await.unwrap();
-            let answer = Handshake::offer(cluster_preamble(CLUSTER)).encode();
-            stream.write_all(&answer).await.unwrap();
+            let response = Handshake::offer(cluster_preamble(CLUSTER)).encode();
+            stream.write_all(&response).await.unwrap();
             tokio::spawn(act(stream, number));
         }
     });
@@ -39,10 +39,10 @@ fn creations(error: &GatewayError) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn what_was_sent_on_a_connection_that_breaks_may_have_been_executed() {
+async fn a_command_on_a_broken_connection_may_have_been_executed() {
     let address = raw_broker(|mut stream, _| async move {
         let mut some = [0; 64];
-        // Something of the request arrived; then the connection is cut.
+        // Part of the request has arrived; now close the connection.
         assert!(stream.read(&mut some).await.unwrap() > 0);
     })
     .await;
@@ -78,7 +78,7 @@ async fn garbage_and_giant_frames_end_the_connection_and_nothing_else() {
     ];
     let address = raw_broker(move |mut stream, number| async move {
         let mut some = [0; 64];
-        let _asked = stream.read(&mut some).await.unwrap();
+        let _read = stream.read(&mut some).await.unwrap();
         stream.write_all(garbage[number % garbage.len()]).await.unwrap();
         let mut rest = Vec::new();
         let _closed = stream.read_to_end(&mut rest).await;
@@ -95,7 +95,7 @@ async fn garbage_and_giant_frames_end_the_connection_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_told_at_once_or_retried() {
+async fn a_refused_connection_fails_at_once_or_is_retried() {
     let unused = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = unused.local_addr().unwrap().port();
     drop(unused);
@@ -116,13 +116,13 @@ async fn nobody_there_is_told_at_once_or_retried() {
     });
     tokio::time::sleep(Duration::from_millis(60)).await;
     let _broker = FakeBroker::start_at(&[1], port).await;
-    let answered = tokio::time::timeout(PATIENCE, waiting).await.unwrap().unwrap();
-    assert_eq!(answered.unwrap().key, Key::new(PartitionId(1), 9));
+    let responded = tokio::time::timeout(PATIENCE, waiting).await.unwrap().unwrap();
+    assert_eq!(responded.unwrap().key, Key::new(PartitionId(1), 9));
     shutdown.stop(PATIENCE).await;
 }
 
 #[tokio::test]
-async fn a_stale_leader_is_asked_again_until_the_new_one_is_known() {
+async fn a_stale_leader_is_retried_until_the_new_one_is_known() {
     let (stale, new) = (FakeBroker::start(&[2]).await, FakeBroker::start(&[1]).await);
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&stale.address)]));
     let session = session(&gateway);
@@ -142,7 +142,7 @@ async fn a_stale_leader_is_asked_again_until_the_new_one_is_known() {
 }
 
 #[tokio::test]
-async fn a_deposed_leader_may_answer_for_a_moment_and_then_fails_what_it_owes() {
+async fn a_deposed_leader_may_respond_briefly_before_its_requests_fail() {
     let (old, new) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[1]).await);
     let mut arrived = old.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&old.address)]));
@@ -159,7 +159,7 @@ async fn a_deposed_leader_may_answer_for_a_moment_and_then_fails_what_it_owes() 
         (second, first)
     };
     gateway.publish(view(2, &[Some(&new.address)]));
-    assert!(execute(&session, keyed(1, 3)).await.is_ok(), "the new leader answers");
+    assert!(execute(&session, keyed(1, 3)).await.is_ok(), "the new leader responds");
     quick_one.complete();
     assert!(quick.await.unwrap().is_ok());
     let error = tokio::time::timeout(PATIENCE, never).await.unwrap().unwrap().unwrap_err();
@@ -168,7 +168,7 @@ async fn a_deposed_leader_may_answer_for_a_moment_and_then_fails_what_it_owes() 
 }
 
 #[tokio::test]
-async fn over_a_limit_the_answer_comes_at_once() {
+async fn a_command_over_a_limit_is_rejected_at_once() {
     let broker = FakeBroker::start(&[1, 2]).await;
     let mut arrived = broker.hold();
     let mut config = config();
@@ -189,7 +189,7 @@ async fn over_a_limit_the_answer_comes_at_once() {
     };
     let refused = execute(&session, keyed(1, 3)).await.unwrap_err();
     assert_eq!(limit(refused), "limits.in_flight_per_partition");
-    // A full partition harms only itself: creation goes elsewhere.
+    // A full partition affects only itself: creations go elsewhere.
     let elsewhere = call(creation());
     let three = arrived.recv().await.unwrap();
     assert_eq!(three.partition, 2);
@@ -204,7 +204,7 @@ async fn over_a_limit_the_answer_comes_at_once() {
 }
 
 #[tokio::test]
-async fn a_client_that_leaves_frees_its_place() {
+async fn an_abandoned_command_releases_its_permit() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let mut config = config();
@@ -231,7 +231,7 @@ async fn a_client_that_leaves_frees_its_place() {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, tries).await.expect("the place is freed");
+    tokio::time::timeout(PATIENCE, tries).await.expect("the permit is released");
     late.complete();
     eventually("the late reply is recognised", || {
         gateway.actors().iter().any(|actor| actor.observed["late_replies"] == 1)
@@ -241,7 +241,7 @@ async fn a_client_that_leaves_frees_its_place() {
 }
 
 #[tokio::test]
-async fn stopping_waits_for_the_grace_and_then_answers() {
+async fn stopping_waits_for_the_grace_period_and_then_fails_commands() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
@@ -250,7 +250,7 @@ async fn stopping_waits_for_the_grace_and_then_answers() {
         let session = session.clone();
         tokio::spawn(async move { session.execute(keyed(1, n)).await })
     };
-    let (answered, stuck) = (call(1), call(2));
+    let (responded, stuck) = (call(1), call(2));
     let (first, _second) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
     let stopping = tokio::spawn(shutdown.stop(Duration::from_millis(300)));
     eventually("refusing", || gateway.is_stopping()).await;
@@ -258,15 +258,15 @@ async fn stopping_waits_for_the_grace_and_then_answers() {
     let key = first.request.key;
     first.complete();
     assert_eq!(stopping.await.unwrap(), 1);
-    let mut answers = [answered.await.unwrap(), stuck.await.unwrap()];
-    answers.sort_by_key(Result::is_err);
-    assert_eq!(answers[0].as_ref().unwrap().key.0, key);
-    let cut = matches!(answers[1], Err(GatewayError::ConnectionClosed { .. }));
-    assert!(cut, "the broker may have executed it: {:?}", answers[1]);
+    let mut responses = [responded.await.unwrap(), stuck.await.unwrap()];
+    responses.sort_by_key(Result::is_err);
+    assert_eq!(responses[0].as_ref().unwrap().key.0, key);
+    let cut = matches!(responses[1], Err(GatewayError::ConnectionClosed { .. }));
+    assert!(cut, "the broker may have executed it: {:?}", responses[1]);
 }
 
 #[tokio::test]
-async fn jobs_of_an_activation_that_nobody_waits_for_are_given_back() {
+async fn jobs_of_an_abandoned_activation_are_returned() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
@@ -278,7 +278,7 @@ async fn jobs_of_an_activation_that_nobody_waits_for_are_given_back() {
         timeout: Some(Duration::from_millis(timeout)),
         ..keyed(1, 1)
     };
-    // One is late, of the other the client is gone. Each has reached the broker before it is given up.
+    // One times out, the other's client leaves. Both reach the broker before they are abandoned.
     let started = |timeout| {
         let session = session.clone();
         tokio::spawn(async move { session.execute(poll(timeout)).await })
@@ -297,7 +297,7 @@ async fn jobs_of_an_activation_that_nobody_waits_for_are_given_back() {
             jobs: vec![JobRecord { retries: 3, ..Default::default() }],
             ..Default::default()
         };
-        activation.answer(batch.to_bytes());
+        activation.respond(batch.to_bytes());
         let returned = harness::soon(arrived.recv()).await.unwrap();
         assert_eq!(returned.request.key, batch.job_keys[0]);
         assert_eq!(ValueType::from_wire(returned.request.value_type), ValueType::Job);

@@ -1,4 +1,4 @@
-//! Leaders that fall silent or lose their partition while commands are on their way.
+//! Leaders that go silent or lose their partition while commands are in flight.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use super::broker::{Arrived, FakeBroker, view};
 use super::failures::raw_broker;
 use super::*;
 
-/// What the leader connection of a partition shows of itself.
+/// The published state of a partition's leader connection.
 fn observed(gateway: &Gateway, partition: u16) -> Value {
     let name = format!("leader-connection[partition={partition}]");
     let actors = gateway.actors();
@@ -32,7 +32,7 @@ fn call(session: &SessionHandle, command: Command) -> Call {
 }
 
 #[tokio::test]
-async fn creations_avoid_a_stalled_leader_and_return_when_it_goes_on() {
+async fn creations_avoid_a_stalled_leader_until_it_recovers() {
     let (stalled, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
     let mut held = stalled.hold();
     let both = view(1, &[Some(&stalled.address), Some(&well.address)]);
@@ -41,12 +41,12 @@ async fn creations_avoid_a_stalled_leader_and_return_when_it_goes_on() {
     let begin = Instant::now();
     let stuck = call(&session, creation());
     let arrived = held.recv().await.unwrap();
-    // Meanwhile the other partition is as quick as ever.
+    // Meanwhile the other partition is unaffected.
     let keyed_elsewhere = async {
         while observed(&gateway, 1)["health"] != "silent" {
-            let asked = Instant::now();
+            let requested = Instant::now();
             assert!(execute(&session, keyed(2, 1)).await.is_ok());
-            assert!(asked.elapsed() < Duration::from_millis(500), "{:?}", asked.elapsed());
+            assert!(requested.elapsed() < Duration::from_millis(500), "{:?}", requested.elapsed());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
@@ -56,17 +56,17 @@ async fn creations_avoid_a_stalled_leader_and_return_when_it_goes_on() {
     for _ in 0..6 {
         assert_eq!(execute(&session, creation()).await.unwrap().partition.0, 2);
     }
-    // Jobs are not looked for there either, but what only this partition can do is sent.
+    // Polls skip it too, but commands keyed to this partition are still sent.
     let poll = Command {
         kind: CommandKind::ActivateJobs,
         route: Route::Partition(PartitionId(1)),
         ..rest(keyed(1, 1))
     };
     let error = execute(&session, poll).await.unwrap_err();
-    assert!(error.to_string().contains("partition 1 does not answer (silent)"), "{error}");
+    assert!(error.to_string().contains("partition 1 does not respond (silent)"), "{error}");
     let own = call(&session, keyed(1, 7));
     let own_arrived = held.recv().await.unwrap();
-    assert_eq!(observed(&gateway, 1)["probes"], 0, "what waits already will tell");
+    assert_eq!(observed(&gateway, 1)["probes"], 0, "the pending commands act as probes");
 
     stalled.on_command(Arrived::complete);
     [arrived, own_arrived].into_iter().for_each(Arrived::complete);
@@ -81,26 +81,26 @@ async fn creations_avoid_a_stalled_leader_and_return_when_it_goes_on() {
 }
 
 #[tokio::test]
-async fn a_partition_that_times_out_is_probed_by_one_command_until_it_answers() {
+async fn a_partition_that_times_out_is_probed_until_it_responds() {
     let (bad, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
     let mut held = bad.hold();
     let (gateway, shutdown) =
         gateway(config(), view(1, &[Some(&bad.address), Some(&well.address)]));
     let session = session(&gateway);
-    // Nobody but these knows that the partition is ill: its broker is alive.
-    let mut unanswered = Vec::new();
+    // Only these commands reveal that the partition is unhealthy, because its broker is alive.
+    let mut timed_out = Vec::new();
     for n in 0..3 {
         let error = execute(&session, brief(rest(keyed(1, n)))).await.unwrap_err();
         assert!(error.to_string().ends_with("timed out in PT0.1S (partition 1)"), "{error}");
-        unanswered.push(held.recv().await.unwrap());
+        timed_out.push(held.recv().await.unwrap());
     }
     assert_eq!(observed(&gateway, 1)["health"], "timing_out");
     assert_eq!(observed(&gateway, 1)["ejections"], 1);
-    // One in a second goes there, though nothing else would find out.
+    // One command per second probes it, since nothing else would detect its recovery.
     let begin = Instant::now();
     while observed(&gateway, 1)["probes"] != 2 {
-        let answer = execute(&session, brief(creation())).await;
-        assert!(answer.is_ok_and(|reply| reply.partition.0 == 2) || held.try_recv().is_ok());
+        let response = execute(&session, brief(creation())).await;
+        assert!(response.is_ok_and(|reply| reply.partition.0 == 2) || held.try_recv().is_ok());
         assert!(begin.elapsed() < PATIENCE, "no second probe");
     }
     assert!(begin.elapsed() >= Duration::from_millis(1_000), "{:?}", begin.elapsed());
@@ -116,7 +116,7 @@ async fn a_partition_that_times_out_is_probed_by_one_command_until_it_answers() 
 }
 
 #[tokio::test]
-async fn when_no_partition_answers_none_is_avoided() {
+async fn no_partition_is_avoided_if_all_are_unresponsive() {
     let broker = FakeBroker::start(&[1]).await;
     let mut held = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
@@ -132,42 +132,42 @@ async fn when_no_partition_answers_none_is_avoided() {
 }
 
 #[tokio::test]
-async fn what_a_former_leader_owes_fails_soon_and_names_the_partition() {
+async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
     let (old, new) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[1]).await);
     let other = FakeBroker::start(&[2]).await;
     let mut held = old.hold();
     let with = |term, leader| view(term, &[leader, Some(&other.address)]);
     let (gateway, shutdown) = gateway(config(), with(1, Some(&old.address)));
     let session = session(&gateway);
-    // Another broker leads; the same one leads again; none is known to lead.
+    // Another broker leads; the same one leads again; there is no leader.
     let successors = [(2, Some(&new.address)), (4, Some(&old.address)), (5, None)];
     for (term, successor) in successors {
         gateway.publish(with(term - 1, Some(&old.address)));
-        let owed = [creation(), keyed(1, 1), rest(keyed(1, 2))].map(|c| call(&session, c));
-        let mut unanswered = Vec::new();
-        while unanswered.len() < 2 {
-            unanswered.push(held.recv().await.unwrap());
+        let returns = [creation(), keyed(1, 1), rest(keyed(1, 2))].map(|c| call(&session, c));
+        let mut timed_out = Vec::new();
+        while timed_out.len() < 2 {
+            timed_out.push(held.recv().await.unwrap());
         }
         let begin = Instant::now();
         gateway.publish(with(term, successor));
-        for call in owed {
-            let answer = tokio::time::timeout(PATIENCE, call).await.expect("answered").unwrap();
+        for call in returns {
+            let response = tokio::time::timeout(PATIENCE, call).await.expect("answered").unwrap();
             // The creation may have been one for the other partition.
-            let Err(error) = answer else { continue };
+            let Err(error) = response else { continue };
             assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
-            assert_eq!(error.grpc_code(), tonic::Code::Aborted, "nobody repeats it by itself");
+            assert_eq!(error.grpc_code(), tonic::Code::Aborted, "clients do not retry this code");
             assert!(error.to_string().contains("partition 1"), "{error}");
             assert!(begin.elapsed() < Duration::from_secs(1), "{:?}", begin.elapsed());
         }
-        drop(unanswered);
+        drop(timed_out);
         while held.try_recv().is_ok() {}
     }
     shutdown.stop(PATIENCE).await;
 }
 
 #[tokio::test]
-async fn what_was_not_sent_to_the_former_leader_is_sent_to_the_new_one() {
-    // It never reads, so only what fits into the sockets' buffers is written.
+async fn unsent_commands_go_to_the_new_leader() {
+    // It never reads, so only what fits into the socket buffers is written.
     let deaf = raw_broker(|stream, _| async move {
         let _open = stream;
         std::future::pending::<()>().await;
@@ -197,7 +197,7 @@ async fn what_was_not_sent_to_the_former_leader_is_sent_to_the_new_one() {
 }
 
 #[tokio::test]
-async fn a_suspected_leader_that_answers_a_heartbeat_or_a_command_is_not_avoided_for_long() {
+async fn a_suspected_leader_that_responds_is_restored() {
     let (first, second) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
     let clear = view(1, &[Some(&first.address), Some(&second.address)]);
     let (gateway, shutdown) = gateway(config(), clear.clone());
@@ -219,6 +219,6 @@ async fn a_suspected_leader_that_answers_a_heartbeat_or_a_command_is_not_avoided
         assert_eq!(execute(&session, creation()).await.unwrap().partition.0, 2);
     }
     assert!(execute(&session, keyed(1, 1)).await.is_ok(), "keyed commands are not held back");
-    assert_eq!(observed(&gateway, 1)["health"], "healthy", "and its answer refutes the suspicion");
+    assert_eq!(observed(&gateway, 1)["health"], "healthy", "its response refutes the suspicion");
     shutdown.stop(PATIENCE).await;
 }

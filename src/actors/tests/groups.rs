@@ -1,4 +1,4 @@
-//! A broker with a second partition group: what is asked of a group reaches that group and no other.
+//! A broker with a second partition group: a request reaches only the group that it is for.
 
 use std::sync::{Arc, Mutex};
 
@@ -31,29 +31,29 @@ fn encoded(message: &impl Message) -> Bytes {
     out.freeze()
 }
 
-/// Subjects and ids of the streams that the broker was told of.
+/// The subjects and ids of the streams registered at the broker.
 type Added = Arc<Mutex<Vec<(String, uuid::Uuid)>>>;
 
-/// A broker that leads partition 1, and partitions 1 and 2 of another group once it says so.
-struct Stage {
+/// A broker that leads partition 1, and can announce partitions 1 and 2 of another group.
+struct Fixture {
     gateway: Gateway,
     shutdown: Shutdown,
     default: FakeBroker,
     other: FakeBroker,
     added: Added,
     membership: Membership,
-    /// What the broker sends with.
+    /// The broker's messenger.
     messenger: Messenger,
     _stop: DropGuard,
 }
 
-async fn stage() -> Stage {
+async fn fixture() -> Fixture {
     let mut config = config();
     config.idempotency.enabled = true;
     config.multi_tenancy.enabled = true;
     config.quotas.tenant.concurrency = 100;
     config.cluster.name = broker::CLUSTER.to_owned();
-    // No probe helps a poll that misses its notification.
+    // No probe may hide a missed notification.
     config.long_polling.probe_timeout = PATIENCE * 10;
     let default = FakeBroker::start(&[1]).await;
     let other = FakeBroker::of_group(GROUP, &[1, 2]).await;
@@ -84,7 +84,7 @@ async fn stage() -> Stage {
     .await
     .unwrap();
     eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
-    Stage {
+    Fixture {
         gateway,
         shutdown,
         default,
@@ -96,15 +96,15 @@ async fn stage() -> Stage {
     }
 }
 
-impl Stage {
-    /// The broker says what it does for the group.
-    fn say(&self, info: &BrokerInfo) {
+impl Fixture {
+    /// Gossips the broker's role in the group.
+    fn announce_role(&self, info: &BrokerInfo) {
         self.membership.set_property(&property_of(GROUP), Some(info.to_property().unwrap()));
     }
 
-    /// It says that it leads both partitions; gives back the way there.
+    /// Announces that it leads both partitions, and returns the group's handle.
     async fn open_group(&self) -> Gateway {
-        self.say(&info(0, &self.other.address, 2));
+        self.announce_role(&info(0, &self.other.address, 2));
         eventually("the group", || self.gateway.for_group(GROUP).is_some()).await;
         self.gateway.for_group(GROUP).unwrap()
     }
@@ -116,7 +116,7 @@ impl Stage {
     }
 }
 
-/// Notes the partition and request of each command before it is answered.
+/// Records the partition and request of each command before responding.
 fn note(broker: &FakeBroker) -> Arc<Mutex<Vec<(u16, ExecuteCommandRequest)>>> {
     let seen = Arc::new(Mutex::new(Vec::new()));
     let notes = Arc::clone(&seen);
@@ -136,11 +136,11 @@ fn partitions(seen: &Mutex<Vec<(u16, ExecuteCommandRequest)>>) -> Vec<u16> {
 
 #[tokio::test]
 async fn commands_and_polls_reach_the_group_that_they_are_for() {
-    let stage = stage().await;
-    assert!(stage.gateway.for_group(GROUP).is_none(), "nobody told of it");
-    let (default, other) = (note(&stage.default), note(&stage.other));
-    let here = session(&stage.gateway);
-    let there = here.via(&stage.open_group().await);
+    let fixture = fixture().await;
+    assert!(fixture.gateway.for_group(GROUP).is_none(), "it was not announced");
+    let (default, other) = (note(&fixture.default), note(&fixture.other));
+    let here = session(&fixture.gateway);
+    let there = here.via(&fixture.open_group().await);
     for _ in 0..4 {
         execute(&there, creation()).await.unwrap();
     }
@@ -155,17 +155,17 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
     execute(&here, keyed(1, 8)).await.unwrap();
     execute(&here, creation()).await.unwrap();
     assert_eq!((partitions(&default), partitions(&other)), (vec![1, 1], vec![]));
-    assert!(stage.gateway.for_group("sales").is_none());
-    assert!(stage.gateway.for_group("default").is_none(), "its own door leads there");
+    assert!(fixture.gateway.for_group("sales").is_none());
+    assert!(fixture.gateway.for_group("default").is_none(), "the default handle serves it");
 
-    let actors = stage.gateway.actors();
+    let actors = fixture.gateway.actors();
     for name in
         ["dispatcher", "dispatcher[physical_tenant=billing]", "leader-connection[partition=1]"]
     {
         assert!(actors.iter().any(|actor| actor.name == name), "{name}");
     }
     let mut out = metrics::Exposition::default();
-    stage.gateway.metrics().expose(&mut out);
+    fixture.gateway.metrics().expose(&mut out);
     let text = out.finish();
     for (labels, count) in [("", 1), (",physical_tenant=\"billing\"", 1)] {
         let line = format!(
@@ -174,61 +174,61 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
         );
         assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");
     }
-    assert_eq!(stage.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
 }
 
 #[tokio::test]
 async fn keys_and_quotas_of_tenants_hold_within_a_group() {
-    let stage = stage().await;
-    let (default, other) = (note(&stage.default), note(&stage.other));
-    let here = session(&stage.gateway);
-    let there = here.via(&stage.open_group().await);
+    let fixture = fixture().await;
+    let (default, other) = (note(&fixture.default), note(&fixture.other));
+    let here = session(&fixture.gateway);
+    let there = here.via(&fixture.open_group().await);
     for session in [&here, &there, &here, &there] {
         let (reply, _) = session.execute_once(b"key", None, creation(), Some("acme")).await;
         assert!(reply.is_ok(), "{reply:?}");
     }
     assert_eq!((partitions(&default), partitions(&other)), (vec![1], vec![1]), "once in each");
-    let quotas = stage.gateway.quotas();
+    let quotas = fixture.gateway.quotas();
     let busiest = quotas["tenants"]["busiest"].as_array().unwrap();
     let mut names: Vec<_> = busiest.iter().filter_map(|one| one["name"].as_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["acme", "billing/acme"]);
-    assert_eq!(stage.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
 }
 
 #[tokio::test]
-async fn notifications_and_pushed_jobs_reach_the_group_that_they_are_of() {
-    let stage = stage().await;
-    let other = stage.open_group().await;
-    let there = session(&stage.gateway).via(&other);
+async fn notifications_and_pushed_jobs_reach_their_group() {
+    let fixture = fixture().await;
+    let other = fixture.open_group().await;
+    let there = session(&fixture.gateway).via(&other);
 
-    // A poll that found nothing waits for a notification, on a topic that the gateway asks for.
-    let seen = note(&stage.other);
+    // An empty poll waits for a notification on a topic that the gateway subscribes to.
+    let seen = note(&fixture.other);
     let mut waits = there.activate_jobs(poll());
-    eventually("both asked", || seen.lock().unwrap().len() == 2).await;
+    eventually("both queried", || seen.lock().unwrap().len() == 2).await;
     eventually("subscribed", || {
-        let members = stage.membership.members();
+        let members = fixture.membership.members();
         let topics =
             members.others.iter().find_map(|one| one.member.properties.get(TOPICS_PROPERTY));
         let topics = topics.map(|topics| topics_from_property(topics).unwrap());
         topics.is_some_and(|topics| topics.contains("billing-jobsAvailable") && topics.len() == 2)
     })
     .await;
-    stage.other.on_command(|arrived| {
+    fixture.other.on_command(|arrived| {
         let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
         batch.job_keys.push(Key::new(PartitionId(arrived.partition), 5).0);
         batch.jobs.push(JobRecord { retries: 3, ..Default::default() });
-        arrived.answer(batch.to_bytes());
+        arrived.respond(batch.to_bytes());
     });
-    let gateway = stage.own_address();
+    let gateway = fixture.own_address();
     let available = Bytes::from(encode_jobs_available("t"));
-    let told = stage.messenger.request(&gateway, "billing-jobsAvailable", available, PATIENCE);
-    told.await.unwrap();
+    let report = fixture.messenger.request(&gateway, "billing-jobsAvailable", available, PATIENCE);
+    report.await.unwrap();
     let delivery = tokio::time::timeout(PATIENCE, waits.next()).await.unwrap().unwrap().unwrap();
     assert!(!delivery.jobs.is_empty());
     delivery.delivered();
 
-    // Streams are registered in their group; jobs come under one name for all.
+    // Streams are registered per group, but all jobs are pushed under one subject.
     let wanted = StreamJobs {
         newer: Vec::new(),
         job_type: "t".to_owned(),
@@ -239,16 +239,16 @@ async fn notifications_and_pushed_jobs_reach_the_group_that_they_are_of() {
         authorization: Default::default(),
     };
     let mut streams = [
-        ("stream-add", session(&stage.gateway).stream_jobs(wanted.clone())),
+        ("stream-add", session(&fixture.gateway).stream_jobs(wanted.clone())),
         ("billing-stream-add", there.stream_jobs(wanted)),
     ];
-    eventually("both added", || stage.added.lock().unwrap().len() == 2).await;
-    let added = stage.added.lock().unwrap().clone();
+    eventually("both added", || fixture.added.lock().unwrap().len() == 2).await;
+    let added = fixture.added.lock().unwrap().clone();
     for (key, (subject, stream)) in (1..).zip(&mut streams) {
         let id = added.iter().find(|(name, _)| name == subject).unwrap().1;
         let push = JobPush { key, record: JobRecord { retries: 3, ..Default::default() } };
         let push = encoded(&PushStreamRequest { id, payload: push.to_bytes() });
-        let pushed = stage.messenger.request(&gateway, "stream-push", push, PATIENCE);
+        let pushed = fixture.messenger.request(&gateway, "stream-push", push, PATIENCE);
         let taken = async {
             let delivery = stream.next().await.unwrap().unwrap();
             assert_eq!(delivery.jobs[0].key, Key(key));
@@ -257,29 +257,30 @@ async fn notifications_and_pushed_jobs_reach_the_group_that_they_are_of() {
         let (reply, ()) = tokio::join!(pushed, taken);
         assert!(PushStreamResponse::decode(&reply.unwrap()).is_ok());
     }
-    let unknown = stage.messenger.request(&gateway, "sales-jobsAvailable", Bytes::new(), PATIENCE);
+    let unknown =
+        fixture.messenger.request(&gateway, "sales-jobsAvailable", Bytes::new(), PATIENCE);
     assert!(unknown.await.is_err(), "there is no such group");
     drop(streams);
-    assert_eq!(stage.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
 }
 
 #[tokio::test]
 async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
-    let stage = stage().await;
-    let there = session(&stage.gateway).via(&stage.open_group().await);
-    let seen = note(&stage.other);
+    let fixture = fixture().await;
+    let there = session(&fixture.gateway).via(&fixture.open_group().await);
+    let seen = note(&fixture.other);
     let mut waits = there.activate_jobs(poll());
-    eventually("both asked", || seen.lock().unwrap().len() == 2).await;
-    stage.say(&info(0, &stage.other.address, 0));
-    eventually("gone", || stage.gateway.for_group(GROUP).is_none()).await;
+    eventually("both queried", || seen.lock().unwrap().len() == 2).await;
+    fixture.announce_role(&info(0, &fixture.other.address, 0));
+    eventually("gone", || fixture.gateway.for_group(GROUP).is_none()).await;
     let ended = tokio::time::timeout(PATIENCE, waits.next()).await.unwrap();
-    assert!(ended.is_none(), "who waits there is told");
-    let there = session(&stage.gateway).via(&stage.open_group().await);
+    assert!(ended.is_none(), "its waiting poll ends");
+    let there = session(&fixture.gateway).via(&fixture.open_group().await);
     eventually("a leader", || {
-        stage.gateway.for_group(GROUP).unwrap().view().has_leader(PartitionId(2))
+        fixture.gateway.for_group(GROUP).unwrap().view().has_leader(PartitionId(2))
     })
     .await;
     let command = Command { kind: CommandKind::FailJob, ..keyed(2, 1) };
     assert!(execute(&there, command).await.is_ok());
-    assert_eq!(stage.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
 }

@@ -1,4 +1,4 @@
-//! Creations that name an idempotency key.
+//! Creations with an idempotency key.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -21,7 +21,7 @@ fn enabled() -> Config {
     config
 }
 
-/// Creates with a key, in a task of its own.
+/// Sends a creation with a key, in its own task.
 fn create(
     session: &SessionHandle,
     key: &'static str,
@@ -31,14 +31,14 @@ fn create(
     tokio::spawn(async move { session.execute_once(key.as_bytes(), None, command, None).await.0 })
 }
 
-async fn answer(
+async fn response_of(
     created: tokio::task::JoinHandle<Result<Reply, GatewayError>>,
 ) -> Result<Reply, GatewayError> {
-    tokio::time::timeout(PATIENCE, created).await.expect("answered in time").expect("no panic")
+    tokio::time::timeout(PATIENCE, created).await.expect("a response in time").expect("no panic")
 }
 
 #[tokio::test]
-async fn attempts_with_the_same_key_are_one() {
+async fn creations_with_the_same_key_run_once() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
@@ -50,14 +50,14 @@ async fn attempts_with_the_same_key_are_one() {
     let fourth = arrived.recv().await.expect("the one with another key");
     held.complete();
     fourth.complete();
-    let reply = answer(first).await.expect("created");
-    assert_eq!(answer(second).await, Ok(reply.clone()));
-    assert!(answer(third).await.is_ok());
-    assert_eq!(answer(create(&other, "order-1", creation())).await, Ok(reply));
+    let reply = response_of(first).await.expect("created");
+    assert_eq!(response_of(second).await, Ok(reply.clone()));
+    assert!(response_of(third).await.is_ok());
+    assert_eq!(response_of(create(&other, "order-1", creation())).await, Ok(reply));
     let differs = Command { value: Bytes::from_static(b"\x81"), ..creation() };
-    let refused = answer(create(&session, "order-1", differs)).await;
+    let refused = response_of(create(&session, "order-1", differs)).await;
     assert_eq!(refused, Err(GatewayError::IdempotencyKeyReused));
-    let illegal = answer(create(&session, "order 1", creation())).await;
+    let illegal = response_of(create(&session, "order 1", creation())).await;
     assert!(matches!(illegal, Err(GatewayError::InvalidArgument(_))), "{illegal:?}");
     assert!(arrived.try_recv().is_err(), "the broker saw two creations");
     let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
@@ -66,12 +66,12 @@ async fn attempts_with_the_same_key_are_one() {
 }
 
 #[tokio::test]
-async fn keys_are_spread_over_the_threads_as_far_as_there_is_room_for_each() {
-    for (room, actors) in [(1, 1), (3, 3), (9, 4)] {
+async fn keys_are_spread_over_as_many_threads_as_the_capacity_allows() {
+    for (factor, actors) in [(1, 1), (3, 3), (9, 4)] {
         let (broker, mut config) = (FakeBroker::start(&[1]).await, enabled());
         config.threads.data = 4;
-        config.idempotency.keys *= room;
-        config.idempotency.bytes *= room;
+        config.idempotency.keys *= factor;
+        config.idempotency.bytes *= factor;
         let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
         let session = session(&gateway);
         for number in (0..40).chain(0..40) {
@@ -93,74 +93,75 @@ async fn keys_are_spread_over_the_threads_as_far_as_there_is_room_for_each() {
 }
 
 #[tokio::test]
-async fn a_key_is_forgotten_though_no_other_comes() {
+async fn an_expired_key_is_evicted_without_new_keys() {
     let (broker, mut config) = (FakeBroker::start(&[1]).await, enabled());
     config.idempotency.ttl = Duration::from_millis(10);
     let (gateway, _shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let keys =
         || gateway.actors_of(|kind| kind == "idempotency").remove(0).observed["keys"].clone();
     for key in ["first", "second"] {
-        answer(create(&session(&gateway), key, creation())).await.expect("created");
-        eventually("forgotten", || keys() == 0).await;
+        response_of(create(&session(&gateway), key, creation())).await.expect("created");
+        eventually("evicted", || keys() == 0).await;
     }
 }
 
 #[tokio::test]
-async fn an_answer_that_comes_too_late_is_there_for_the_repetition() {
+async fn a_late_response_is_cached_for_the_retry() {
     let broker = FakeBroker::start(&[1]).await;
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     let brief = Command { timeout: Some(Duration::from_millis(100)), ..creation() };
-    let error = answer(create(&session, "late", brief.clone())).await.expect_err("no answer yet");
+    let error =
+        response_of(create(&session, "late", brief.clone())).await.expect_err("no response yet");
     assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
-    // A client that goes away ends nothing, either.
+    // A client that goes away does not cancel the attempt either.
     let gone = create(&session, "gone", creation());
     let late = arrived.recv().await.expect("the late one");
     let abandoned = arrived.recv().await.expect("the other one");
     gone.abort();
     late.complete();
     abandoned.complete();
-    assert!(answer(create(&session, "late", brief)).await.is_ok());
-    assert!(answer(create(&session, "gone", creation())).await.is_ok());
+    assert!(response_of(create(&session, "late", brief)).await.is_ok());
+    assert!(response_of(create(&session, "gone", creation())).await.is_ok());
     assert!(arrived.try_recv().is_err(), "the broker saw each once");
     shutdown.stop(PATIENCE).await;
 }
 
 #[tokio::test]
-async fn what_may_have_been_created_is_not_created_again() {
+async fn a_creation_with_an_unknown_outcome_is_not_repeated() {
     let broker = FakeBroker::start(&[1]).await;
     let (gateway, shutdown) = gateway(enabled(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     broker.on_command(|arrived| arrived.fail(ErrorCode::ResourceExhausted, "full"));
-    let full = answer(create(&session, "a", creation())).await;
+    let full = response_of(create(&session, "a", creation())).await;
     assert!(matches!(full, Err(GatewayError::AllPartitionsFailed { .. })), "{full:?}");
     broker.on_command(|arrived| arrived.fail(ErrorCode::InternalError, "broken"));
-    let broken = answer(create(&session, "a", creation())).await;
+    let broken = response_of(create(&session, "a", creation())).await;
     assert!(matches!(broken, Err(GatewayError::Broker { .. })), "{broken:?}");
     broker.on_command(super::broker::Arrived::complete);
-    let unknown = answer(create(&session, "a", creation())).await.expect_err("not again");
+    let unknown = response_of(create(&session, "a", creation())).await.expect_err("not again");
     assert!(unknown.to_string().contains("broken"), "{unknown}");
     assert!(matches!(unknown, GatewayError::OutcomeUnknown { .. }));
-    assert!(answer(create(&session, "b", creation())).await.is_ok());
+    assert!(response_of(create(&session, "b", creation())).await.is_ok());
     shutdown.stop(PATIENCE).await;
 }
 
 #[tokio::test]
-async fn keys_mean_nothing_unless_they_are_wanted() {
+async fn keys_are_ignored_unless_enabled() {
     let broker = FakeBroker::start(&[1]).await;
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     for differs in [b"\x80", b"\x81"] {
         let command = Command { value: Bytes::from_static(differs), ..creation() };
-        assert!(answer(create(&session, "a", command)).await.is_ok());
+        assert!(response_of(create(&session, "a", command)).await.is_ok());
     }
     let mut wanted = Config::clone(&gateway.shared().config());
     wanted.idempotency.enabled = true;
     wanted.idempotency.keys = 1;
     gateway.reconfigure(wanted);
     for key in ["a", "b", "a"] {
-        assert!(answer(create(&session, key, creation())).await.is_ok());
+        assert!(response_of(create(&session, key, creation())).await.is_ok());
     }
     let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
     assert_eq!((&observed["ran"], &observed["evicted"]), (&3.into(), &2.into()), "{observed}");
@@ -215,20 +216,20 @@ async fn all_know(gateways: &[&Gateway]) {
     .await;
 }
 
-/// The answer that each of the keys gets from this gateway.
-async fn answers(gateway: &Gateway, keys: usize) -> Vec<Bytes> {
-    answers_to(&session(gateway), keys).await
+/// This gateway's response for each key.
+async fn responses(gateway: &Gateway, keys: usize) -> Vec<Bytes> {
+    responses_to(&session(gateway), keys).await
 }
 
-async fn answers_to(session: &SessionHandle, keys: usize) -> Vec<Bytes> {
-    let mut answers = Vec::new();
+async fn responses_to(session: &SessionHandle, keys: usize) -> Vec<Bytes> {
+    let mut responses = Vec::new();
     for key in 0..keys {
         let key = format!("order-{key}");
         let created = session.execute_once(key.as_bytes(), None, creation(), None);
-        let (answer, _) = tokio::time::timeout(PATIENCE, created).await.expect("in time");
-        answers.push(answer.expect("created").value);
+        let (response, _) = tokio::time::timeout(PATIENCE, created).await.expect("in time");
+        responses.push(response.expect("created").value);
     }
-    answers
+    responses
 }
 
 #[tokio::test]
@@ -239,7 +240,7 @@ async fn gateways_of_a_fleet_create_once_together() {
     let counter = Arc::clone(&created);
     broker.on_command(move |arrived| {
         let number = counter.fetch_add(1, Relaxed);
-        arrived.answer(Bytes::from(number.to_string()));
+        arrived.respond(Bytes::from(number.to_string()));
     });
     let stop = CancellationToken::new();
     let mut config = config();
@@ -249,32 +250,32 @@ async fn gateways_of_a_fleet_create_once_together() {
     let (two, two_stop) = joined("two", &contact).await;
     all_know(&[&one, &two]).await;
 
-    // At the same time through both, and again.
-    let (through_one, through_two) = tokio::join!(answers(&one, KEYS), answers(&two, KEYS));
+    // Through both gateways concurrently, then again.
+    let (through_one, through_two) = tokio::join!(responses(&one, KEYS), responses(&two, KEYS));
     assert_eq!(through_one, through_two);
     assert_eq!(created.load(Relaxed), KEYS, "each once");
-    let kept = |gateway: &Gateway| {
+    let cached = |gateway: &Gateway| {
         let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
         usize::try_from(observed["keys"].as_u64().expect("a number")).expect("few")
     };
-    assert!(kept(&one) > 0 && kept(&two) > 0, "{} and {}", kept(&one), kept(&two));
-    assert_eq!(kept(&one) + kept(&two), KEYS);
+    assert!(cached(&one) > 0 && cached(&two) > 0, "{} and {}", cached(&one), cached(&two));
+    assert_eq!(cached(&one) + cached(&two), KEYS);
 
-    // A gateway that comes keeps keys that others kept before; they are asked.
+    // A new gateway owns keys that others had before, and queries them.
     let (three, three_stop) = joined("three", &contact).await;
     all_know(&[&one, &two, &three]).await;
-    assert_eq!(answers(&three, KEYS).await, through_one);
-    assert_eq!(answers(&one, KEYS).await, through_one);
+    assert_eq!(responses(&three, KEYS).await, through_one);
+    assert_eq!(responses(&one, KEYS).await, through_one);
     assert_eq!(created.load(Relaxed), KEYS, "none again");
-    assert!(kept(&three) > 0);
+    assert!(cached(&three) > 0);
 
-    // What a gateway kept alone goes with it; everything else stays.
+    // Keys that only this gateway had are lost; all others remain.
     one_stop.stop(PATIENCE).await;
     all_know(&[&two, &three]).await;
-    let after = answers(&two, KEYS).await;
+    let after = responses(&two, KEYS).await;
     let same = after.iter().zip(&through_one).filter(|(after, before)| after == before).count();
-    assert!(same >= kept(&three).min(KEYS / 4), "{same} of {KEYS}");
-    assert_eq!(answers(&three, KEYS).await, after);
+    assert!(same >= cached(&three).min(KEYS / 4), "{same} of {KEYS}");
+    assert_eq!(responses(&three, KEYS).await, after);
     for stop in [two_stop, three_stop] {
         stop.stop(PATIENCE).await;
     }
@@ -290,7 +291,7 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
         let counter = Arc::clone(&created);
         broker.on_command(move |arrived| {
             let number = counter.fetch_add(1, Relaxed);
-            arrived.answer(Bytes::from(number.to_string()));
+            arrived.respond(Bytes::from(number.to_string()));
         });
         created
     });
@@ -311,11 +312,11 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
 
     let there =
         [&one, &two].map(|gateway| session(gateway).via(&gateway.for_group("billing").unwrap()));
-    let through_one = answers_to(&there[0], KEYS).await;
-    assert_eq!(answers_to(&there[1], KEYS).await, through_one);
+    let through_one = responses_to(&there[0], KEYS).await;
+    assert_eq!(responses_to(&there[1], KEYS).await, through_one);
     let counts = || created.each_ref().map(|created| created.load(Relaxed));
     assert_eq!(counts(), [0, KEYS], "each once, and there");
-    assert_eq!(answers(&one, KEYS).await, answers(&two, KEYS).await);
+    assert_eq!(responses(&one, KEYS).await, responses(&two, KEYS).await);
     assert_eq!(counts(), [KEYS, KEYS], "the same keys mean others here");
     for stop in [one_stop, two_stop] {
         stop.stop(PATIENCE).await;
@@ -324,7 +325,7 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
 }
 
 #[tokio::test]
-async fn strangers_on_the_cluster_port_create_nothing() {
+async fn unauthenticated_peers_create_nothing() {
     let broker = FakeBroker::start(&[1]).await;
     let created = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&created);
@@ -352,10 +353,10 @@ async fn strangers_on_the_cluster_port_create_nothing() {
             view.members.iter().find(|member| &*member.id.0 == name)?.address.parse().ok()
         };
         eventually("its address", || address().is_some()).await;
-        let there: Address = address().expect("has just been there");
+        let there: Address = address().expect("it was present a moment ago");
         for subject in ["beegate-create-once", "beegate-recall"] {
-            let asked = messenger.request(&there, subject, Bytes::from_static(b"\x01"), PATIENCE);
-            let refused = asked.await;
+            let request = messenger.request(&there, subject, Bytes::from_static(b"\x01"), PATIENCE);
+            let refused = request.await;
             assert!(matches!(refused, Err(RequestError::NoHandler { .. })), "{refused:?}");
         }
     }
@@ -374,7 +375,7 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     let counter = Arc::clone(&created);
     broker.on_command(move |arrived| {
         let number = counter.fetch_add(1, Relaxed);
-        arrived.answer(Bytes::from(number.to_string()));
+        arrived.respond(Bytes::from(number.to_string()));
     });
     let stop = CancellationToken::new();
     let mut config = config();
@@ -386,15 +387,16 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     let (one, one_stop) = joined_with("one", &contact, first).await;
     let (two, two_stop) = joined_with("two", &contact, first).await;
     all_know(&[&old, &one, &two]).await;
-    // Who has the secret shares keys with whom it knows to have it; the other keeps its own.
-    let proven = |gateway: &Gateway| {
+    // Gateways with the secret share keys with each other; the one without owns its own.
+    let verified = |gateway: &Gateway| {
         gateway.fleet().view().members.iter().filter(|member| member.authenticated).count()
     };
-    eventually("their proofs", || (proven(&one), proven(&two), proven(&old)) == (2, 2, 1)).await;
-    let through_one = answers(&one, KEYS).await;
-    assert_eq!(answers(&two, KEYS).await, through_one);
+    eventually("their proofs", || (verified(&one), verified(&two), verified(&old)) == (2, 2, 1))
+        .await;
+    let through_one = responses(&one, KEYS).await;
+    assert_eq!(responses(&two, KEYS).await, through_one);
     assert_eq!(created.load(Relaxed), KEYS, "each once");
-    assert_ne!(answers(&old, KEYS).await, through_one);
+    assert_ne!(responses(&old, KEYS).await, through_one);
     assert_eq!(created.load(Relaxed), 2 * KEYS);
     for stop in [old_stop, one_stop, two_stop] {
         stop.stop(PATIENCE).await;

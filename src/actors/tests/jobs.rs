@@ -1,4 +1,4 @@
-//! Job streams with a test in the broker's place: registration, pushes, and what becomes of them.
+//! Job streams with the test acting as the broker: registration, pushes and their outcomes.
 
 use std::sync::{Arc, Mutex};
 
@@ -27,7 +27,7 @@ fn encoded(message: &impl beegate_wire::sbe::Message) -> Bytes {
     out.freeze()
 }
 
-/// A member that serves these handlers; its address.
+/// Starts a member with these handlers, and returns its address.
 async fn serve(handlers: Handlers) -> (Address, CancellationToken) {
     let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
     let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
@@ -37,12 +37,12 @@ async fn serve(handlers: Handlers) -> (Address, CancellationToken) {
     (address, stop)
 }
 
-/// A broker that takes note of the streams it is told of, and a gateway that knows it.
-struct Stage {
+/// A broker that records stream registrations, and a gateway connected to it.
+struct Fixture {
     added: Arc<Mutex<Vec<AddStreamRequest>>>,
     removed: Arc<Mutex<Vec<RemoveStreamRequest>>>,
-    /// Keys of the jobs.
-    given_back: tokio::sync::mpsc::UnboundedReceiver<i64>,
+    /// The keys of returned jobs.
+    returned_keys: tokio::sync::mpsc::UnboundedReceiver<i64>,
     session: SessionHandle,
     gateway_address: Address,
     messenger: Messenger,
@@ -51,13 +51,13 @@ struct Stage {
     _stops: [tokio_util::sync::DropGuard; 2],
 }
 
-async fn stage() -> Stage {
+async fn fixture() -> Fixture {
     let mut config = config();
     config.limits.pushed_jobs = 1;
-    stage_with(config).await
+    fixture_with(config).await
 }
 
-async fn stage_with(config: Config) -> Stage {
+async fn fixture_with(config: Config) -> Fixture {
     let (added, removed) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Vec::new())));
     let mut handlers = Handlers::new();
     let notes = Arc::clone(&added);
@@ -75,7 +75,7 @@ async fn stage_with(config: Config) -> Stage {
         notes.lock().unwrap().clear();
         responder.reply(Bytes::new());
     });
-    let (commands, given_back) = tokio::sync::mpsc::unbounded_channel();
+    let (commands, returned_keys) = tokio::sync::mpsc::unbounded_channel();
     handlers.on("command-api-1", move |message: Inbound, _: Responder| {
         commands.send(ExecuteCommandRequest::decode(&message.payload).unwrap().key).unwrap();
     });
@@ -84,10 +84,10 @@ async fn stage_with(config: Config) -> Stage {
     let mut handlers = Handlers::new();
     shutdown.jobs().register(&mut handlers);
     let (gateway_address, stop_gateway) = serve(handlers).await;
-    Stage {
+    Fixture {
         added,
         removed,
-        given_back,
+        returned_keys,
         session: session(&gateway),
         gateway_address,
         messenger: Messenger::new(endpoint(broker), MessengerOptions::default()),
@@ -97,7 +97,7 @@ async fn stage_with(config: Config) -> Stage {
     }
 }
 
-impl Stage {
+impl Fixture {
     fn open(&self, worker: &str) -> JobDeliveries {
         self.open_type("t", worker)
     }
@@ -129,27 +129,27 @@ impl Stage {
 
 #[tokio::test]
 async fn equal_clients_share_a_stream_that_brokers_know_while_it_has_clients() {
-    let stage = stage().await;
-    let (first, second) = (stage.open("w"), stage.open("w"));
-    eventually("added", || stage.added.lock().unwrap().len() == 1).await;
-    let added = stage.added.lock().unwrap()[0].clone();
+    let fixture = fixture().await;
+    let (first, second) = (fixture.open("w"), fixture.open("w"));
+    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
+    let added = fixture.added.lock().unwrap()[0].clone();
     assert_eq!(added.stream_type, "t");
     drop(first);
-    let _other = stage.open("x");
-    eventually("the other added", || stage.added.lock().unwrap().len() == 2).await;
-    assert_eq!(*stage.removed.lock().unwrap(), []);
+    let _other = fixture.open("x");
+    eventually("the other added", || fixture.added.lock().unwrap().len() == 2).await;
+    assert_eq!(*fixture.removed.lock().unwrap(), []);
     drop(second);
-    eventually("removed", || stage.removed.lock().unwrap().len() == 1).await;
-    assert_eq!(stage.removed.lock().unwrap()[0].id, added.id);
+    eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
+    assert_eq!(fixture.removed.lock().unwrap()[0].id, added.id);
 }
 
 #[tokio::test]
 async fn a_push_is_accepted_when_the_client_took_the_job() {
-    let stage = stage().await;
-    let mut deliveries = stage.open("w");
-    eventually("added", || stage.added.lock().unwrap().len() == 1).await;
-    let id = stage.added.lock().unwrap()[0].id;
-    let pushed = stage.push(id, 7);
+    let fixture = fixture().await;
+    let mut deliveries = fixture.open("w");
+    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
+    let id = fixture.added.lock().unwrap()[0].id;
+    let pushed = fixture.push(id, 7);
     let taken = async {
         let delivery = deliveries.next().await.unwrap().unwrap();
         assert_eq!(delivery.jobs[0].key, Key(7));
@@ -158,17 +158,18 @@ async fn a_push_is_accepted_when_the_client_took_the_job() {
     let (reply, ()) = tokio::join!(pushed, taken);
     assert!(PushStreamResponse::decode(&reply).is_ok());
 
-    // A client that goes away with the job leaves it to the broker.
-    let pushed = stage.push(id, 8);
+    // If the client drops the job, the broker keeps it.
+    let pushed = fixture.push(id, 8);
     let lost = async { drop(deliveries.next().await.unwrap().unwrap()) };
     let (reply, ()) = tokio::join!(pushed, lost);
     assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::Exhausted);
 
-    // A client that does not read holds its window; the next is refused with a detail per client.
-    let held = stage.push(id, 9);
+    // A client that does not read fills its window; the next push is rejected with a detail per
+    // client.
+    let held = fixture.push(id, 9);
     let refused = async {
         loop {
-            let reply = stage.push(id, 10).await;
+            let reply = fixture.push(id, 10).await;
             if let Ok(error) = StreamError::decode(&reply) {
                 break error;
             }
@@ -185,35 +186,35 @@ async fn a_push_is_accepted_when_the_client_took_the_job() {
 
 #[tokio::test]
 async fn pushes_to_unknown_streams_are_refused_and_the_stream_removed() {
-    let stage = stage().await;
+    let fixture = fixture().await;
     let ghost = uuid::Uuid::from_u128(1);
-    let reply = stage.push(ghost, 1).await;
+    let reply = fixture.push(ghost, 1).await;
     assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::NotFound);
     eventually("removed", || {
-        stage.removed.lock().unwrap().iter().any(|removed| removed.id == ghost)
+        fixture.removed.lock().unwrap().iter().any(|removed| removed.id == ghost)
     })
     .await;
 }
 
 #[tokio::test]
 async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
-    let stage = stage().await;
-    let (mut reads, mut waits) = (stage.open("w"), stage.open("x"));
-    eventually("added", || stage.added.lock().unwrap().len() == 2).await;
-    let added = stage.added.lock().unwrap().clone();
+    let fixture = fixture().await;
+    let (mut reads, mut waits) = (fixture.open("w"), fixture.open("x"));
+    eventually("added", || fixture.added.lock().unwrap().len() == 2).await;
+    let added = fixture.added.lock().unwrap().clone();
     let shape = |worker: &str| {
         let metadata = |add: &&AddStreamRequest| {
             JobStreamMetadata::from_bytes(&add.metadata).unwrap().worker == worker
         };
         added.iter().find(metadata).unwrap().id
     };
-    // A push is under way while the actor panics: its job is in the client's hands.
-    let pushed = stage.push(shape("w"), 7);
+    // The actor panics while the client holds a pushed job.
+    let pushed = fixture.push(shape("w"), 7);
     let panics = async {
         let delivery = reads.next().await.unwrap().unwrap();
-        stage.shutdown.jobs().streams().of("t").send(Panic);
+        fixture.shutdown.jobs().streams().of("t").send(Panic);
         eventually("counted and running again", || {
-            let actors = stage.gateway.actors();
+            let actors = fixture.gateway.actors();
             let streams = actors.iter().find(|actor| actor.kind == "job-streams").unwrap();
             streams.restarts.panic == 1 && streams.state == ActorState::Running
         })
@@ -221,7 +222,7 @@ async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
         delivery.delivered();
     };
     let (reply, ()) = tokio::join!(pushed, panics);
-    assert!(PushStreamResponse::decode(&reply).is_ok(), "answered, though the actor is new");
+    assert!(PushStreamResponse::decode(&reply).is_ok(), "accepted despite the restart");
     for deliveries in [&mut reads, &mut waits] {
         let ended = deliveries.next().await.unwrap();
         let restarted = GatewayError::ActorRestarted { actor: "job-streams", partition: None };
@@ -229,56 +230,56 @@ async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
         assert!(deliveries.next().await.is_none(), "one end");
     }
     // Brokers learn that the old stream is gone; a new one works.
-    let reply = stage.push(shape("x"), 8).await;
+    let reply = fixture.push(shape("x"), 8).await;
     assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::NotFound);
-    let mut again = stage.open("w");
-    eventually("added again", || stage.added.lock().unwrap().len() == 3).await;
-    let id = stage.added.lock().unwrap()[2].id;
+    let mut again = fixture.open("w");
+    eventually("added again", || fixture.added.lock().unwrap().len() == 3).await;
+    let id = fixture.added.lock().unwrap()[2].id;
     let taken = async { again.next().await.unwrap().unwrap().delivered() };
-    let (reply, ()) = tokio::join!(stage.push(id, 9), taken);
+    let (reply, ()) = tokio::join!(fixture.push(id, 9), taken);
     assert!(PushStreamResponse::decode(&reply).is_ok());
 }
 
 /// Opens a stream and has a job accepted for it that its client does not fetch.
-async fn stream_with_queued_job(stage: &Stage, stream: JobDeliveries) -> (JobDeliveries, i64) {
-    eventually("added", || stage.added.lock().unwrap().len() == 1).await;
-    let (id, Key(key)) = (stage.added.lock().unwrap()[0].id, Key::new(PartitionId(1), 7));
-    assert!(PushStreamResponse::decode(&stage.push(id, key).await).is_ok());
+async fn stream_with_queued_job(fixture: &Fixture, stream: JobDeliveries) -> (JobDeliveries, i64) {
+    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
+    let (id, Key(key)) = (fixture.added.lock().unwrap()[0].id, Key::new(PartitionId(1), 7));
+    assert!(PushStreamResponse::decode(&fixture.push(id, key).await).is_ok());
     (stream, key)
 }
 
 #[tokio::test]
 async fn revoked_credentials_end_a_stream_and_return_its_queued_job() {
-    let mut stage = stage().await;
+    let mut fixture = fixture().await;
     let (revoke, revoked) = tokio::sync::oneshot::channel();
-    let stream = stage.open("w").end_when(Some(Box::pin(async { revoked.await.unwrap() })));
-    let (mut stream, key) = stream_with_queued_job(&stage, stream).await;
+    let stream = fixture.open("w").end_when(Some(Box::pin(async { revoked.await.unwrap() })));
+    let (mut stream, key) = stream_with_queued_job(&fixture, stream).await;
     let reason = EndReason::Unauthenticated("revoked".to_owned());
     revoke.send(reason.clone()).unwrap();
-    assert_eq!(tokio::time::timeout(PATIENCE, stage.given_back.recv()).await, Ok(Some(key)));
-    eventually("removed", || stage.removed.lock().unwrap().len() == 1).await;
+    assert_eq!(tokio::time::timeout(PATIENCE, fixture.returned_keys.recv()).await, Ok(Some(key)));
+    eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
     assert!(stream.next().await.is_none());
     assert_eq!(stream.end_reason(), Some(reason));
 }
 
 #[tokio::test]
 async fn a_session_that_panics_returns_queued_jobs_without_its_frontend() {
-    let mut stage = stage().await;
-    let (mut stream, key) = stream_with_queued_job(&stage, stage.open("w")).await;
-    assert!(stage.gateway.inject_session_panic(stage.session.id()));
-    assert_eq!(tokio::time::timeout(PATIENCE, stage.given_back.recv()).await, Ok(Some(key)));
-    eventually("removed", || stage.removed.lock().unwrap().len() == 1).await;
+    let mut fixture = fixture().await;
+    let (mut stream, key) = stream_with_queued_job(&fixture, fixture.open("w")).await;
+    assert!(fixture.gateway.inject_session_panic(fixture.session.id()));
+    assert_eq!(tokio::time::timeout(PATIENCE, fixture.returned_keys.recv()).await, Ok(Some(key)));
+    eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
     assert!(stream.next().await.is_none());
     assert!(matches!(stream.end_reason(), Some(EndReason::Unavailable(_))));
-    assert!(stage.open("w").next().await.is_none(), "a failed session opens no stream");
+    assert!(fixture.open("w").next().await.is_none(), "a failed session opens no stream");
 }
 
 #[tokio::test]
 async fn expired_credentials_end_only_their_own_stream() {
-    let mut stage = stage().await;
-    let mut lasting = stage.open("w");
-    stage.session = stage.session.clone().with_expiry(Some(stage.gateway.now() + Millis(50)));
-    let mut expiring = stage.open("w");
+    let mut fixture = fixture().await;
+    let mut lasting = fixture.open("w");
+    fixture.session = fixture.session.clone().with_expiry(Some(fixture.gateway.now() + Millis(50)));
+    let mut expiring = fixture.open("w");
     assert!(tokio::time::timeout(PATIENCE, expiring.next()).await.unwrap().is_none());
     assert!(matches!(expiring.end_reason(), Some(EndReason::Unauthenticated(_))));
     assert!(futures::poll!(std::pin::pin!(lasting.next())).is_pending());
@@ -286,20 +287,20 @@ async fn expired_credentials_end_only_their_own_stream() {
 
 const TYPES: usize = 24;
 
-/// A gateway with three cluster threads, and as many streams as it may have: one for each type.
-async fn large_stage() -> (Stage, Vec<JobDeliveries>) {
+/// A gateway with three cluster threads and its maximum of streams, one per job type.
+async fn large_fixture() -> (Fixture, Vec<JobDeliveries>) {
     let mut config = config();
     (config.threads.data, config.limits.job_streams) = (10, TYPES);
-    // With a name it has brokers forget its old streams.
+    // With a fixed member id it removes its old streams at the brokers.
     config.cluster.member_id = "large".to_owned();
-    let stage = stage_with(config).await;
-    let streams = (0..TYPES).map(|n| stage.open_type(&n.to_string(), "w")).collect();
-    eventually("added", || stage.added.lock().unwrap().len() == TYPES).await;
-    (stage, streams)
+    let fixture = fixture_with(config).await;
+    let streams = (0..TYPES).map(|n| fixture.open_type(&n.to_string(), "w")).collect();
+    eventually("added", || fixture.added.lock().unwrap().len() == TYPES).await;
+    (fixture, streams)
 }
 
-impl Stage {
-    /// Pushes a job to the newest stream of each type, and sees that it arrives there.
+impl Fixture {
+    /// Pushes a job to the newest stream of each type, and checks that it arrives.
     async fn push_to_each(&self, streams: &mut [JobDeliveries]) {
         for (n, stream) in (0..).zip(streams) {
             let added = self.added.lock().unwrap().clone();
@@ -317,26 +318,26 @@ impl Stage {
 
 #[tokio::test]
 async fn job_types_are_spread_over_actors_that_share_one_limit_and_show_their_sums() {
-    let (stage, mut streams) = large_stage().await;
-    let actors = || stage.gateway.actors_of(|kind| kind == "job-streams");
-    stage.push_to_each(&mut streams).await;
-    let asked_brokers: Vec<_> = actors().iter().map(|one| one.messages_out > 1).collect();
-    assert_eq!(asked_brokers, [true; 3]);
+    let (fixture, mut streams) = large_fixture().await;
+    let actors = || fixture.gateway.actors_of(|kind| kind == "job-streams");
+    fixture.push_to_each(&mut streams).await;
+    let sent_requests: Vec<_> = actors().iter().map(|one| one.messages_out > 1).collect();
+    assert_eq!(sent_requests, [true; 3]);
     eventually("summed up", || actors()[0].observed["accepted"] == TYPES).await;
     assert_eq!(actors()[0].observed["shown"].as_array().unwrap().len(), TYPES);
 
-    let error = stage.open("w").next().await.unwrap().unwrap_err();
+    let error = fixture.open("w").next().await.unwrap().unwrap_err();
     assert!(matches!(error, GatewayError::Overloaded { limit: "limits.job_streams", .. }));
     drop(streams);
-    eventually("removed", || stage.removed.lock().unwrap().len() == TYPES).await;
-    assert_eq!(stage.shutdown.jobs().open_streams(), 0);
+    eventually("removed", || fixture.removed.lock().unwrap().len() == TYPES).await;
+    assert_eq!(fixture.shutdown.jobs().open_streams(), 0);
 }
 
 #[tokio::test]
 async fn brokers_know_the_streams_of_all_actors_after_any_one_panicked() {
     for shard in 0..2 {
-        let (stage, mut streams) = large_stage().await;
-        let shards = stage.shutdown.jobs().streams();
+        let (fixture, mut streams) = large_fixture().await;
+        let shards = fixture.shutdown.jobs().streams();
         let failing = shards.all().nth(shard).unwrap();
         failing.send(Panic);
         let mut reopened = 0;
@@ -344,22 +345,22 @@ async fn brokers_know_the_streams_of_all_actors_after_any_one_panicked() {
             if std::ptr::eq(shards.of(&n.to_string()), failing) {
                 stream.next().await.unwrap().unwrap_err();
                 let dead = n.to_string();
-                stage.added.lock().unwrap().retain(|add| add.stream_type != dead);
-                *stream = stage.open_type(&dead, "w");
+                fixture.added.lock().unwrap().retain(|add| add.stream_type != dead);
+                *stream = fixture.open_type(&dead, "w");
                 reopened += 1;
             }
         }
         assert!(reopened > 0 && reopened < TYPES);
-        // Sooner than streams are added again anyway.
-        let known = eventually("known", || stage.added.lock().unwrap().len() == TYPES);
+        // Before the periodic re-registration.
+        let known = eventually("known", || fixture.added.lock().unwrap().len() == TYPES);
         tokio::time::timeout(Duration::from_secs(20), known).await.unwrap();
-        stage.push_to_each(&mut streams).await;
+        fixture.push_to_each(&mut streams).await;
     }
 }
 
-/// A stream of sixteen clients with room for two jobs each, on a gateway with two cluster threads.
+/// A stream of sixteen clients with a window of two jobs, on a gateway with two cluster threads.
 struct Crowd {
-    stage: Stage,
+    fixture: Fixture,
     stream: uuid::Uuid,
     clients: Vec<JobDeliveries>,
 }
@@ -368,24 +369,24 @@ impl Crowd {
     async fn gather() -> Self {
         let mut config = config();
         (config.threads.data, config.limits.pushed_jobs) = (8, 2);
-        let stage = stage_with(config).await;
-        let clients = (0..16).map(|_| stage.open("w")).collect();
-        eventually("added", || stage.added.lock().unwrap().len() == 1).await;
-        let stream = stage.added.lock().unwrap()[0].id;
-        let crowd = Self { stage, stream, clients };
-        eventually("shown", || crowd.shown("clients") == 16).await;
+        let fixture = fixture_with(config).await;
+        let clients = (0..16).map(|_| fixture.open("w")).collect();
+        eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
+        let stream = fixture.added.lock().unwrap()[0].id;
+        let crowd = Self { fixture, stream, clients };
+        eventually("published", || crowd.status("clients") == 16).await;
         crowd
     }
 
-    fn shown(&self, name: &str) -> serde_json::Value {
-        self.stage.gateway.actors_of(|kind| kind == "job-streams")[0].observed[name].clone()
+    fn status(&self, name: &str) -> serde_json::Value {
+        self.fixture.gateway.actors_of(|kind| kind == "job-streams")[0].observed[name].clone()
     }
 }
 
 #[tokio::test]
-async fn many_clients_that_do_not_read_hold_their_windows_and_no_more() {
-    let Crowd { mut stage, stream, mut clients } = Crowd::gather().await;
-    let pushes = (0..40).map(|n| stage.push(stream, Key::new(PartitionId(1), n).0));
+async fn clients_that_do_not_read_hold_only_their_windows() {
+    let Crowd { mut fixture, stream, mut clients } = Crowd::gather().await;
+    let pushes = (0..40).map(|n| fixture.push(stream, Key::new(PartitionId(1), n).0));
     let replies = futures::future::join_all(pushes).await;
     assert_eq!(
         replies.iter().filter(|reply| PushStreamResponse::decode(reply).is_ok()).count(),
@@ -397,18 +398,19 @@ async fn many_clients_that_do_not_read_hold_their_windows_and_no_more() {
     // The broker was sent a success for these jobs, so the gateway has to return them.
     let mut returned = std::collections::BTreeSet::new();
     while returned.len() < 32 {
-        returned.extend(tokio::time::timeout(PATIENCE, stage.given_back.recv()).await.unwrap());
+        returned
+            .extend(tokio::time::timeout(PATIENCE, fixture.returned_keys.recv()).await.unwrap());
     }
 }
 
 #[tokio::test]
 async fn many_clients_learn_that_their_actor_panicked() {
-    let Crowd { stage, stream, mut clients } = Crowd::gather().await;
-    stage.shutdown.jobs().streams().of("t").send(Panic);
+    let Crowd { fixture, stream, mut clients } = Crowd::gather().await;
+    fixture.shutdown.jobs().streams().of("t").send(Panic);
     for client in &mut clients {
         assert!(matches!(client.next().await, Some(Err(GatewayError::ActorRestarted { .. }))));
         assert!(tokio::time::timeout(PATIENCE, client.next()).await.expect("an end").is_none());
     }
-    let reply = stage.push(stream, 7).await;
+    let reply = fixture.push(stream, 7).await;
     assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::NotFound);
 }

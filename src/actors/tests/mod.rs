@@ -71,5 +71,5 @@ fn creation() -> Command {
 }
 
 async fn execute(session: &SessionHandle, command: Command) -> Result<Reply, GatewayError> {
-    tokio::time::timeout(PATIENCE, session.execute(command)).await.expect("answered in time")
+    tokio::time::timeout(PATIENCE, session.execute(command)).await.expect("a response in time")
 }

@@ -1,4 +1,4 @@
-//! A leader that has too much to do: who is refused, and by whom.
+//! An overloaded leader: which commands are rejected, and where.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::Relaxed};
@@ -9,15 +9,15 @@ use super::{PATIENCE, config, creation, execute, gateway, keyed, session};
 use beegate_error::GatewayError;
 use beegate_model::{Command, ErrorCode};
 
-/// Commands the leader works on at once, and how long it takes for each.
+/// How many commands the leader processes at once, and how long each takes.
 const CAPACITY: usize = 20;
 const TAKES: Duration = Duration::from_millis(10);
 const CREATORS: usize = 100;
 const WORKERS: u64 = 4;
-/// To learn in, and to count in.
+/// The length of the warm-up, and of the measurement.
 const PHASE: Duration = Duration::from_millis(1_500);
 
-/// Refuses what it has no capacity for, whatever it is.
+/// Rejects any command above its capacity.
 fn overloaded(working: Arc<AtomicUsize>) -> impl FnMut(Arrived) + Send {
     move |arrived| {
         if working.fetch_add(1, Relaxed) >= CAPACITY {
@@ -39,7 +39,7 @@ struct Counts {
     refused: AtomicU32,
 }
 
-/// The share of completions that are refused while creations flood the only partition.
+/// The share of completions that are rejected while creations flood the only partition.
 async fn refused_completions(adaptive: bool) -> f64 {
     let broker = FakeBroker::start(&[1]).await;
     broker.on_command(overloaded(Arc::default()));

@@ -1,4 +1,4 @@
-//! Every kind of actor panics under load; every command still gets exactly one answer.
+//! Every kind of actor panics under load, and every command still gets exactly one response.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -10,17 +10,17 @@ use crate::test_panic::Panic;
 use beegate_model::{ActivateJobs, ActorSnapshot, ActorState, ValueType};
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 
-/// Commands in the air at a time.
+/// Concurrent commands.
 const CALLERS: u64 = 32;
-/// Commands of each caller.
+/// Commands per caller.
 const CALLS: u64 = 60;
 
 fn actor(gateway: &Gateway, kind: &str) -> Option<ActorSnapshot> {
     gateway.actors().into_iter().find(|actor| actor.kind == kind)
 }
 
-/// Runs callers against a broker while `disturb` panics something; all calls must be answered, and
-/// those that fail must say that an actor was restarted or could not be reached.
+/// Runs callers against a broker while `disturb` causes a panic. Every call must get a response,
+/// and failures must report a restarted actor or a connection error.
 async fn under_load(disturb: impl AsyncFn(&Gateway, &SessionHandle)) -> BTreeMap<String, u64> {
     let broker = FakeBroker::start(&[1, 2]).await;
     let leaders = [Some(&broker.address), Some(&broker.address)];
@@ -30,24 +30,24 @@ async fn under_load(disturb: impl AsyncFn(&Gateway, &SessionHandle)) -> BTreeMap
         .map(|caller| {
             let session = session.clone();
             tokio::spawn(async move {
-                let mut answers = Vec::new();
+                let mut responses = Vec::new();
                 for n in 0..CALLS {
                     let command = keyed((caller % 2) as u16 + 1, n);
-                    answers.push((command.key, execute(&session, command).await));
+                    responses.push((command.key, execute(&session, command).await));
                 }
-                answers
+                responses
             })
         })
         .collect();
     disturb(&gateway, &session).await;
     let mut outcomes = BTreeMap::new();
     for caller in callers {
-        let answers = caller.await.unwrap();
-        assert_eq!(answers.len() as u64, CALLS);
-        for (key, answer) in answers {
-            let outcome = match answer {
+        let responses = caller.await.unwrap();
+        assert_eq!(responses.len() as u64, CALLS);
+        for (key, response) in responses {
+            let outcome = match response {
                 Ok(reply) => {
-                    assert_eq!(reply.key, key, "an answer to another command");
+                    assert_eq!(reply.key, key, "the response to another command");
                     "ok".to_owned()
                 }
                 Err(GatewayError::ActorRestarted { actor, .. }) => format!("{actor} restarted"),
@@ -74,7 +74,7 @@ async fn a_dispatcher_that_panics_comes_back() {
             .await;
         }
         let dispatcher = actor(gateway, "dispatcher").unwrap();
-        assert_eq!(dispatcher.last_panic.as_deref(), Some("asked to panic"));
+        assert_eq!(dispatcher.last_panic.as_deref(), Some("injected failure"));
     })
     .await;
     assert!(outcomes["ok"] > CALLERS, "{outcomes:?}");
@@ -115,8 +115,8 @@ async fn a_session_that_panics_ends_alone() {
     assert!(gateway.inject_session_panic(failing.id()));
     let restarted = GatewayError::ActorRestarted { actor: "session", partition: None };
     for call in calls {
-        let answer = call.await.unwrap();
-        assert!(answer.is_ok() || answer == Err(restarted.clone()), "{answer:?}");
+        let response = call.await.unwrap();
+        assert!(response.is_ok() || response == Err(restarted.clone()), "{response:?}");
     }
     eventually("the frontend sees it", || !failing.is_open()).await;
     assert_eq!(execute(&failing, keyed(1, 2)).await, Err(restarted));
@@ -125,25 +125,25 @@ async fn a_session_that_panics_ends_alone() {
     assert!(execute(&other, keyed(1, 3)).await.is_ok());
     drop(failing);
     let sessions = || gateway.actors().into_iter().filter(|a| a.kind == "session").count();
-    assert_eq!(sessions(), 1, "it is forgotten with its last handle");
+    assert_eq!(sessions(), 1, "it is removed with its last handle");
     shutdown.stop(PATIENCE).await;
 }
 
-/// What a broker that has endless jobs did with them.
+/// What happened to the jobs of a broker with an endless supply.
 #[derive(Default)]
 pub(super) struct Ledger {
     activated: BTreeSet<i64>,
-    given_back: Vec<i64>,
+    returned_keys: Vec<i64>,
 }
 
-/// Lets the broker activate two jobs per question and take jobs back.
+/// Makes the broker activate two jobs per request and accept returned jobs.
 pub(super) fn with_endless_jobs(broker: &FakeBroker) -> Arc<Mutex<Ledger>> {
     let ledger: Arc<Mutex<Ledger>> = Arc::default();
     let notes = Arc::clone(&ledger);
     broker.on_command(move |arrived| {
         let mut notes = notes.lock().unwrap();
         if ValueType::from_wire(arrived.request.value_type) == ValueType::Job {
-            notes.given_back.push(arrived.request.key);
+            notes.returned_keys.push(arrived.request.key);
             return arrived.complete();
         }
         let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
@@ -154,9 +154,9 @@ pub(super) fn with_endless_jobs(broker: &FakeBroker) -> Arc<Mutex<Ledger>> {
             batch.job_keys.push(key);
             batch.jobs.push(JobRecord { retries: 3, ..Default::default() });
         }
-        // There are more, so the partition is asked again without a notification.
+        // Truncated, so the partition is queried again without a notification.
         batch.truncated = true;
-        arrived.answer(batch.to_bytes());
+        arrived.respond(batch.to_bytes());
     });
     ledger
 }
@@ -177,20 +177,20 @@ pub(super) fn poll() -> ActivateJobs {
     }
 }
 
-/// The jobs that came.
+/// The jobs received.
 #[derive(Default)]
 struct Polled {
     jobs: Vec<i64>,
 }
 
-/// Polls again and again until told to stop. Each poll ends with jobs or with one clear error.
+/// Polls repeatedly until stopped. Each poll ends with jobs or with one error.
 async fn poll_until(stop: Arc<AtomicBool>, session: SessionHandle) -> Polled {
     let mut polled = Polled::default();
     while !stop.load(Relaxed) {
         let mut deliveries = session.activate_jobs(poll());
         let before = polled.jobs.len();
         let mut error = None;
-        let whole = async {
+        let complete_poll = async {
             while let Some(delivery) = deliveries.next().await {
                 assert_eq!(error, None, "nothing follows an error");
                 match delivery {
@@ -202,7 +202,7 @@ async fn poll_until(stop: Arc<AtomicBool>, session: SessionHandle) -> Polled {
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, whole).await.expect("every poll ends");
+        tokio::time::timeout(PATIENCE, complete_poll).await.expect("every poll ends");
         match error {
             None => assert!(polled.jobs.len() > before, "an end without jobs and reason"),
             Some(GatewayError::ActorRestarted { actor: "job-activation", .. }) => {
@@ -226,7 +226,7 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
     for panics in 1..=3 {
         let before = ledger.lock().unwrap().activated.len();
         eventually("load", || ledger.lock().unwrap().activated.len() > before + 20).await;
-        // Wants no jobs, so it waits for sure while the others may be between two polls.
+        // Requests no jobs, so it is certainly waiting even if the others are between polls.
         let waiting = session(&gateway);
         let mut waits = waiting.activate_jobs(ActivateJobs { max_jobs: 0, ..poll() });
         shutdown.jobs().activation().all().for_each(|one| one.send(Panic));
@@ -245,14 +245,14 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
         let polled = poller.await.unwrap();
         all.jobs.extend(polled.jobs);
     }
-    // Each activated job reached one client, or went back.
+    // Each activated job reached one client or was returned.
     eventually("all jobs are accounted for", || {
         let ledger = ledger.lock().unwrap();
-        all.jobs.len() + ledger.given_back.len() == ledger.activated.len()
+        all.jobs.len() + ledger.returned_keys.len() == ledger.activated.len()
     })
     .await;
     let ledger = std::mem::take(&mut *ledger.lock().unwrap());
-    let ends = all.jobs.iter().chain(&ledger.given_back).copied();
+    let ends = all.jobs.iter().chain(&ledger.returned_keys).copied();
     assert_eq!(ends.collect::<BTreeSet<i64>>(), ledger.activated);
     assert_eq!(gateway.shared().admission().in_flight(), 0);
     shutdown.stop(PATIENCE).await;
@@ -260,8 +260,8 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
 
 #[tokio::test]
 async fn an_essential_actor_that_fails_too_often_ends_the_process() {
-    let (told, mut reasons) = tokio::sync::mpsc::unbounded_channel();
-    let fatal = Fatal::new(move |reason| told.send(reason.to_owned()).unwrap());
+    let (report, mut reasons) = tokio::sync::mpsc::unbounded_channel();
+    let fatal = Fatal::new(move |reason| report.send(reason.to_owned()).unwrap());
     let own = super::broker::endpoint(Address::new("127.0.0.1", 1));
     let (gateway, shutdown) = Gateway::detached(config(), own, view(1, &[None]), fatal).unwrap();
     for _ in 0..5 {

@@ -1,4 +1,4 @@
-//! Commands and their answers.
+//! Commands and their responses.
 
 use std::time::Instant;
 
@@ -7,7 +7,7 @@ use super::*;
 use beegate_model::ErrorCode;
 
 #[tokio::test]
-async fn commands_go_to_their_partition_and_answers_come_back() {
+async fn commands_reach_their_partition_and_get_responses() {
     let broker = FakeBroker::start(&[1, 2]).await;
     let (gateway, shutdown) =
         gateway(config(), view(1, &[Some(&broker.address), Some(&broker.address)]));
@@ -52,7 +52,7 @@ async fn replies_may_come_in_any_order() {
 }
 
 #[tokio::test]
-async fn a_broker_that_does_not_answer_times_out_with_the_recorded_text() {
+async fn an_unresponsive_broker_times_out_with_the_recorded_message() {
     let broker = FakeBroker::start(&[1]).await;
     let _silent = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));

@@ -7,7 +7,7 @@ use beegate_model::ActivateJobs;
 use beegate_wire::record::{JobBatchRecord, Record as _};
 
 #[tokio::test]
-async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
+async fn job_types_are_spread_over_the_threads_and_reported_as_one_sum() {
     let broker = FakeBroker::start(&[1]).await;
     with_endless_jobs(&broker);
     let (gateway, _shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
@@ -16,17 +16,17 @@ async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
     for number in 0..20 {
         let poll = ActivateJobs { job_type: format!("type-{number}"), max_jobs: 2, ..poll() };
         let mut deliveries = session.activate_jobs(poll);
-        let jobs = tokio::time::timeout(PATIENCE, deliveries.next()).await.expect("an answer");
+        let jobs = tokio::time::timeout(PATIENCE, deliveries.next()).await.expect("a response");
         jobs.unwrap().unwrap().delivered();
     }
     let actors = gateway.actors();
     let named = |name: &str| actors.iter().find(|actor| actor.name == name).expect(name);
     for thread in ["", "[thread=1]"] {
-        let asked = named(&format!("job-activation{thread}")).messages_out;
-        assert!((1..20).contains(&asked), "{thread}: {asked}");
+        let requested = named(&format!("job-activation{thread}")).messages_out;
+        assert!((1..20).contains(&requested), "{thread}: {requested}");
     }
     let dispatched = ["dispatcher", "dispatcher[thread=1]"].map(|name| named(name).messages_out);
-    assert_eq!(dispatched, [0, 20], "all questions go out on the thread of their client");
+    assert_eq!(dispatched, [0, 20], "all activations are sent from the thread of their client");
     let sums = &named("job-activation").observed;
     assert_eq!((&sums["polls"], &sums["jobs_delivered"]), (&20.into(), &40.into()));
 }
@@ -34,7 +34,7 @@ async fn job_types_are_spread_over_the_threads_and_shown_as_one_sum() {
 #[tokio::test]
 async fn a_waiting_poll_is_probed_for_on_the_thread_of_its_actor() {
     let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
-    broker.on_command(|arrived| arrived.answer(JobBatchRecord::default().to_bytes()));
+    broker.on_command(|arrived| arrived.respond(JobBatchRecord::default().to_bytes()));
     config.long_polling.probe_timeout = Duration::from_millis(20);
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let shards = shutdown.jobs().activation();
@@ -47,5 +47,5 @@ async fn a_waiting_poll_is_probed_for_on_the_thread_of_its_actor() {
         gateway.actors().into_iter().find(|actor| actor.name == name).expect(name).messages_out
     };
     eventually("probed", || dispatched(1 - other) >= 3).await;
-    assert!(dispatched(other) >= 1, "its own question goes out on the client's thread");
+    assert!(dispatched(other) >= 1, "its first activation is sent from the client's thread");
 }

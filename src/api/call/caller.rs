@@ -140,8 +140,8 @@ impl Caller {
     #[must_use]
     pub fn revoked(&self) -> Option<BoxFuture<'static, EndReason>> {
         let reason = |refusal: Refusal| match refusal.is_overload() {
-            true => EndReason::Unavailable(refusal.grpc_message().to_string()),
-            false => EndReason::Unauthenticated(refusal.grpc_message().to_string()),
+            true => EndReason::Unavailable(refusal.grpc_message().to_owned()),
+            false => EndReason::Unauthenticated(refusal.grpc_message().to_owned()),
         };
         self.lease.clone().map(|lease| lease.revoked().map(reason).boxed())
     }

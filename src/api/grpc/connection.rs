@@ -1,4 +1,4 @@
-//! The calls of one connection, each from its head to its end.
+//! Serves the calls of one gRPC connection, each from its headers to its trailers.
 
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
@@ -34,24 +34,24 @@ use beegate_metrics::grpc::GrpcMetrics;
 use beegate_model::Frontend;
 use beegate_request_log::{Operation, note};
 
-/// What all connections have in common.
+/// Shared by all connections.
 pub struct Common {
     pub gateway: Gateway,
-    /// Who may call, if not everybody.
+    /// Authenticates callers, if authentication is enabled.
     pub guard: Option<Guard>,
-    /// Who makes calls while nobody is asked who they are.
+    /// The caller while authentication is disabled.
     pub anonymous: Arc<Caller>,
-    /// Who may name the client of a call.
+    /// The proxies that are trusted to name a call's client.
     pub proxies: Proxies,
     pub fleet: Fleet,
     pub services: Services,
     pub metrics: Arc<GrpcMetrics>,
-    /// Largest message, in bytes.
+    /// The maximum message size in bytes.
     pub max_message_size: usize,
-    /// Whether answers are compressed for clients that accept it.
+    /// Whether responses are compressed for clients that accept it.
     pub compression: bool,
     pub compatibility: Compatibility,
-    /// Open calls that a connection may have.
+    /// The maximum number of open calls per connection.
     pub calls_max: usize,
     /// How long a client may take to send its message.
     pub body_timeout: Duration,
@@ -61,11 +61,11 @@ pub struct Common {
 pub struct Connection {
     common: Arc<Common>,
     socket: Rc<ClientSocket>,
-    /// Of calls that name neither a caller nor a physical tenant.
+    /// For calls without credentials and without a physical tenant.
     scope: Rc<Scope>,
 }
 
-/// Who makes a call, and the way to its physical tenant.
+/// A call's caller and the handles for its physical tenant.
 #[derive(Clone)]
 struct Scope {
     caller: Arc<Caller>,
@@ -73,18 +73,18 @@ struct Scope {
     session: SessionHandle,
 }
 
-/// A call whose head was read.
+/// A call whose headers have been read.
 struct Call<'a> {
     request: &'a Parts,
     head: Head<'a>,
-    /// None for the other services.
+    /// `None` for services other than Zeebe's.
     rpc: Option<&'static Rpc>,
-    /// Calls of the connection that were open when it came.
+    /// The number of the connection's calls that were open when it arrived.
     others: usize,
     bytes: RequestBytes,
 }
 
-/// What a call is answered with.
+/// The body of a response.
 enum Content {
     Message(Bytes),
     Jobs(JobDeliveries, Form, Arc<str>),
@@ -97,13 +97,13 @@ impl Connection {
         Rc::new(Self { common, socket, scope: Rc::new(Scope { caller, gateway, session }) })
     }
 
-    /// Answers a call, in a task of its own on this thread.
+    /// Serves a call in its own task on this thread.
     pub fn accept(self: &Rc<Self>, request: http::Request<RecvStream>, back: SendResponse<Bytes>) {
         let (this, (request, body)) = (Rc::clone(self), request.into_parts());
-        // In a box, because the runtime moves a task's future several times.
+        // Boxed, because the runtime moves a task's future several times.
         tokio::task::spawn_local(Box::pin(async move {
             let (call, mut response) = this.begin(&request, back);
-            let outcome = unless_panicked(pin!(this.answer(&call, body, &mut response))).await;
+            let outcome = unless_panicked(pin!(this.respond(&call, body, &mut response))).await;
             match outcome {
                 Ok(Some((deliveries, form, tenant))) => {
                     this.deliver(deliveries, form, tenant, call.bytes, response);
@@ -113,7 +113,7 @@ impl Connection {
         }));
     }
 
-    /// Reads the head of a call, and enters it in the request log and the metrics.
+    /// Parses a call's headers, and records the call in the request log and the metrics.
     fn begin<'a>(&self, request: &'a Parts, back: SendResponse<Bytes>) -> (Call<'a>, Response) {
         let Common { gateway, proxies, metrics, .. } = &*self.common;
         let (path, client) = (request.uri.path(), self.scope.session.client());
@@ -132,8 +132,9 @@ impl Connection {
         (call, Response::new(back, entry, metrics.begin(path), open))
     }
 
-    /// Sends all but the end of the answer. Of a call for jobs it gives what is to be delivered.
-    async fn answer(
+    /// Sends the response except its trailers. For a poll or stream, returns its deliveries
+    /// instead.
+    async fn respond(
         &self,
         call: &Call<'_>,
         body: RecvStream,
@@ -158,7 +159,7 @@ impl Connection {
         Ok(None)
     }
 
-    /// Finds out who calls, reads the request, and does what it asks for.
+    /// Authenticates the caller, reads the request and executes it.
     async fn execute(&self, call: &Call<'_>, body: RecvStream) -> Result<Content, Stop> {
         let Common { max_message_size: limit, compatibility, body_timeout, .. } = *self.common;
         let scope = match self.common.guard.is_some() || call.head.physical_tenant.is_some() {
@@ -170,8 +171,8 @@ impl Connection {
             BodyRules { gzip: call.head.sends_gzip(), limit, timeout: body_timeout, compatibility };
         let Some(rpc) = call.rpc else {
             let peer = session.client().peer;
-            let answer = self.common.services.call(call.request, body, &call.bytes, rules, peer);
-            return Box::pin(answer).await.map(Content::Service);
+            let response = self.common.services.call(call.request, body, &call.bytes, rules, peer);
+            return Box::pin(response).await.map(Content::Service);
         };
         let message = request::read(body, &call.bytes, rules).await?;
         let input = Input { rpc: rpc.name, message, caller, gateway, compatibility };
@@ -201,7 +202,7 @@ impl Connection {
         })
     }
 
-    /// Finds the physical tenant that a call names, and has its caller prove who they are.
+    /// Resolves the call's physical tenant and authenticates its caller.
     async fn scope_of(&self, call: &Call<'_>) -> Result<Rc<Scope>, Status> {
         let mut scope = Scope::clone(&self.scope);
         let tenant = physical_tenant::find(&scope.gateway, call.head.physical_tenant);
@@ -226,7 +227,8 @@ impl Connection {
         Ok(Rc::new(scope))
     }
 
-    /// Goes on in a new task, which has no room for what the call needed to begin: many wait for hours.
+    /// Continues in a new, smaller task without the state of the request, because many calls wait
+    /// for hours.
     fn deliver(
         &self,
         deliveries: JobDeliveries,
@@ -250,7 +252,7 @@ impl Connection {
     }
 }
 
-/// A panic costs one call, and its client is told.
+/// A panic fails only its own call, with INTERNAL.
 fn unless_panicked<T>(
     work: impl Future<Output = Result<T, Stop>>,
 ) -> impl Future<Output = Result<T, Stop>> {

@@ -1,7 +1,8 @@
-//! Drives one HTTP/2 connection: until its client goes, it must go, or the gateway stops.
+//! Drives one HTTP/2 connection until the client closes it, its session ends it, or the gateway
+//! stops.
 //!
-//! The server's accept loop → **this** → `connection`. Who must go gracefully gets two GOAWAYs, as RFC
-//! 9113 has it: the first lets through what the client sent before it read it.
+//! Accept loop → **this** → `connection`. A graceful close sends two GOAWAY frames, as RFC 9113
+//! recommends, so that requests already in transit are still served.
 
 use std::future::{pending, poll_fn};
 use std::net::SocketAddr;
@@ -28,46 +29,47 @@ use beegate_runtime::task;
 
 /// HTTP/2 windows of a stream and of a connection, in bytes (gateway-behaviour §1).
 const WINDOW: u32 = 1 << 20;
-/// Largest frame, in bytes.
+/// The maximum frame size in bytes.
 const MAX_FRAME: u32 = 16 << 10;
-/// Longest request headers, in bytes. Longer ones end their call, and from four times as long on the
-/// library ends the connection; the JVM gateway's 8 KiB would make that a large token.
+/// The maximum size of request headers in bytes. Larger headers fail their call, and at four times
+/// this size the library closes the connection. With the JVM gateway's 8 KiB, a large token could
+/// do that.
 const MAX_HEADERS: u32 = 32 << 10;
-/// Concurrent streams the JVM gateway announces; `limits.calls_per_connection` answers before.
+/// The stream limit that the JVM gateway announces. `limits.calls_per_connection` applies first.
 const MAX_STREAMS: u32 = i32::MAX as u32;
-/// A connection whose peer answers no ping for this long after an idle interval is dead.
+/// A connection is pinged after this much silence, and closed if the ping times out.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
-/// Calls given up before they were looked at, after which the library ends the connection. On a busy
-/// machine that happens to a client whose calls all end at one deadline; a flood of more is expensive.
+/// How many streams may be reset before they are accepted until the library closes the connection.
+/// On a busy machine a client whose calls share one deadline causes many; more would be expensive.
 const MAX_RESETS_PENDING: usize = 600;
-/// Calls reset for their client's mistakes, after which the library ends the connection: its default,
-/// stated because it must not go away.
-const MAX_RESETS_FOR_MISTAKES: usize = 1024;
+/// How many streams may be reset for client errors until the library closes the connection. This is
+/// its default, set explicitly so that it stays.
+const MAX_ERROR_RESETS: usize = 1024;
 
-/// A connection and all that decides how long it stays.
+/// A connection and everything that can end it.
 pub struct Drive {
     /// Its socket.
     pub socket: Rc<ClientSocket>,
-    /// The same as HTTP/2 sees it.
+    /// The socket as HTTP/2 sees it.
     pub io: ClientIo,
-    /// Its client.
+    /// The client's address.
     pub peer: SocketAddr,
     /// The decisions of its session.
     pub control: ConnectionControl,
     /// The activity counters of its session.
     pub activity: Arc<Activity>,
-    /// What its client may send.
+    /// The rate limits for its frames.
     pub watch: FloodWatch,
-    /// Where ends are counted.
+    /// Counts why connections end.
     pub ended: Arc<Connections>,
-    /// Announces the end of the gateway.
+    /// Cancelled when the frontend drains.
     pub shutdown: CancellationToken,
-    /// Is the end.
+    /// Cancelled when the drain has timed out.
     pub abort: CancellationToken,
 }
 
-/// Serves the connection to its end.
+/// Serves the connection until it closes.
 pub async fn serve(drive: Drive, calls: Rc<Connection>) {
     let (socket, peer) = (Rc::clone(&drive.socket), drive.peer);
     run(drive, calls).await;
@@ -85,7 +87,7 @@ async fn run(drive: Drive, calls: Rc<Connection>) {
     let ((leave, leaving), (greeted, pings)) = (mpsc::channel(1), oneshot::channel());
     // Fails only if the connection has already closed.
     let go_away = || _ = leave.try_send(());
-    let http = speak_http2(io, Rc::clone(&socket), calls, leaving, greeted);
+    let http = serve_http2(io, Rc::clone(&socket), calls, leaving, greeted);
     let http = AbortOnDropHandle::new(task::spawn_here(http));
     tokio::select! {
         outcome = http => {
@@ -96,7 +98,7 @@ async fn run(drive: Drive, calls: Rc<Connection>) {
                 log::debug!("event=grpc_connection_ended peer={peer} cause=\"{e}\"");
             }
         }
-        () = stops_answering(pings, &socket) => {
+        () = ping_timeout(pings, &socket) => {
             log::debug!("event=grpc_connection_ended peer={peer} cause=\"no pong\"");
         }
         () = control.run(shutdown.cancelled(), go_away) => {}
@@ -104,8 +106,8 @@ async fn run(drive: Drive, calls: Rc<Connection>) {
     }
 }
 
-/// Accepts calls and moves their frames, until the connection ends.
-async fn speak_http2(
+/// Accepts calls and drives their frames until the connection closes.
+async fn serve_http2(
     io: FrameGuard<ClientIo>,
     socket: Rc<ClientSocket>,
     calls: Rc<Connection>,
@@ -120,7 +122,7 @@ async fn speak_http2(
         .max_header_list_size(MAX_HEADERS)
         .max_send_buffer_size(SEND_BUFFER)
         .max_pending_accept_reset_streams(MAX_RESETS_PENDING)
-        .max_local_error_reset_streams(Some(MAX_RESETS_FOR_MISTAKES))
+        .max_local_error_reset_streams(Some(MAX_ERROR_RESETS))
         .handshake::<_, Bytes>(io)
         .await?;
     // Without a receiver this task is about to be aborted.
@@ -139,27 +141,27 @@ async fn speak_http2(
     .await
 }
 
-/// Pings a client that is silent. Resolves when it does not answer.
-async fn stops_answering(pings: oneshot::Receiver<Option<PingPong>>, socket: &ClientSocket) {
+/// Pings a silent client. Resolves if a ping times out.
+async fn ping_timeout(pings: oneshot::Receiver<Option<PingPong>>, socket: &ClientSocket) {
     if let Ok(Some(mut pings)) = pings.await {
-        let mut answered = Instant::now();
+        let mut last_pong = Instant::now();
         loop {
-            let heard = socket.heard();
-            tokio::time::sleep_until(heard.max(answered) + PING_INTERVAL).await;
-            if socket.heard() == heard {
+            let last_read = socket.last_read();
+            tokio::time::sleep_until(last_read.max(last_pong) + PING_INTERVAL).await;
+            if socket.last_read() == last_read {
                 match tokio::time::timeout(PING_TIMEOUT, pings.ping(Ping::opaque())).await {
-                    Ok(Ok(_pong)) => answered = Instant::now(),
+                    Ok(Ok(_pong)) => last_pong = Instant::now(),
                     Ok(Err(_closed)) => break,
                     Err(_elapsed) => return,
                 }
             }
         }
     }
-    // The connection ends by itself.
+    // The connection is already closing.
     pending().await
 }
 
-/// Whether the library ended the connection because its client overdid something.
+/// Whether the library closed the connection because the client exceeded one of its limits.
 fn is_abuse(error: &h2::Error) -> bool {
     error.is_library() && error.reason() == Some(h2::Reason::ENHANCE_YOUR_CALM)
 }
@@ -173,7 +175,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_silent_client_stays_as_long_as_it_answers_pings() {
+    async fn a_silent_client_stays_while_it_acknowledges_pings() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let silent =
             ClientSocket::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
@@ -184,10 +186,10 @@ mod tests {
         let (greeted, pings) = oneshot::channel();
         greeted.send(server.ping_pong()).unwrap();
         tokio::spawn(async move { server.accept().await.is_none() });
-        let mut dead = pin!(stops_answering(pings, &silent));
+        let mut dead = pin!(ping_timeout(pings, &silent));
         tokio::select! {
             _ = &mut client => panic!("the connection ended"),
-            () = &mut dead => panic!("it answers"),
+            () = &mut dead => panic!("it acknowledges pings"),
             () = tokio::time::sleep(Duration::from_secs(100)) => {}
         }
         let since = Instant::now();

@@ -1,4 +1,4 @@
-//! TLS on a client's connection, before HTTP/2 begins.
+//! The TLS handshake of a gRPC connection.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -16,22 +16,23 @@ use beegate_metrics::tls::Surface;
 use beegate_model::Principal;
 use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT, ServerTls, TlsError};
 
-/// What HTTP/2 over TLS is called (RFC 9113, section 3.1); gRPC is nothing else.
+/// The ALPN id of HTTP/2 (RFC 9113, section 3.1), which gRPC requires.
 const ALPN: &[&[u8]] = &[b"h2"];
-/// Bytes that TLS may hold for a client that does not read, beside those of its streams.
+/// How many bytes TLS may buffer for a client that does not read, in addition to its streams'
+/// buffers.
 const SEND_BUFFER: usize = 32 * 1024;
 
-/// How connections become secure, if they do.
+/// The TLS acceptor, if TLS is enabled.
 #[derive(Clone)]
 pub(super) struct Handshake {
     acceptor: Option<(TlsAcceptor, Arc<Surface>)>,
 }
 
 impl Handshake {
-    /// As `[grpc.tls]` says.
+    /// Loads `[grpc.tls]`.
     ///
     /// # Errors
-    /// The files cannot be used.
+    /// The certificate or key cannot be loaded.
     pub(super) fn new(config: &Config, metrics: &Registry) -> Result<Self, TlsError> {
         let Some(tls) = ServerTls::load("grpc.tls", &config.grpc.tls)? else {
             return Ok(Self { acceptor: None });
@@ -41,14 +42,14 @@ impl Handshake {
         Ok(Self { acceptor: Some((Arc::new(config).into(), surface)) })
     }
 
-    /// Whether clients must speak TLS.
+    /// Whether clients must use TLS.
     pub(super) fn is_secure(&self) -> bool {
         self.acceptor.is_some()
     }
 
-    /// The connection that HTTP/2 is spoken over, after the bytes that were read `early`, and who the client is by its certificate. `None`
-    /// when there is no handshake.
-    pub(super) async fn shake(
+    /// Performs the handshake, starting with the `early` bytes that were already read. Returns the
+    /// transport for HTTP/2 and the identity in the client's certificate, or `None` on failure.
+    pub(super) async fn establish(
         &self,
         socket: &Rc<ClientSocket>,
         early: Bytes,
@@ -62,8 +63,8 @@ impl Handshake {
             acceptor.accept_with(io, |connection| connection.set_buffer_limit(Some(SEND_BUFFER)));
         let error = match tokio::time::timeout(HANDSHAKE_TIMEOUT, accepting).await {
             Ok(Ok(stream)) => {
-                let shown = stream.get_ref().1.peer_certificates();
-                let principal = shown.and_then(<[_]>::first).map(tls::principal);
+                let certificates = stream.get_ref().1.peer_certificates();
+                let principal = certificates.and_then(<[_]>::first).map(tls::principal);
                 return Some((ClientIo::secure(Rc::clone(socket), stream), principal));
             }
             Ok(Err(error)) => Some(error),

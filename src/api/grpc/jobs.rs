@@ -1,7 +1,7 @@
-//! Sends the jobs of a poll or a stream, and says which of them left (ADR 0008).
+//! Sends the jobs of a poll or stream, and reports which were delivered (ADR 0008).
 //!
-//! Nothing more is taken until what was sent has left. So a client that does not read holds one burst,
-//! which goes back to the brokers when its call ends.
+//! No more jobs are taken until the previous ones have been flushed. A client that does not read
+//! therefore holds one burst, which returns to the brokers when its call ends.
 
 use std::pin::pin;
 use std::rc::Rc;
@@ -21,13 +21,13 @@ use beegate_error::GatewayError;
 use beegate_model::Millis;
 use beegate_wire::record::JobRecord;
 
-/// Deliveries that are ready go out together until they have so many bytes.
+/// Ready deliveries are sent together, up to this many bytes.
 const BURST: usize = 32 * 1024;
-/// How long a job that no message can hold is kept from being activated. Given back at once, as the
-/// JVM gateway does, it would be activated again at once by the poll that waits for jobs.
+/// The retry backoff of a job that fits into no message. Without one, as in the JVM gateway, the
+/// waiting poll would activate it again at once.
 const OVERSIZED_PAUSE: Millis = Millis(10_000);
 
-/// How jobs are asked for.
+/// The rpc that requested the jobs.
 #[derive(Clone, Copy)]
 pub enum Form {
     /// ActivateJobs: a message for each delivery.
@@ -41,13 +41,13 @@ pub struct Jobs {
     pub deliveries: JobDeliveries,
     pub form: Form,
     pub socket: Rc<ClientSocket>,
-    /// Largest message, in bytes.
+    /// The maximum message size in bytes.
     pub limit: usize,
     pub compatibility: Compatibility,
     pub physical_tenant: Arc<str>,
 }
 
-/// A delivery that was written, but for the jobs that are `returned`. Dropped, it gives all back.
+/// A delivery that was encoded, except for the `returned` jobs. Dropping it returns all of them.
 struct Outgoing {
     delivery: JobDelivery,
     returned: Vec<Returned>,
@@ -55,7 +55,7 @@ struct Outgoing {
 }
 
 impl Jobs {
-    /// Sends jobs until the call is over.
+    /// Sends jobs until the call ends.
     pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
         if let Form::Stream = self.form {
             response.begin()?;
@@ -76,7 +76,7 @@ impl Jobs {
         }
     }
 
-    /// Sends a delivery and those that are ready behind it.
+    /// Sends a delivery together with those that are ready after it.
     async fn send_burst(
         &mut self,
         first: Result<JobDelivery, GatewayError>,
@@ -85,11 +85,11 @@ impl Jobs {
         let (mut messages, mut outgoing, mut outcome) = (Vec::new(), Vec::new(), Ok(()));
         let mut next = Some(first);
         while let Some(delivery) = next {
-            let whole = messages.len();
+            let complete = messages.len();
             match delivery.and_then(|delivery| self.write(delivery, &mut messages)) {
                 Ok(written) => outgoing.push(written),
                 Err(error) => {
-                    messages.truncate(whole);
+                    messages.truncate(complete);
                     outcome = Err(status(&error, self.compatibility).into());
                     break;
                 }
@@ -123,8 +123,9 @@ impl Jobs {
         Ok(Outgoing { delivery, returned, reason })
     }
 
-    /// Writes a message with the jobs that fit into one, if any does. The others are given back
-    /// (command-api §4.1). A job too large for any message loses a retry; the last one leaves an incident.
+    /// Encodes one message with the jobs that fit, if any do. The others are returned (command-api
+    /// §4.1). A job that is too large for any message loses a retry, and the last retry raises an
+    /// incident.
     fn write_batch(
         &self,
         jobs: &[ActivatedJob],
@@ -161,8 +162,8 @@ impl Jobs {
         Ok((returned, reason))
     }
 
-    /// Writes a message for each job. One that cannot be written as JSON, or that would break the client's
-    /// stream by its size, is refused; the broker then leaves it to polls.
+    /// Encodes one message per job. A job that is too large or cannot be converted to JSON is
+    /// rejected, and the broker leaves it to polls.
     fn write_pushed(&self, jobs: &[ActivatedJob], out: &mut Vec<u8>) -> (Vec<Returned>, String) {
         let (mut returned, mut reason) = (Vec::new(), String::new());
         for (index, job) in jobs.iter().enumerate() {
@@ -187,7 +188,7 @@ impl Jobs {
     }
 }
 
-/// Logs a job that no message can hold, and says what is wrong with it.
+/// Logs a job that fits into no message, and returns its error message.
 fn too_large(job: &ActivatedJob, bytes: usize, variables: usize, limit: usize) -> String {
     let JobRecord { job_type: r#type, bpmn_process_id, element_id, .. } = &job.record;
     let (key, instance) = (job.key, job.record.process_instance_key);

@@ -1,5 +1,4 @@
-//! Accepts connections, and serves each on one of the gateway's data threads, where its session and what
-//! follows are, too.
+//! Accepts gRPC connections and serves each on the data thread that also runs its session.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -52,19 +51,19 @@ pub enum ServeError {
         host: String,
         /// The configured port.
         port: u16,
-        /// The system's answer.
+        /// The OS error.
         cause: io::Error,
     },
     /// The descriptors for reflection cannot be read.
     #[error("cannot serve gRPC reflection: {0}")]
     Reflection(#[from] tonic_reflection::server::Error),
-    /// Callers cannot be authenticated.
+    /// Authentication cannot be set up.
     #[error(transparent)]
     Authentication(#[from] beegate_auth::StartError),
-    /// Connections cannot be secured.
+    /// TLS cannot be set up.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The threads that connections are served on have ended.
+    /// The gateway's threads have stopped.
     #[error("cannot serve gRPC: the gateway has stopped")]
     Stopped,
 }
@@ -73,7 +72,7 @@ pub enum ServeError {
 #[derive(Debug)]
 pub struct GrpcServer {
     address: SocketAddr,
-    /// Ends with the frontend.
+    /// Disconnects when the frontend has stopped.
     end: Mutex<mpsc::Receiver<()>>,
     closed: CancellationToken,
     stopped: CancellationToken,
@@ -87,7 +86,7 @@ impl GrpcServer {
         self.address
     }
 
-    /// From now on health checks say NOT_SERVING. All is served as before.
+    /// Makes health checks report NOT_SERVING. Calls are still served.
     pub fn announce_end(&self) {
         self.serving.send_replace(false);
     }
@@ -103,14 +102,14 @@ impl GrpcServer {
         self.stopped.clone()
     }
 
-    /// Waits, blocking, until it has stopped.
+    /// Blocks until it has stopped.
     pub fn join(self) {
         // Nothing is ever sent.
         let _ended = self.end.lock().unwrap_or_else(PoisonError::into_inner).recv();
     }
 }
 
-/// Starts the frontend, with an authenticator of its own where the configuration asks for one.
+/// Starts the frontend, with its own authenticator if the configuration requires one.
 ///
 /// # Errors
 /// As [`serve_guarded`].
@@ -122,11 +121,11 @@ pub fn serve(
     serve_guarded(config, gateway, Authenticator::start(config)?, shutdown)
 }
 
-/// Starts the frontend. Cancelling `shutdown` makes it report NOT_SERVING, stop accepting, announce
-/// the end to its connections, and after `drain.timeout` reset the calls that are left.
+/// Starts the frontend. Cancelling `shutdown` makes it report NOT_SERVING, stop accepting, send
+/// GOAWAY, and reset the remaining calls after `drain.timeout`.
 ///
 /// # Errors
-/// [`ServeError`] when it cannot listen or start its threads.
+/// [`ServeError`] if it cannot listen or start.
 pub fn serve_guarded(
     config: &Config,
     gateway: Gateway,
@@ -150,7 +149,7 @@ pub fn serve_guarded(
         config: config.clone(),
         allowance: Allowance::new(&config.grpc, &config.abuse, config.compatibility),
         ended,
-        places: Arc::new(Semaphore::new(config.limits.connections.min(Semaphore::MAX_PERMITS))),
+        permits: Arc::new(Semaphore::new(config.limits.connections.min(Semaphore::MAX_PERMITS))),
         addresses: Addresses::new(config.limits.connections_per_address),
         tasks: TaskTracker::new(),
         shutdown,
@@ -161,10 +160,10 @@ pub fn serve_guarded(
     let announced = serving.clone();
     let stopped = CancellationToken::new();
     let (alive, end) = mpsc::channel();
-    // Both tell of the end, also when the thread ends first.
+    // Both signal on drop, so they also fire if the thread stops first.
     let done = (stopped.clone().drop_guard(), alive);
-    let place = acceptor.common.gateway.first_thread().clone();
-    let started = place.spawn(move || async move {
+    let executor = acceptor.common.gateway.first_thread().clone();
+    let started = executor.spawn(move || async move {
         let _done = done;
         match bound.into_iter().map(TcpListener::from_std).collect::<io::Result<_>>() {
             Ok(listeners) => acceptor.run(listeners, serving, grace).await,
@@ -211,7 +210,7 @@ fn common(
 }
 
 /// A connection that is ready for HTTP/2.
-struct Shaken {
+struct Established {
     socket: Rc<ClientSocket>,
     io: ClientIo,
     peer: SocketAddr,
@@ -225,14 +224,14 @@ struct Acceptor {
     config: Config,
     allowance: Allowance,
     ended: Arc<Connections>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     addresses: Arc<Addresses>,
     tasks: TaskTracker,
     /// Closes the port.
     shutdown: CancellationToken,
-    /// Then announces the end to connections.
+    /// Cancelled once the port is closed; drains the connections.
     closed: CancellationToken,
-    /// Cuts the connections that are left.
+    /// Closes the remaining connections.
     abort: CancellationToken,
 }
 
@@ -260,7 +259,7 @@ impl Acceptor {
         }
         balancing.abort();
         serving.send_replace(false);
-        // Clients that connected a moment ago are told to go elsewhere, instead of being reset.
+        // Clients in the listen backlog get GOAWAY instead of a reset.
         for (stream, peer) in listeners::close(listeners).await {
             self.admit(stream, peer);
         }
@@ -274,23 +273,23 @@ impl Acceptor {
     }
 
     fn admit(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr) {
-        let Ok(permit) = Arc::clone(&self.places).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
             self.ended.ended(Reason::Full, peer);
             return;
         };
         if let Err(e) = stream.set_nodelay(true) {
             log::debug!("event=grpc_nodelay_refused peer={peer} cause=\"{e}\"");
         }
-        // It is to be woken on the thread that serves it.
+        // The socket must be registered with the runtime of the thread that serves it.
         let stream = match stream.into_std() {
             Ok(stream) => stream,
             Err(e) => return log::warn!("event=grpc_not_accepted cause=\"{e}\""),
         };
         let thread = self.common.gateway.thread_for_client(self.config.threads.grpc);
-        let (acceptor, place) = (Arc::clone(self), thread.executor.clone());
+        let (acceptor, executor) = (Arc::clone(self), thread.executor.clone());
         let tracked = self.tasks.token();
-        // Without the thread the gateway has ended, and the connection with it.
-        place.spawn(move || async move {
+        // If the thread has stopped, so has the gateway, and the connection is dropped.
+        executor.spawn(move || async move {
             match TcpStream::from_std(stream) {
                 Ok(stream) => acceptor.serve(stream, peer, thread.number).await,
                 Err(e) => log::warn!("event=grpc_not_accepted cause=\"{e}\""),
@@ -299,11 +298,11 @@ impl Acceptor {
         });
     }
 
-    /// Whose the connection is, and how HTTP/2 is spoken over it.
-    async fn shake(&self, stream: TcpStream, peer: SocketAddr) -> Option<Shaken> {
-        let patience = self.config.abuse.header_timeout;
+    /// Reads the PROXY header, applies the per-address limit and performs the TLS handshake.
+    async fn establish(&self, stream: TcpStream, peer: SocketAddr) -> Option<Established> {
+        let timeout = self.config.abuse.header_timeout;
         let Opening { client: peer, early } =
-            match proxies::open(&self.common.proxies, &stream, peer, patience).await {
+            match proxies::open(&self.common.proxies, &stream, peer, timeout).await {
                 Ok(opening) => opening,
                 Err(refused) => {
                     if let Some(reason) = refused.reason() {
@@ -317,15 +316,18 @@ impl Acceptor {
             return None;
         };
         let socket = ClientSocket::new(stream);
-        let (io, principal) = self.handshake.shake(&socket, early, peer).await?;
-        Some(Shaken { socket, io, peer, principal, counted })
+        let (io, principal) = self.handshake.establish(&socket, early, peer).await?;
+        Some(Established { socket, io, peer, principal, counted })
     }
 
     async fn serve(&self, stream: TcpStream, peer: SocketAddr, thread: usize) {
-        let shaken =
-            listeners::finish_handshake(pin!(self.shake(stream, peer)), self.closed.cancelled())
-                .await;
-        let Some(Shaken { socket, io, peer, principal, counted: _counted }) = shaken else {
+        let established = listeners::finish_handshake(
+            pin!(self.establish(stream, peer)),
+            self.closed.cancelled(),
+        )
+        .await;
+        let Some(Established { socket, io, peer, principal, counted: _counted }) = established
+        else {
             return;
         };
         let info = SessionInfo { frontend: Frontend::Grpc, peer: Some(peer), principal };

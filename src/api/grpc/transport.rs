@@ -1,13 +1,13 @@
-//! The socket below a client's HTTP/2 connection, and what it shows of the bytes on their way.
+//! The socket below a client's HTTP/2 connection, with tracking of what was sent.
 //!
-//! HTTP/2 tells a call that a frame was taken, not that it left. Here two more facts are
-//! read off: that everything HTTP/2 may send was accepted by the system ([`ClientSocket::flushed`]), and
-//! how the connection ended. Jobs in bytes that the client's system threw away unread are given
-//! back, though the system here had accepted them ([`ClientSocket::closed`]).
+//! HTTP/2 reports that a frame was queued, not that it was sent. This layer adds two facts: when
+//! the OS has accepted everything that HTTP/2 may send ([`ClientSocket::flushed`]), and how the
+//! connection closed. Jobs that the client's OS discarded unread are returned even though our OS
+//! had accepted them ([`ClientSocket::closed`]).
 //!
-//! Bytes count as unread when the connection is reset within `CONFIRMED_WITHIN` and nothing came from the
-//! client after them: its system resets a connection that is closed with unread bytes, or when
-//! bytes arrive after it was closed; one that read all closes without a reset.
+//! Bytes count as unread if the connection is reset within `CONFIRMED_WITHIN` and the client sent
+//! nothing after them. An OS resets a connection that is closed with unread data or receives data
+//! after closing; a client that read everything closes without a reset.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -26,35 +26,36 @@ use tokio_rustls::server::TlsStream;
 
 use beegate_actors::gateway::Recall;
 
-/// How long delivered jobs are remembered of which no sign of receipt came.
+/// How long delivered jobs are tracked without a sign of receipt.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(1);
-/// How long a closed connection is kept to see whether its last bytes are answered by a reset.
-const LAST_WORD: Duration = Duration::from_millis(250);
-const LAST_WORD_STEP: Duration = Duration::from_millis(5);
-/// Deliveries remembered for one connection; the oldest goes first.
+/// How long a closed connection is kept to see whether its last bytes cause a reset.
+const RESET_WAIT: Duration = Duration::from_millis(250);
+const RESET_POLL: Duration = Duration::from_millis(5);
+/// How many deliveries are tracked per connection. The oldest is evicted first.
 const UNCONFIRMED_MAX: usize = 256;
-/// With so many bytes collected they are sent, though more may follow.
+/// Buffered bytes are sent at this size, even if more may follow.
 const CORK_MAX: usize = 48 * 1024;
 
 thread_local! {
-    /// Connections of a thread write by turns, so they share one buffer, and it stays in the cache.
+    /// A thread's connections write one at a time, so they share a buffer that stays in the CPU
+    /// cache.
     static SPARE: RefCell<BytesMut> = RefCell::default();
 }
 
-/// One client's socket, seen from above. Shared by the connection and its calls.
+/// A client's socket. Shared by the connection and its calls.
 #[derive(Debug)]
 pub struct ClientSocket {
     tcp: TcpStream,
     /// When HTTP/2 last read something.
-    heard: Cell<Instant>,
+    last_read: Cell<Instant>,
     reset: Cell<bool>,
     corked: Cell<bool>,
-    /// What was written and the system has not taken yet.
+    /// Bytes that the OS has not accepted yet.
     unsent: RefCell<BytesMut>,
-    /// Whether a write had to wait since the cork was put in.
+    /// Whether a write has blocked since the socket was corked.
     blocked: Cell<bool>,
     flushes: RefCell<Flushes>,
-    /// Jobs that left since something was last heard.
+    /// Jobs sent since the last read.
     unconfirmed: RefCell<VecDeque<Unconfirmed>>,
 }
 
@@ -64,7 +65,7 @@ struct Flushes {
     waiting: Vec<Waker>,
 }
 
-/// Jobs of which it is not known whether the client read them.
+/// Jobs that the client may not have read.
 #[derive(Debug)]
 struct Unconfirmed {
     at: Instant,
@@ -76,12 +77,12 @@ struct Unconfirmed {
 pub struct Flush(u64);
 
 impl ClientSocket {
-    /// Watches this socket.
+    /// Wraps a TCP stream.
     #[must_use]
     pub fn new(tcp: TcpStream) -> Rc<Self> {
         Rc::new(Self {
             tcp,
-            heard: Cell::new(Instant::now()),
+            last_read: Cell::new(Instant::now()),
             reset: Cell::new(false),
             corked: Cell::new(false),
             unsent: RefCell::default(),
@@ -91,13 +92,13 @@ impl ClientSocket {
         })
     }
 
-    /// When something last came from the client.
-    pub fn heard(&self) -> Instant {
-        self.heard.get()
+    /// When data last arrived from the client.
+    pub fn last_read(&self) -> Instant {
+        self.last_read.get()
     }
 
-    /// Lets HTTP/2 write all that it may, and sends that together. By itself it makes a system call for
-    /// each larger frame.
+    /// Buffers everything that `http` writes and sends it together. HTTP/2 alone would make one
+    /// system call per large frame.
     pub fn corked<T>(
         &self,
         cx: &mut Context<'_>,
@@ -107,7 +108,7 @@ impl ClientSocket {
         self.corked.set(true);
         let polled = http(cx);
         self.corked.set(false);
-        // Of a broken socket HTTP/2 learns by its next read.
+        // HTTP/2 notices a broken socket on its next read.
         let sent = matches!(self.poll_send(cx), Poll::Ready(Ok(())));
         if sent && !self.blocked.get() && polled.is_pending() {
             let mut flushes = self.flushes.borrow_mut();
@@ -134,7 +135,7 @@ impl ClientSocket {
         Poll::Ready(Ok(length))
     }
 
-    /// Hands all that was written to the system.
+    /// Writes the buffered bytes to the socket.
     fn poll_send(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut unsent = self.unsent.borrow_mut();
         while !unsent.is_empty() {
@@ -160,7 +161,7 @@ impl ClientSocket {
         Poll::Ready(Ok(()))
     }
 
-    /// The next flush. There will be one if HTTP/2 was just given something to send.
+    /// The next flush, which is certain to happen if HTTP/2 has just been given data.
     #[must_use]
     pub fn flush(&self) -> Flush {
         Flush(self.flushes.borrow().count + 1)
@@ -178,7 +179,7 @@ impl ClientSocket {
         Poll::Pending
     }
 
-    /// The bytes of these jobs left. Remembers them until there is a sign that they were read.
+    /// Tracks jobs that were sent, until there is a sign that they were read.
     pub fn left(&self, recall: Recall) {
         let mut unconfirmed = self.unconfirmed.borrow_mut();
         let at = Instant::now();
@@ -190,17 +191,17 @@ impl ClientSocket {
         unconfirmed.push_back(Unconfirmed { at, recall });
     }
 
-    /// The connection ended: gives back what was certainly not read. Ends within
-    /// `LAST_WORD`.
+    /// After the connection has closed, returns the jobs that were certainly not read. Takes at
+    /// most `RESET_WAIT`.
     pub async fn closed(&self, peer: SocketAddr) {
         let (now, mut unconfirmed) = (Instant::now(), self.unconfirmed.take());
         unconfirmed.retain(|delivery| delivery.is_open(now));
         if unconfirmed.is_empty() {
             return;
         }
-        let end = now + LAST_WORD;
+        let end = now + RESET_WAIT;
         while !self.was_reset() && Instant::now() < end {
-            tokio::time::sleep(LAST_WORD_STEP).await;
+            tokio::time::sleep(RESET_POLL).await;
         }
         let unread = self.was_reset();
         log::debug!(
@@ -216,8 +217,9 @@ impl ClientSocket {
         }
     }
 
-    /// There was less than was asked for, so nothing is left: the next read need not ask the system to be told
-    /// so. To be called right after the read, on the thread of the socket's runtime, or news could be missed.
+    /// Clears readiness after a short read, which saves the system call that would return
+    /// `WouldBlock`. Must be called right after the read and on the socket's runtime thread, or an
+    /// event could be lost.
     fn drained(&self) {
         let nothing = || Err::<(), _>(io::ErrorKind::WouldBlock.into());
         let _nothing = self.tcp.try_io(Interest::READABLE, nothing);
@@ -244,16 +246,16 @@ impl Unconfirmed {
     }
 }
 
-/// The socket as TLS sees it, or HTTP/2 without TLS.
+/// The socket as TLS sees it, or as HTTP/2 does without TLS.
 #[derive(Debug)]
 pub struct SocketIo {
     socket: Rc<ClientSocket>,
-    /// What was read before.
+    /// Bytes that were already read.
     early: Bytes,
 }
 
 impl SocketIo {
-    /// Gives `early` before anything else.
+    /// Reads yield `early` first.
     #[must_use]
     pub fn new(socket: Rc<ClientSocket>, early: Bytes) -> Self {
         Self { socket, early }
@@ -306,7 +308,8 @@ impl AsyncWrite for SocketIo {
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let written = ready!(self.socket.poll_write(cx, slices))?;
-        // TLS does not flush the alert that ends a handshake. What has to wait goes with the next flush.
+        // TLS does not flush the alert that aborts a handshake. Blocked bytes go out with the next
+        // flush.
         let _waits = self.poll_flush(cx)?;
         Poll::Ready(Ok(written))
     }
@@ -319,15 +322,15 @@ impl AsyncWrite for SocketIo {
         if self.socket.corked.get() { Poll::Ready(Ok(())) } else { self.socket.poll_send(cx) }
     }
 
-    /// Leaves the socket open, so that [`ClientSocket::closed`] still learns of a reset; it is closed when
-    /// it is dropped, right after.
+    /// Leaves the socket open, so that [`ClientSocket::closed`] can still see a reset. It closes on
+    /// drop, right afterwards.
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.socket.poll_send(cx)
     }
 }
 
-/// A client's connection as HTTP/2 sees it. What it reads is counted here and not at the socket: the
-/// alert that ends TLS is no sign that the client read anything.
+/// A client's connection as HTTP/2 sees it. Reads are tracked here and not at the socket, because a
+/// TLS close alert is no sign that the client read anything.
 #[derive(Debug)]
 pub struct ClientIo {
     socket: Rc<ClientSocket>,
@@ -347,7 +350,7 @@ impl ClientIo {
         Self { stream: Stream::Plain(SocketIo::new(Rc::clone(&socket), early)), socket }
     }
 
-    /// A connection whose TLS handshake over this socket is done.
+    /// A connection that has completed its TLS handshake.
     #[must_use]
     pub fn secure(socket: Rc<ClientSocket>, stream: TlsStream<SocketIo>) -> Self {
         Self { stream: Stream::Tls(Box::new(stream)), socket }
@@ -366,7 +369,7 @@ impl AsyncRead for ClientIo {
             Stream::Tls(io) => Pin::new(io).poll_read(cx, buffer),
         };
         if buffer.filled().len() > before {
-            self.socket.heard.set(Instant::now());
+            self.socket.last_read.set(Instant::now());
             self.socket.unconfirmed.borrow_mut().clear();
         }
         read

@@ -1,9 +1,9 @@
-//! From an accepted socket to a connection that actix-web serves, and its end.
+//! Prepares an accepted socket for actix-web, and drives the connection until it closes.
 //!
-//! `api::server` → **this** → actix-http → `dispatch`. In this order: a place, whose the connection
-//! is (PROXY protocol), TLS or a look at which HTTP it is, a session; then the connection is driven until
-//! its client goes, it must go, or the gateway stops. actix-http ends idle connections of HTTP/1.1 by
-//! itself; those of HTTP/2 it cannot, so `limits::farewell` does.
+//! `api::server` → **this** → actix-http → `dispatch`. The steps are: a connection permit, the
+//! PROXY header, TLS or protocol detection, and a session. The session actor then decides when the
+//! connection ends. actix-http closes idle HTTP/1.1 connections itself; it cannot close HTTP/2 ones
+//! gracefully, so `limits::goaway` does.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -43,14 +43,14 @@ use beegate_model::{Frontend, Principal};
 use beegate_runtime::task;
 use beegate_tls as tls;
 
-/// What a client of HTTP/2 says first (RFC 9113, 3.4).
+/// The HTTP/2 connection preface (RFC 9113, 3.4).
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// The code of HTTP/2 for clients that overdo something (RFC 9113, 7).
+/// The HTTP/2 error code for excessive load (RFC 9113, 7).
 const ENHANCE_YOUR_CALM: u32 = 11;
 /// How long a connection without a session stays open to receive the reason.
 const REFUSED_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What all connections of the frontend share.
+/// Shared by all connections of the frontend.
 #[derive(Clone)]
 pub(super) struct ConnectionContext {
     gateway: Gateway,
@@ -58,7 +58,7 @@ pub(super) struct ConnectionContext {
     proxies: Proxies,
     tls: Option<HttpTls>,
     limit: usize,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     addresses: Arc<Addresses>,
     limits: ConnectionLimits,
     abuse: Arc<Abuse>,
@@ -66,7 +66,7 @@ pub(super) struct ConnectionContext {
     ended: Arc<Connections>,
 }
 
-/// A connection of which is known whose it is and what is spoken over it.
+/// A connection whose client and protocol are known.
 struct Opened {
     client: SocketAddr,
     principal: Option<Principal>,
@@ -76,7 +76,7 @@ struct Opened {
 }
 
 impl ConnectionContext {
-    /// A door as `[rest]` has it.
+    /// Applies the settings of `[rest]`.
     pub(super) fn new(
         config: &Config,
         gateway: Gateway,
@@ -92,7 +92,7 @@ impl ConnectionContext {
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             tls,
             limit,
-            places: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
+            permits: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
             addresses: Addresses::new(config.limits.connections_per_address),
             limits: ConnectionLimits::rest(&config.rest, &config.abuse),
             abuse: Arc::new(config.abuse.clone()),
@@ -102,60 +102,60 @@ impl ConnectionContext {
     }
 
     async fn open(&self, stream: TcpStream, peer: SocketAddr) -> Option<Opened> {
-        let patience = self.abuse.header_timeout;
-        let told = |refused: Refused| {
+        let timeout = self.abuse.header_timeout;
+        let report = |refused: Refused| {
             if let Some(reason) = refused.reason() {
                 self.ended.ended(reason, peer);
             }
         };
-        let opening = proxies::open(&self.proxies, &stream, peer, patience).await;
-        let Opening { client, early } = opening.map_err(told).ok()?;
+        let opening = proxies::open(&self.proxies, &stream, peer, timeout).await;
+        let Opening { client, early } = opening.map_err(report).ok()?;
         if let Some(tls) = &self.tls {
             return secure(tls, stream, early, client).await;
         }
-        let sniffed = sniff(&stream, early, patience).await;
-        let (protocol, early) = sniffed.map_err(told).ok()?;
-        // Whom a proxy speaks for it says itself.
+        let sniffed = sniff(&stream, early, timeout).await;
+        let (protocol, early) = sniffed.map_err(report).ok()?;
+        // Behind a trusted proxy, our local address is not the one that the client used.
         let direct = !self.proxies.trusts(peer.ip());
         let arrived = Arrived::at(stream.local_addr().ok().filter(|_| direct));
         let io = Box::new(Early::new(early, stream));
         Some(Opened { client, principal: None, protocol, arrived, io })
     }
 
-    /// The session of a connection with these places, or why there is none.
+    /// Opens a session if the connection is within its limits.
     fn session(
         &self,
         info: SessionInfo,
         thread: usize,
-        place: Option<&OwnedSemaphorePermit>,
+        permit: Option<&OwnedSemaphorePermit>,
         counted: Option<&Counted>,
     ) -> Result<SessionHandle, (Reason, GatewayError)> {
         let over = |reason: Reason, detail| {
             (reason, GatewayError::Overloaded { limit: reason.label(), detail })
         };
         if counted.is_none() {
-            let most = self.addresses.limit();
-            let detail = format!("{most} connections are open from this address");
+            let max = self.addresses.limit();
+            let detail = format!("{max} connections are open from this address");
             return Err(over(Reason::AddressFull, detail));
         }
-        if place.is_none() {
+        if permit.is_none() {
             let detail = format!("{} connections are open", self.limit);
             return Err(over(Reason::Full, detail));
         }
         self.gateway.open_session_on(thread, info).map_err(|error| (Reason::Full, error))
     }
 
-    /// The connection's session, and how it is watched.
+    /// Opens the connection's session and wraps its I/O.
     fn admit(
         &self,
         opened: Opened,
         thread: usize,
-        place: Option<OwnedSemaphorePermit>,
+        permit: Option<OwnedSemaphorePermit>,
     ) -> Admitted {
         let Opened { client, principal, protocol, arrived, io } = opened;
         let info = SessionInfo { frontend: Frontend::Rest, peer: Some(client), principal };
         let counted = self.addresses.enter(client.ip());
-        let session = self.session(info, thread, place.as_ref(), counted.as_ref());
+        let session = self.session(info, thread, permit.as_ref(), counted.as_ref());
         let session = session.map_err(|(reason, error)| {
             log::debug!("event=rest_session_refused peer={client} error={error:?}");
             self.ended.ended(reason, client);
@@ -165,39 +165,39 @@ impl ConnectionContext {
         let limits =
             if protocol == Protocol::Http2 { self.limits } else { self.limits.without_idle() };
         let control = session.as_ref().ok().map(|one| one.attach(limits, Arc::clone(&self.ended)));
-        let last_word = HalfClose::new(protocol == Protocol::Http1 && self.tls.is_none());
-        let connection = Connection::new(session, client, arrived, last_word, place.zip(counted));
-        let (activity, parting) =
+        let half_close = HalfClose::new(protocol == Protocol::Http1 && self.tls.is_none());
+        let connection = Connection::new(session, client, arrived, half_close, permit.zip(counted));
+        let (activity, close_signal) =
             (Arc::clone(&connection.activity), connection.close_signal.clone());
         let ended = Arc::clone(&self.ended);
         let io: Box<dyn socket::Bytes> = if protocol == Protocol::Http2 {
-            let offence = Box::new(move |reason| ended.ended(reason, client));
+            let violation = Box::new(move |reason| ended.ended(reason, client));
             let watch = FloodWatch::new(&self.allowance);
-            let guard = FrameGuard::new(io, watch, Arc::clone(&activity), offence);
-            Box::new(GoAwayIo::new(guard, parting.clone()))
+            let guard = FrameGuard::new(io, watch, Arc::clone(&activity), violation);
+            Box::new(GoAwayIo::new(guard, close_signal.clone()))
         } else {
-            // What it owes actix-http knows.
+            // actix-http enforces the header timeout of HTTP/1.1 itself.
             activity.set_incomplete(false);
             let late = Box::new(move || ended.ended(Reason::SlowHeaders, client));
             let io = WithoutOffers::new(io, Arc::clone(&activity));
             Box::new(Timeouts::new(io, Rc::clone(&connection.timeouts), late))
         };
         let io = ClientIo::new(io, connection);
-        Admitted { io, client, protocol, control, parting }
+        Admitted { io, client, protocol, control, close_signal }
     }
 }
 
-/// A connection that is served.
+/// A connection that is ready to be served.
 struct Admitted {
     io: ClientIo,
     client: SocketAddr,
     protocol: Protocol,
     /// `None` if the connection was refused a session.
     control: Option<ConnectionControl>,
-    parting: CloseSignal,
+    close_signal: CloseSignal,
 }
 
-/// TLS, and what ALPN agreed on.
+/// Performs the TLS handshake; ALPN selects the protocol.
 async fn secure(
     tls: &HttpTls,
     stream: TcpStream,
@@ -205,17 +205,17 @@ async fn secure(
     client: SocketAddr,
 ) -> Option<Opened> {
     let (stream, protocol) = tls.accept(Early::new(early, stream), Some(client)).await?;
-    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    let principal = shown.map(tls::principal);
-    // A certificate proves by which name we were reached.
+    let certificates = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let principal = certificates.map(tls::principal);
+    // The certificate already verifies the host name that the client used.
     Some(Opened { client, principal, protocol, arrived: Arrived::at(None), io: Box::new(stream) })
 }
 
-/// Which HTTP a client speaks without TLS, by how it begins; with the bytes that were read for that.
+/// Detects the HTTP version of a plaintext connection. Also returns the bytes that it read.
 async fn sniff(
     stream: &TcpStream,
     early: Bytes,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<(Protocol, Bytes), Refused> {
     let mut bytes = BytesMut::from(early);
     let sniffing = async {
@@ -230,10 +230,10 @@ async fn sniff(
             proxies::more(stream, &mut bytes, PREFACE.len()).await?;
         }
     };
-    let protocol = if patience.is_zero() {
+    let protocol = if timeout.is_zero() {
         sniffing.await?
     } else {
-        tokio::time::timeout(patience, sniffing).await.unwrap_or(Err(Refused::Late))?
+        tokio::time::timeout(timeout, sniffing).await.unwrap_or(Err(Refused::Late))?
     };
     Ok((protocol, bytes.freeze()))
 }
@@ -241,18 +241,18 @@ async fn sniff(
 /// Serves the connections of a data thread.
 pub(super) struct Accepting<S> {
     http: Rc<S>,
-    door: ConnectionContext,
+    context: ConnectionContext,
     thread: usize,
 }
 
 impl<S> Accepting<S> {
-    /// Has `http` serve those that `door` lets in.
-    pub(super) fn new(http: S, door: ConnectionContext, thread: usize) -> Self {
-        Self { http: Rc::new(http), door, thread }
+    /// Serves admitted connections with `http`.
+    pub(super) fn new(http: S, context: ConnectionContext, thread: usize) -> Self {
+        Self { http: Rc::new(http), context, thread }
     }
 }
 
-/// What actix-http takes.
+/// The input of actix-http's service.
 type Incoming = (ClientIo, Protocol, Option<SocketAddr>);
 
 impl<S> Service<TcpStream> for Accepting<S>
@@ -268,15 +268,15 @@ where
     }
 
     fn call(&self, stream: TcpStream) -> Self::Future {
-        let (http, door, thread) = (Rc::clone(&self.http), self.door.clone(), self.thread);
+        let (http, context, thread) = (Rc::clone(&self.http), self.context.clone(), self.thread);
         Box::pin(async move {
-            serve(&*http, &door, stream, thread).await;
+            serve(&*http, &context, stream, thread).await;
             Ok(())
         })
     }
 }
 
-async fn serve<S>(http: &S, door: &ConnectionContext, stream: TcpStream, thread: usize)
+async fn serve<S>(http: &S, context: &ConnectionContext, stream: TcpStream, thread: usize)
 where
     S: Service<Incoming, Response = (), Error = DispatchError> + 'static,
 {
@@ -285,22 +285,24 @@ where
     if let Err(error) = stream.set_nodelay(true) {
         log::debug!("event=rest_nodelay_refused peer={peer} cause=\"{error}\"");
     }
-    // Whoever has none is told so with the first answer.
-    let place = Arc::clone(&door.places).try_acquire_owned().ok();
-    let opened = finish_handshake(pin!(door.open(stream, peer)), door.lifecycle.drains()).await;
+    // A connection without a permit gets the error as its first response.
+    let permit = Arc::clone(&context.permits).try_acquire_owned().ok();
+    let opened =
+        finish_handshake(pin!(context.open(stream, peer)), context.lifecycle.drains()).await;
     let Some(opened) = opened else { return };
-    let Admitted { io, client, protocol, control, parting } = door.admit(opened, thread, place);
-    // A task of its own: no request pays for the loop below, and it runs only when it is woken itself. For
-    // answers with jobs each run is a sign of the client, see `jobs_body`.
+    let Admitted { io, client, protocol, control, close_signal } =
+        context.admit(opened, thread, permit);
+    // Its own task, so that requests do not poll the futures below and it runs only on its own
+    // wakeups. `jobs_body` treats those as signs of the client.
     let connection = task::spawn_here(http.call((io, protocol, Some(client))));
     let session = async {
-        let drain = door.lifecycle.drains();
+        let drain = context.lifecycle.drains();
         match control {
-            Some(control) => control.run(drain, || parting.request()).await,
+            Some(control) => control.run(drain, || close_signal.request()).await,
             None => {
                 let drained = async {
                     drain.await;
-                    parting.request();
+                    close_signal.request();
                     std::future::pending::<()>().await;
                 };
                 let _elapsed = tokio::time::timeout(REFUSED_TIMEOUT, drained).await;
@@ -311,7 +313,7 @@ where
         outcome = AbortOnDropHandle::new(connection) => {
             if let Ok(Err(error)) = outcome {
                 if let Some(reason) = fault(&error) {
-                    door.ended.ended(reason, client);
+                    context.ended.ended(reason, client);
                 }
                 log::debug!("event=rest_connection_ended peer={client} cause=\"{error}\"");
             }
@@ -320,7 +322,7 @@ where
     }
 }
 
-/// What a client did that ended its connection, where that is its fault.
+/// The reason to count if the error is the client's fault.
 fn fault(error: &DispatchError) -> Option<Reason> {
     match error {
         DispatchError::SlowRequestTimeout => Some(Reason::SlowHeaders),

@@ -1,4 +1,4 @@
-//! One session per client connection.
+//! The per-connection state of the REST frontend.
 
 use std::cell::Cell;
 use std::net::SocketAddr;
@@ -17,120 +17,121 @@ use beegate_actors::gateway::{Activity, SessionHandle};
 use beegate_error::GatewayError;
 use beegate_request_log::Client;
 
-/// What is kept with a connection for its requests; it ends with the connection.
+/// The state that a connection's requests share.
 #[derive(Debug)]
 pub(super) struct Connection {
-    /// The session, or why there is none: the first request of the connection is answered with that.
+    /// The session, or the error that the connection's first request receives.
     pub(super) session: Result<SessionHandle, GatewayError>,
-    /// As the request log knows it.
+    /// The client as it appears in the request log.
     pub(super) client: Arc<Client>,
-    /// What it is doing.
+    /// Its activity counters.
     pub(super) activity: Arc<Activity>,
-    /// Whether its client is to go: HTTP/2 is told at once, HTTP/1.1 with the next answer.
+    /// Whether the client should reconnect. HTTP/2 gets GOAWAY at once, HTTP/1.1 `Connection:
+    /// close` with the next response.
     pub(super) close_signal: CloseSignal,
-    /// Answers with status 408 that we gave and that have not left.
+    /// Our own 408 responses that have not been written yet.
     pub(super) timeouts: Rc<Cell<u32>>,
-    /// Whether its client can say anything more.
+    /// Whether the client has closed its sending side.
     pub(super) half_close: Rc<HalfClose>,
-    /// How its requests wait for their bodies.
+    /// Lets requests wait for their bodies.
     pub(super) turn: Rc<Turn>,
-    /// How it came.
+    /// The local address that it arrived at.
     pub(super) arrived: Arrived,
-    pub(super) _place: Option<(OwnedSemaphorePermit, Counted)>,
+    pub(super) _permit: Option<(OwnedSemaphorePermit, Counted)>,
 }
 
-/// That a client closed its half of the connection. Most that do are gone, and some wait for the answer:
-/// what is written to the former their system refuses. So they get an interim answer (RFC 9110, 15.2),
-/// and the connection looks for the refusal.
+/// Tracks whether a client has half-closed its connection. Most such clients are gone, but some
+/// still wait for the response. To distinguish them we send an interim response (RFC 9110, 15.2):
+/// the OS of a client that is gone responds with a reset.
 #[derive(Debug, Default)]
 pub(super) struct HalfClose {
     eof: Cell<bool>,
-    /// How often something came from the client.
+    /// The number of reads that returned data.
     reads: Cell<u64>,
     waiting: Notify,
-    /// Whether who said it can still hear. With TLS nobody can, and HTTP/2 has other ways to wait.
-    hears: bool,
+    /// Whether a half-closed client can still receive: only with HTTP/1.1 and without TLS.
+    supported: bool,
     should_probe: Cell<bool>,
 }
 
-/// How often a connection looks whether something was refused.
-const LOOK: Duration = Duration::from_millis(100);
+/// How often a half-closed connection is checked for a reset.
+const RESET_POLL: Duration = Duration::from_millis(100);
 
 impl HalfClose {
-    /// Of a client that can hear afterwards, or not.
-    pub(super) fn new(hears: bool) -> Self {
-        Self { hears, ..Self::default() }
+    /// `supported` is whether the client can still receive after a half-close.
+    pub(super) fn new(supported: bool) -> Self {
+        Self { supported, ..Self::default() }
     }
 
-    /// Something else was read.
+    /// Records a read that returned data.
     pub(super) fn record_read(&self) {
         self.reads.set(self.reads.get() + 1);
     }
 
-    /// How often something came; it changes with the next request.
+    /// The number of reads. It changes when the next request arrives.
     pub(super) fn reads(&self) -> u64 {
         self.reads.get()
     }
 
-    /// It was read.
+    /// Records the end of the input.
     pub(super) fn record_eof(&self) {
         if !self.eof.replace(true) {
             self.waiting.notify_waiters();
         }
     }
 
-    /// Whether it was read.
+    /// Whether the input has ended.
     pub(super) fn is_eof(&self) -> bool {
         self.eof.get()
     }
 
-    /// Whether who said it may wait for the answer of a request of this version.
+    /// Whether a half-closed client may still wait for the response to a request of this version.
     pub(super) fn is_supported(&self, version: Version) -> bool {
-        self.hears && version == Version::HTTP_11
+        self.supported && version == Version::HTTP_11
     }
 
-    /// Resolves when it is read.
+    /// Resolves at the end of the input.
     pub(super) async fn eof(&self) {
-        // Nothing runs between the look and the wait: both are on the connection's thread.
+        // No race: the check and the wait both run on the connection's thread.
         if !self.is_eof() {
             self.waiting.notified().await;
         }
     }
 
-    /// What `serving` gives. If the client can say nothing more before that, it is asked whether it is there;
-    /// if it is not, the connection ends, and `serving` with it.
+    /// Awaits `serving`. If the client half-closes first, it is probed; if it is gone, the
+    /// connection closes and `serving` is dropped.
     pub(super) async fn watch<T>(&self, serving: impl Future<Output = T>) -> T {
-        let asking = async {
+        let probing = async {
             self.eof().await;
             self.should_probe.set(true);
             loop {
-                // The connection looks whenever it runs.
-                tokio::time::sleep(LOOK).await;
+                // Each wakeup makes the connection check for a reset.
+                tokio::time::sleep(RESET_POLL).await;
             }
         };
         let served = tokio::select! {
             biased;
             served = serving => served,
-            never = asking => never,
+            never = probing => never,
         };
         self.should_probe.set(false);
         served
     }
 
-    /// Whether the client is to be asked now. It is asked once for each request.
+    /// Whether to probe the client now, which happens once per request.
     pub(super) fn should_probe(&self) -> bool {
         self.should_probe.replace(false)
     }
 }
 
 impl Connection {
-    /// A connection from `peer` with this session.
+    /// Creates the state of a connection from `peer`.
     pub(super) fn new(
         session: Result<SessionHandle, GatewayError>,
         peer: SocketAddr,
         arrived: Arrived,
-        last_word: HalfClose,
-        place: Option<(OwnedSemaphorePermit, Counted)>,
+        half_close: HalfClose,
+        permit: Option<(OwnedSemaphorePermit, Counted)>,
     ) -> Self {
         let (client, activity) = match &session {
             Ok(session) => (Arc::clone(session.client()), Arc::clone(session.activity())),
@@ -142,10 +143,10 @@ impl Connection {
             activity,
             close_signal: CloseSignal::default(),
             timeouts: Rc::default(),
-            half_close: Rc::new(last_word),
+            half_close: Rc::new(half_close),
             turn: Rc::default(),
             arrived,
-            _place: place,
+            _permit: permit,
         }
     }
 

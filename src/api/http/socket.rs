@@ -1,4 +1,4 @@
-//! What actix-web reads from and writes to: the socket, TLS, and what watches the bytes in between.
+//! The I/O wrappers between actix-web and a client's socket.
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -11,42 +11,42 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::connection::{Connection, HalfClose};
 use super::turn::Turn;
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 pub(super) trait Bytes: AsyncRead + AsyncWrite + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Bytes for T {}
 
-/// A client's connection, with what its requests are to know of it.
+/// A client's byte stream, carrying the state for its requests.
 pub(super) struct ClientIo {
     io: Box<dyn Bytes>,
-    last_word: Rc<HalfClose>,
+    half_close: Rc<HalfClose>,
     turn: Rc<Turn>,
-    /// What is left to write of a question whether the client is there.
-    question: &'static [u8],
+    /// The unwritten rest of a probe.
+    probe: &'static [u8],
     connection: RefCell<Option<Connection>>,
 }
 
-/// An answer before the answer, which every client of HTTP/1.1 passes over.
-const QUESTION: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
+/// An interim response, which every HTTP/1.1 client ignores.
+const PROBE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 
 impl ClientIo {
-    /// See the type.
+    /// Wraps `io`, which belongs to `connection`.
     pub(super) fn new(io: Box<dyn Bytes>, connection: Connection) -> Self {
-        let (last_word, turn) = (Rc::clone(&connection.half_close), Rc::clone(&connection.turn));
-        Self { io, last_word, turn, question: &[], connection: RefCell::new(Some(connection)) }
+        let (half_close, turn) = (Rc::clone(&connection.half_close), Rc::clone(&connection.turn));
+        Self { io, half_close, turn, probe: &[], connection: RefCell::new(Some(connection)) }
     }
 
-    /// What the requests are to know; it is there once.
+    /// Takes the state for the requests. Returns `Some` only once.
     pub(super) fn take_connection(&self) -> Option<Connection> {
         self.connection.take()
     }
 
-    /// Writes the question to its end, if it was begun.
-    fn poll_question(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.question.is_empty() {
-            match ready!(Pin::new(&mut self.io).poll_write(cx, self.question))? {
+    /// Finishes writing a pending probe.
+    fn poll_probe(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.probe.is_empty() {
+            match ready!(Pin::new(&mut self.io).poll_write(cx, self.probe))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written => self.question = self.question.get(written..).unwrap_or_default(),
+                written => self.probe = self.probe.get(written..).unwrap_or_default(),
             }
         }
         Poll::Ready(Ok(()))
@@ -59,12 +59,12 @@ impl AsyncRead for ClientIo {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let room = buffer.remaining();
+        let capacity = buffer.remaining();
         ready!(Pin::new(&mut self.io).poll_read(cx, buffer))?;
         match buffer.remaining() {
-            left if left < room => self.last_word.record_read(),
+            left if left < capacity => self.half_close.record_read(),
             0 => {}
-            _ => self.last_word.record_eof(),
+            _ => self.half_close.record_eof(),
         }
         Poll::Ready(Ok(()))
     }
@@ -77,7 +77,7 @@ impl AsyncWrite for ClientIo {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         self.turn.end(cx);
-        ready!(self.poll_question(cx))?;
+        ready!(self.poll_probe(cx))?;
         Pin::new(&mut self.io).poll_write(cx, bytes)
     }
 
@@ -87,7 +87,7 @@ impl AsyncWrite for ClientIo {
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.turn.end(cx);
-        ready!(self.poll_question(cx))?;
+        ready!(self.poll_probe(cx))?;
         Pin::new(&mut self.io).poll_write_vectored(cx, slices)
     }
 
@@ -95,15 +95,15 @@ impl AsyncWrite for ClientIo {
         self.io.is_write_vectored()
     }
 
-    /// actix-http calls it whenever it ran and everything before is written.
+    /// actix-http calls this after each poll, once its output is written.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.turn.end(cx);
-        if self.last_word.should_probe() {
-            self.question = QUESTION;
+        if self.half_close.should_probe() {
+            self.probe = PROBE;
         }
-        ready!(self.poll_question(cx))?;
-        if self.last_word.is_eof() {
-            // Nothing can be written, too, once the client's system has refused something.
+        ready!(self.poll_probe(cx))?;
+        if self.half_close.is_eof() {
+            // Even an empty write fails once the client's OS has sent a reset.
             ready!(Pin::new(&mut self.io).poll_write(cx, &[]))?;
         }
         Pin::new(&mut self.io).poll_flush(cx)
@@ -114,20 +114,20 @@ impl AsyncWrite for ClientIo {
     }
 }
 
-/// How actix-http begins its answer to a head that takes too long. It asks nobody before.
+/// The start of the response that actix-http sends on a header timeout, without calling a handler.
 const TIMEOUT: &[u8] = b"HTTP/1.1 408 ";
 
-/// Counts answers with status 408: ours, of which it is told, and those that actix-http gives by itself.
+/// Detects the 408 responses that actix-http sends by itself.
 pub(super) struct Timeouts<T> {
     inner: T,
     own: Rc<Cell<u32>>,
-    told: Box<dyn FnMut()>,
+    on_timeout: Box<dyn FnMut()>,
 }
 
 impl<T> Timeouts<T> {
-    /// Tells `told` of those that are not among `own`.
-    pub(super) fn new(inner: T, own: Rc<Cell<u32>>, told: Box<dyn FnMut()>) -> Self {
-        Self { inner, own, told }
+    /// Calls `on_timeout` for each 408 response that is not counted in `own`.
+    pub(super) fn new(inner: T, own: Rc<Cell<u32>>, on_timeout: Box<dyn FnMut()>) -> Self {
+        Self { inner, own, on_timeout }
     }
 }
 
@@ -141,7 +141,7 @@ impl<T: AsyncRead + Unpin> AsyncRead for Timeouts<T> {
     }
 }
 
-/// Not vectored: actix-http writes each answer's head at the begin of a piece.
+/// Not vectored, so that each response head starts at the beginning of a write.
 impl<T: AsyncWrite + Unpin> AsyncWrite for Timeouts<T> {
     fn poll_write(
         mut self: Pin<&mut Self>,
@@ -152,7 +152,7 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for Timeouts<T> {
         if matches!(written, Poll::Ready(Ok(_))) && bytes.starts_with(TIMEOUT) {
             match self.own.get().checked_sub(1) {
                 Some(left) => self.own.set(left),
-                None => (self.told)(),
+                None => (self.on_timeout)(),
             }
         }
         written

@@ -1,16 +1,17 @@
-//! Lets a request of HTTP/1.1 wait for the body that came with its head.
+//! Lets an HTTP/1.1 handler yield once, so that the body that arrived with the head is decoded.
 //!
-//! actix-http polls a handler when it has read the head, decodes the body, and polls the handler again. A handler
-//! that waits for the body in between needs a timer, and has the whole connection polled once more for nothing.
+//! actix-http polls a handler after reading the head, then decodes the body and polls the handler
+//! again. A handler that awaits the body in between needs a timer, and causes one needless poll of
+//! the whole connection.
 
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 
-/// Of one connection.
+/// The yield state of one connection.
 #[derive(Debug, Default)]
 pub(super) struct Turn {
-    /// Whether a handler waits, and nothing would wake it.
+    /// Whether a handler has yielded without registering a waker.
     passed: Cell<bool>,
 }
 
@@ -26,8 +27,8 @@ impl Turn {
         .await;
     }
 
-    /// The connection is about to write, as it is at the end of each run. A handler that was not polled again, such
-    /// as that of a pipelined request, gets another run.
+    /// Called before the connection writes, which ends each of its polls. Wakes a handler that was
+    /// not polled again, such as that of a pipelined request.
     pub(super) fn end(&self, cx: &Context<'_>) {
         if self.passed.take() {
             cx.waker().wake_by_ref();

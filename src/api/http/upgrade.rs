@@ -1,6 +1,6 @@
-//! Offers of HTTP/2 in requests of HTTP/1.1 (`Upgrade: h2c`), which Java's client makes with each. They
-//! are passed over: the request is answered and the connection stays. actix-http would close it after
-//! the answer without a word, and the client's next request would be lost.
+//! Ignores `Upgrade: h2c`, which Java's HTTP client sends with every HTTP/1.1 request. actix-http
+//! would otherwise close the connection after the response without notice, and the client's next
+//! request would be lost.
 
 use std::io;
 use std::ops::Range;
@@ -12,14 +12,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use beegate_actors::gateway::Activity;
 
-/// A connection of HTTP/1.1 whose offers are blanked out before anybody reads them.
+/// An HTTP/1.1 connection whose upgrade offers are blanked out before they are parsed.
 pub(super) struct WithoutOffers<T> {
     inner: T,
     activity: Arc<Activity>,
 }
 
 impl<T> WithoutOffers<T> {
-    /// `activity` tells heads of requests from bodies.
+    /// `activity` distinguishes request heads from bodies.
     pub(super) fn new(inner: T, activity: Arc<Activity>) -> Self {
         Self { inner, activity }
     }
@@ -33,16 +33,15 @@ impl<T: AsyncRead + Unpin> AsyncRead for WithoutOffers<T> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.inner).poll_read(cx, buffer))?;
-        // A connection's first bytes were read before, to see what it speaks; the rest of its first head
-        // is there, too.
+        // Protocol detection has read only the first bytes, so read the rest of the first head too.
         if buffer.filled().len() > before && buffer.remaining() > 0 {
             let _later: Poll<io::Result<()>> = Pin::new(&mut self.inner).poll_read(cx, buffer);
         }
-        // While a request is open its body comes.
+        // While a request is open, the input is its body.
         if self.activity.calls() == 0
             && let Some(read) = buffer.filled_mut().get_mut(before..)
-            && let Some(place) = offer(read)
-            && let Some(option) = read.get_mut(place)
+            && let Some(position) = offer(read)
+            && let Some(option) = read.get_mut(position)
         {
             option.fill(b' ');
         }
@@ -50,7 +49,7 @@ impl<T: AsyncRead + Unpin> AsyncRead for WithoutOffers<T> {
     }
 }
 
-/// Where the option `upgrade` of the header `connection` stands in a head that offers HTTP/2.
+/// The position of the `upgrade` option of the `Connection` header, in a head that offers h2c.
 fn offer(head: &[u8]) -> Option<Range<usize>> {
     let (mut offered, mut option, mut at) = (false, None, 0);
     for end in memchr::memchr_iter(b'\n', head) {
@@ -67,15 +66,15 @@ fn offer(head: &[u8]) -> Option<Range<usize>> {
         if name.eq_ignore_ascii_case(UPGRADE) {
             offered |= value.get(1..)?.trim_ascii().eq_ignore_ascii_case(b"h2c");
         } else if name.eq_ignore_ascii_case(CONNECTION) {
-            let place =
+            let position =
                 value.windows(UPGRADE.len()).position(|it| it.eq_ignore_ascii_case(UPGRADE));
-            option = option.or(place.map(|place| {
-                let from = start + colon + place;
+            option = option.or(position.map(|position| {
+                let from = start + colon + position;
                 from..from + UPGRADE.len()
             }));
         }
     }
-    // The head goes on with the next bytes.
+    // The head is incomplete.
     None
 }
 
@@ -104,17 +103,17 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for WithoutOffers<T> {
 mod tests {
     use super::*;
 
-    /// The head as actix-http gets it.
+    /// The head as actix-http receives it.
     fn passed(head: &str) -> String {
         let mut head = head.as_bytes().to_vec();
-        if let Some(place) = offer(&head) {
-            head[place].fill(b' ');
+        if let Some(position) = offer(&head) {
+            head[position].fill(b' ');
         }
         String::from_utf8(head).expect("text")
     }
 
     #[test]
-    fn only_the_offer_of_http_2_is_passed_over() {
+    fn only_an_h2c_offer_is_blanked_out() {
         let java = "POST /v2/jobs/activation HTTP/1.1\r\nConnection: Upgrade, HTTP2-Settings\r\n\
                     Content-Length: 2\r\nHTTP2-Settings: AAEAAEAAAAIAAAABAAMAAABkAAQBAAAAAAUAAEAA\r\n\
                     Upgrade: h2c\r\n\r\n{}";

@@ -1,10 +1,10 @@
-//! Counts frames that cost the server work and carry no call, and says when it is too much.
+//! Rate limits for HTTP/2 frames that cost the server work but carry no call.
 //!
-//! Each kind has a bucket of tokens: so many a second, ten times as many at once. Pings have either
-//! such a bucket, or exactly the rule of the JVM gateway (gateway-behaviour §1): a ping sooner than
-//! `grpc.min_keep_alive_interval` after the last one that was not, or without a call sooner than two
-//! hours, is a strike; the third is the end. In both ways pings count anew after the server sent headers or
-//! data, for that is what clients measure their bandwidth with.
+//! Each frame type has a token bucket with a burst of ten times its rate. Pings use either a bucket
+//! or the JVM gateway's exact rule (gateway-behaviour §1): a ping is a strike if it comes sooner
+//! than `grpc.min_keep_alive_interval` after the last valid one, or sooner than two hours without
+//! an open call, and the third strike closes the connection. Either way the count resets when the
+//! server sends headers or data, because clients then ping to estimate bandwidth.
 
 use std::time::Duration;
 
@@ -12,17 +12,17 @@ use super::frames::{FrameHead, kind};
 use beegate_config::{Abuse, Compatibility, Grpc, PingPolicy};
 use beegate_metrics::connections::Reason;
 
-/// Strikes that the JVM gateway forgives.
-const STRIKES_FORGIVEN: u32 = 2;
-/// How often it allows pings without a call.
+/// How many strikes the JVM gateway tolerates.
+const STRIKES_MAX: u32 = 2;
+/// Its minimum ping interval without an open call.
 const WITHOUT_CALLS: Duration = Duration::from_secs(2 * 60 * 60);
-/// Seconds of a rate that may come at once.
+/// The burst size, in seconds of the rate.
 const BURST: u64 = 10;
-/// A call that was open for so long may be given up without being counted: clients that end close all
-/// their polls at once.
+/// Resetting a call of this age is not counted, because a client that shuts down cancels all its
+/// polls at once.
 const OLD: Duration = Duration::from_secs(1);
 
-/// What a connection may send.
+/// The frame rates that a connection may send.
 #[derive(Clone, Debug)]
 pub struct Allowance {
     pings: Pings,
@@ -35,14 +35,14 @@ pub struct Allowance {
 
 #[derive(Clone, Copy, Debug)]
 enum Pings {
-    /// So many a second; 0: any number.
+    /// Pings per second; 0 is unlimited.
     Rate(u32),
-    /// As the JVM gateway counts, with this interval.
+    /// The JVM gateway's rule, with this interval.
     Strict(Duration),
 }
 
 impl Allowance {
-    /// What the configuration allows clients of gRPC.
+    /// The configured rates for gRPC.
     #[must_use]
     pub fn new(grpc: &Grpc, abuse: &Abuse, compatibility: Compatibility) -> Self {
         let pings = match grpc.ping_policy {
@@ -55,7 +55,7 @@ impl Allowance {
         Self::with(pings, abuse)
     }
 
-    /// What the configuration allows clients of REST: the JVM gateway has no rule for their pings.
+    /// The configured rates for REST. The JVM gateway has no ping rule there.
     #[must_use]
     pub fn of_rest(abuse: &Abuse) -> Self {
         Self::with(Pings::Rate(abuse.pings), abuse)
@@ -73,7 +73,7 @@ impl Allowance {
     }
 }
 
-/// Tokens: `rate` a second, at most ten seconds' worth. A rate of 0 has no end.
+/// A token bucket: `rate` per second, up to ten seconds' worth. A rate of 0 is unlimited.
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     rate: u64,
@@ -98,7 +98,7 @@ impl Bucket {
         }
         let passed = now.saturating_sub(self.at).as_millis();
         let passed = u64::try_from(passed).unwrap_or(u64::MAX);
-        // What is left of a millisecond counts the next time.
+        // The fraction of a millisecond carries over.
         self.at += Duration::from_millis(passed);
         let gained = passed.saturating_mul(self.rate);
         self.left = self.left.saturating_add(gained).min(self.rate * BURST * 1000);
@@ -110,15 +110,15 @@ impl Bucket {
     }
 }
 
-/// Which calls are old, by their numbers, which grow.
+/// Estimates which calls are old from their increasing stream ids.
 #[derive(Clone, Copy, Debug, Default)]
 struct Ages {
     highest: u32,
     opened: Duration,
-    /// Calls up to the first number are old; those up to the second will be next.
+    /// Streams up to the first id are old; those up to the second become old next.
     marks: (u32, u32),
     marked: Duration,
-    /// Calls that were opened and not given up. One can be given up but once.
+    /// Calls that were opened and not reset. Each may be reset only once.
     open: u64,
 }
 
@@ -135,15 +135,15 @@ impl Ages {
         self.open += 1;
     }
 
-    /// The client gives a call up; whether it is an old one.
-    fn give_up(&mut self, stream: u32, now: Duration) -> bool {
+    /// Records a reset, and returns whether the call is old.
+    fn reset(&mut self, stream: u32, now: Duration) -> bool {
         let was_open = self.open > 0 && stream <= self.highest;
         self.open = self.open.saturating_sub(1);
         was_open && (stream <= self.marks.0 || now >= self.opened + OLD)
     }
 }
 
-/// What one connection did. Times are since it was accepted.
+/// The rate limiters of one connection. Times are ages of the connection.
 #[derive(Clone, Debug)]
 pub struct FloodWatch {
     strict_pings: Option<Duration>,
@@ -159,7 +159,7 @@ pub struct FloodWatch {
 }
 
 impl FloodWatch {
-    /// Nothing yet.
+    /// Starts with full buckets.
     #[must_use]
     pub fn new(allowance: &Allowance) -> Self {
         let (strict_pings, rate) = match allowance.pings {
@@ -180,10 +180,11 @@ impl FloodWatch {
         }
     }
 
-    /// The client sent a frame while `calls` were open. Gives back why it was one too many.
+    /// Records a frame from the client, with `calls` open. Returns the limit that it exceeds, if
+    /// any.
     pub fn received(&mut self, frame: FrameHead, calls: usize, now: Duration) -> Option<Reason> {
         let (bucket, reason) = match frame.kind {
-            // It carries nothing, costs no window, and h2 0.3, below REST, keeps each one.
+            // It uses no flow-control window, and h2 0.3, which REST uses, buffers each one.
             kind::DATA if frame.length == 0 && !frame.ends_stream() => {
                 (&mut self.others, Reason::TooManyFrames)
             }
@@ -192,11 +193,11 @@ impl FloodWatch {
                 self.ages.open(frame.stream, now);
                 return None;
             }
-            kind::RST_STREAM if self.ages.give_up(frame.stream, now) => return None,
+            kind::RST_STREAM if self.ages.reset(frame.stream, now) => return None,
             kind::PING if !frame.is_ack() => {
                 return (!self.ping(calls, now)).then_some(Reason::TooManyPings);
             }
-            // Answers are counted, too: nobody has to have asked.
+            // Acks count too, because they may be unsolicited.
             kind::PING | kind::SETTINGS => (&mut self.settings, Reason::TooManySettings),
             kind::RST_STREAM => (&mut self.resets, Reason::TooManyResets),
             kind::CONTINUATION => (&mut self.continuations, Reason::TooManyContinuations),
@@ -214,10 +215,10 @@ impl FloodWatch {
             return true;
         }
         self.strikes += 1;
-        self.strikes <= STRIKES_FORGIVEN
+        self.strikes <= STRIKES_MAX
     }
 
-    /// The server sent a frame.
+    /// Records a frame from the server.
     pub fn sent(&mut self, frame: FrameHead) {
         if matches!(frame.kind, kind::HEADERS | kind::DATA) {
             (self.strikes, self.last_ping) = (0, Duration::ZERO);
@@ -245,16 +246,16 @@ mod tests {
         watch(|config| config.grpc.ping_policy = PingPolicy::Strict)
     }
 
-    /// Sends frames of a kind at this pace; how many pass before the end.
-    fn until_closed(watch: &mut FloodWatch, kind: u8, every_ms: u64, most: u64) -> Option<u64> {
-        (0..most)
+    /// Sends frames of one type at this interval, and returns how many pass before the close.
+    fn until_closed(watch: &mut FloodWatch, kind: u8, every_ms: u64, max: u64) -> Option<u64> {
+        (0..max)
             .find(|n| watch.received(head(kind), 1, Duration::from_millis(n * every_ms)).is_some())
     }
 
     #[test]
-    fn tolerant_pings_may_come_every_second_for_good() {
+    fn the_tolerant_policy_allows_one_ping_per_second() {
         assert_eq!(until_closed(&mut watch(|_| ()), kind::PING, 1000, 100_000), None);
-        // A tenth of a second apart: ten at once, and one more for each second.
+        // Every 100 ms: a burst of ten, plus one per second.
         assert_eq!(until_closed(&mut watch(|_| ()), kind::PING, 100, 100), Some(11));
         let off = |config: &mut Config| config.grpc.ping_policy = PingPolicy::Off;
         assert_eq!(until_closed(&mut watch(off), kind::PING, 0, 100_000), None);
@@ -264,7 +265,7 @@ mod tests {
 
     #[test]
     fn strict_pings_are_counted_as_by_the_jvm_gateway() {
-        // gateway-behaviour §1: pings every second are cut off with the third.
+        // gateway-behaviour §1: with a ping every second, the third closes the connection.
         assert_eq!(until_closed(&mut strict(), kind::PING, 1000, 100), Some(2));
         let mut calm = strict();
         let ping = |watch: &mut FloodWatch, calls, secs| {
@@ -280,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_wipe_out_strikes() {
+    fn responses_reset_the_strikes() {
         let mut strict = strict();
         for second in 40..400 {
             let at = Duration::from_secs(second);
@@ -298,7 +299,7 @@ mod tests {
 
     #[test]
     fn every_kind_has_its_limit_and_its_off_switch() {
-        let closed = |kind, most| until_closed(&mut watch(|_| ()), kind, 0, most);
+        let closed = |kind, max| until_closed(&mut watch(|_| ()), kind, 0, max);
         assert_eq!(closed(kind::SETTINGS, 1000), Some(100));
         assert_eq!(closed(kind::RST_STREAM, 20_000), Some(10_000));
         assert_eq!(closed(kind::CONTINUATION, 10_000), Some(1000));
@@ -324,8 +325,8 @@ mod tests {
         }
     }
 
-    /// Opens calls and gives them up after a while; how many pass before the end.
-    fn given_up(calls: u32, after: Duration, rounds: u32) -> Result<(), u32> {
+    /// Opens calls and resets them after a delay. Fails with the round in which the limit is hit.
+    fn reset_calls(calls: u32, after: Duration, rounds: u32) -> Result<(), u32> {
         let mut watch = watch(|_| ());
         for round in 0..rounds {
             let now = after * round;
@@ -345,15 +346,15 @@ mod tests {
     }
 
     #[test]
-    fn clients_may_close_all_their_polls_and_miss_deadlines_but_not_rush() {
+    fn normal_cancellations_pass_and_a_rapid_reset_does_not() {
         assert_eq!(
-            given_up(20_000, Duration::from_secs(1), 100),
+            reset_calls(20_000, Duration::from_secs(1), 100),
             Ok(()),
             "polls of a client that ends"
         );
-        assert_eq!(given_up(500, Duration::from_millis(500), 1_000), Ok(()), "short deadlines");
-        assert_eq!(given_up(100, Duration::from_millis(1), 1_000), Err(101), "a rapid reset");
-        // Each call can be given up once.
+        assert_eq!(reset_calls(500, Duration::from_millis(500), 1_000), Ok(()), "short deadlines");
+        assert_eq!(reset_calls(100, Duration::from_millis(1), 1_000), Err(101), "a rapid reset");
+        // Each call may be reset only once.
         let mut watch = watch(|_| ());
         watch.received(FrameHead { stream: 1, ..head(kind::HEADERS) }, 1, Duration::ZERO);
         let reset = FrameHead { stream: 1, ..head(kind::RST_STREAM) };
@@ -363,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_to_questions_nobody_asked_are_counted() {
+    fn unsolicited_acks_are_counted() {
         let mut watch = watch(|_| ());
         let ack = FrameHead { length: 8, kind: kind::PING, flags: 1, stream: 0 };
         let one_too_many = (0..1000).find(|_| watch.received(ack, 0, Duration::ZERO).is_some());

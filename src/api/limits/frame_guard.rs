@@ -1,9 +1,8 @@
-//! The bytes of a connection on their way past the counters of [`FloodWatch`].
+//! Passes a connection's frame headers to [`FloodWatch`], without buffering or copying.
 //!
-//! Socket (or TLS) ↔ **this** ↔ HTTP/2. Nothing is held or copied. A client that sends too many
-//! frames of a kind gets GOAWAY with ENHANCE_YOUR_CALM and the reason as text, which is what gRPC
-//! clients understand (`too_many_pings` makes them ping half as often), and the connection ends: HTTP/2 is
-//! told that it broke.
+//! Socket (or TLS) ↔ **this** ↔ HTTP/2. A client that exceeds a frame rate gets GOAWAY with
+//! ENHANCE_YOUR_CALM and the reason as debug data, which gRPC clients understand (`too_many_pings`
+//! halves their ping rate). The HTTP/2 library then sees an I/O error.
 
 use std::io;
 use std::pin::Pin;
@@ -17,10 +16,10 @@ use super::frames::{FrameHead, Scanner, kind};
 use beegate_actors::gateway::Activity;
 use beegate_metrics::connections::Reason;
 
-/// The code for clients that should calm down (RFC 9113, 7).
+/// The HTTP/2 error code for excessive load (RFC 9113, 7).
 const ENHANCE_YOUR_CALM: u8 = 0x0b;
 
-/// See the module.
+/// An I/O wrapper that enforces frame rate limits.
 #[allow(missing_debug_implementations, reason = "a closure has none")]
 pub struct FrameGuard<T> {
     inner: T,
@@ -28,59 +27,59 @@ pub struct FrameGuard<T> {
     outgoing: Scanner,
     watch: FloodWatch,
     activity: Arc<Activity>,
-    offence: Option<Reason>,
-    told: Box<dyn FnMut(Reason) + Send>,
+    violation: Option<Reason>,
+    on_abuse: Box<dyn FnMut(Reason) + Send>,
 }
 
 impl<T> FrameGuard<T> {
-    /// Guards what comes from `inner`; `told` learns why the connection was ended.
+    /// Wraps `inner`. `on_abuse` is called with the reason if the connection is closed.
     pub fn new(
         inner: T,
         watch: FloodWatch,
         activity: Arc<Activity>,
-        told: Box<dyn FnMut(Reason) + Send>,
+        on_abuse: Box<dyn FnMut(Reason) + Send>,
     ) -> Self {
         let (incoming, outgoing) = (Scanner::of_client(), Scanner::of_server());
-        Self { inner, incoming, outgoing, watch, activity, offence: None, told }
+        Self { inner, incoming, outgoing, watch, activity, violation: None, on_abuse }
     }
 }
 
-/// GOAWAY before any stream, with a text.
+/// A GOAWAY frame with debug data.
 fn goaway(text: &str) -> Vec<u8> {
     let length = u8::try_from(8 + text.len()).unwrap_or(u8::MAX);
     let mut frame = vec![0, 0, length, kind::GOAWAY, 0, 0, 0, 0, 0];
-    // The last stream that was worked on is not known here; of the highest number, none is retried.
+    // The last processed stream is unknown here. The maximum id prevents any retry.
     frame.extend([0x7f, 0xff, 0xff, 0xff, 0, 0, 0, ENHANCE_YOUR_CALM]);
     frame.extend(text.bytes().take(usize::from(length) - 8));
     frame
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
-    /// Looks at bytes that just came.
+    /// Scans bytes that were just read.
     fn inspect(&mut self, bytes: &[u8]) {
-        let (watch, offence) = (&mut self.watch, &mut self.offence);
+        let (watch, violation) = (&mut self.watch, &mut self.violation);
         let (calls, now) = (self.activity.calls(), self.activity.age());
         self.incoming.feed(bytes, |frame: FrameHead| {
-            if offence.is_none() {
-                *offence = watch.received(frame, calls, now);
+            if violation.is_none() {
+                *violation = watch.received(frame, calls, now);
             }
         });
         self.activity.set_incomplete(self.incoming.is_incomplete());
     }
 
-    /// Says good-bye, if that can be done at once.
-    fn dismiss(&mut self, reason: Reason, cx: &mut Context<'_>) {
-        (self.told)(reason);
+    /// Sends GOAWAY if that is possible without blocking.
+    fn send_goaway(&mut self, reason: Reason, cx: &mut Context<'_>) {
+        (self.on_abuse)(reason);
         if self.outgoing.is_between_frames() {
             let frame = goaway(reason.label());
-            // A client that floods and does not read gets no word.
+            // Best effort: a client that floods may not be reading.
             drop(Pin::new(&mut self.inner).poll_write(cx, &frame));
             drop(Pin::new(&mut self.inner).poll_flush(cx));
         }
     }
 
     fn broken(&self) -> Option<io::Error> {
-        let reason = self.offence?;
+        let reason = self.violation?;
         Some(io::Error::new(io::ErrorKind::ConnectionAborted, reason.label()))
     }
 
@@ -103,9 +102,9 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for FrameGuard<T> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut this.inner).poll_read(cx, buffer))?;
         this.inspect(buffer.filled().get(before..).unwrap_or_default());
-        if let Some(reason) = this.offence {
+        if let Some(reason) = this.violation {
             buffer.set_filled(before);
-            this.dismiss(reason, cx);
+            this.send_goaway(reason, cx);
             return Poll::Ready(this.broken().map_or(Ok(()), Err));
         }
         Poll::Ready(Ok(()))
@@ -168,14 +167,14 @@ mod tests {
     use beegate_config::Config;
 
     #[tokio::test]
-    async fn the_offender_is_told_why_and_nothing_more_passes() {
+    async fn a_flooding_client_gets_goaway_and_nothing_more_is_read() {
         let config = Config::defaults();
         let allowance = Allowance::new(&config.grpc, &config.abuse, config.compatibility);
         let (client, server) = tokio::io::duplex(4096);
-        let (tell, told) = std::sync::mpsc::channel();
-        let told_by = Box::new(move |reason| tell.send(reason).expect("the test listens"));
+        let (sender, reasons) = std::sync::mpsc::channel();
+        let on_abuse = Box::new(move |reason| sender.send(reason).expect("the test listens"));
         let watch = FloodWatch::new(&allowance);
-        let mut guard = FrameGuard::new(server, watch, Activity::new(), told_by);
+        let mut guard = FrameGuard::new(server, watch, Activity::new(), on_abuse);
         let (mut from_server, mut to_server) = tokio::io::split(client);
         to_server.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("sends");
         let ping = [0, 0, 8, 6, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8];
@@ -190,10 +189,10 @@ mod tests {
                 Err(error) => break error,
             }
         };
-        // Up to the read that has the eleventh head.
+        // Up to the read that contains the eleventh frame header.
         assert_eq!(passed, 11 * 17);
         assert_eq!(error.to_string(), "too_many_pings");
-        assert_eq!(told.try_iter().collect::<Vec<_>>(), [Reason::TooManyPings]);
+        assert_eq!(reasons.try_iter().collect::<Vec<_>>(), [Reason::TooManyPings]);
         assert!(guard.read(&mut read).await.is_err() && guard.write(b"x").await.is_err());
         drop(guard);
         let mut last = Vec::new();

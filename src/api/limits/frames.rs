@@ -1,6 +1,6 @@
-//! Finds the heads of HTTP/2 frames in bytes on their way (RFC 9113, 4.1), without holding the bytes.
+//! Finds HTTP/2 frame headers in a byte stream (RFC 9113, 4.1) without buffering it.
 
-/// Kinds of frames (RFC 9113, 6).
+/// Frame types (RFC 9113, 6).
 pub mod kind {
     #![allow(missing_docs, reason = "the names are those of RFC 9113")]
     pub const DATA: u8 = 0;
@@ -13,29 +13,29 @@ pub mod kind {
     pub const CONTINUATION: u8 = 9;
 }
 
-/// Flag of SETTINGS and PING: an answer.
+/// Flag of SETTINGS and PING: an acknowledgement.
 const ACK: u8 = 0x1;
 /// Flag of HEADERS and CONTINUATION: the last of its block.
 const END_HEADERS: u8 = 0x4;
 /// Flag of DATA and HEADERS: the last of its stream.
 const END_STREAM: u8 = 0x1;
-/// Bits of the number of a stream.
+/// The bit mask of a stream id.
 const STREAM: u32 = 0x7fff_ffff;
-/// Bytes of a frame's head.
+/// The length of a frame header.
 const HEAD: usize = 9;
-/// Bytes a client sends before its first frame (RFC 9113, 3.4).
+/// The length of the client preface (RFC 9113, 3.4).
 const PREFACE: usize = 24;
 
-/// The head of a frame.
+/// A frame header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameHead {
-    /// Bytes that follow.
+    /// The payload length.
     pub length: usize,
-    /// Its kind, see [`kind`].
+    /// The frame type, see [`kind`].
     pub kind: u8,
     /// Its flags.
     pub flags: u8,
-    /// The stream it belongs to; 0: the connection.
+    /// The stream id; 0 for the connection.
     pub stream: u32,
 }
 
@@ -43,11 +43,11 @@ impl FrameHead {
     fn read(head: [u8; HEAD]) -> Self {
         let [a, b, c, kind, flags, stream @ ..] = head;
         let length = usize::from(a) << 16 | usize::from(b) << 8 | usize::from(c);
-        // The highest bit has no meaning.
+        // The highest bit is reserved.
         Self { length, kind, flags, stream: u32::from_be_bytes(stream) & STREAM }
     }
 
-    /// Whether nothing more comes on its stream from whoever sent it.
+    /// Whether it is its sender's last frame on the stream.
     #[must_use]
     pub fn ends_stream(self) -> bool {
         match self.kind {
@@ -57,44 +57,44 @@ impl FrameHead {
         }
     }
 
-    /// Whether it answers a frame of the other side.
+    /// Whether it acknowledges a frame of the peer.
     #[must_use]
     pub fn is_ack(self) -> bool {
         matches!(self.kind, kind::SETTINGS | kind::PING) && self.flags & ACK != 0
     }
 }
 
-/// Follows one direction of a connection.
+/// Scans one direction of a connection.
 #[derive(Clone, Debug)]
 pub struct Scanner {
     head: [u8; HEAD],
-    /// Bytes of the head that are there.
+    /// How many bytes of the header have arrived.
     have: usize,
-    /// Bytes until the next head.
+    /// Bytes until the next header.
     skip: usize,
-    /// The frame whose content is being skipped.
+    /// The type of the frame whose payload is being skipped.
     within: Option<u8>,
-    /// Headers have begun and their last frame has not come.
+    /// Whether a header block is incomplete.
     in_block: bool,
-    /// There was a frame.
+    /// Whether any frame has been seen.
     begun: bool,
 }
 
 impl Scanner {
-    /// Follows what a client sends.
+    /// Scans a client's output.
     #[must_use]
     pub fn of_client() -> Self {
         Self { skip: PREFACE, ..Self::of_server() }
     }
 
-    /// Follows what the server sends.
+    /// Scans the server's output.
     #[must_use]
     pub fn of_server() -> Self {
         let (head, have, skip) = ([0; HEAD], 0, 0);
         Self { head, have, skip, within: None, in_block: false, begun: false }
     }
 
-    /// Takes the next bytes; `see` gets every head that they complete.
+    /// Consumes the next bytes, and calls `see` with each header that they complete.
     pub fn feed(&mut self, mut bytes: &[u8], mut see: impl FnMut(FrameHead)) {
         loop {
             let (skipped, rest) = bytes.split_at(self.skip.min(bytes.len()));
@@ -103,8 +103,8 @@ impl Scanner {
                 return;
             }
             let (more, rest) = rest.split_at((HEAD - self.have).min(rest.len()));
-            for (place, byte) in self.head.iter_mut().skip(self.have).zip(more) {
-                *place = *byte;
+            for (position, byte) in self.head.iter_mut().skip(self.have).zip(more) {
+                *position = *byte;
             }
             self.have += more.len();
             if self.have < HEAD {
@@ -127,8 +127,8 @@ impl Scanner {
         self.have == 0 && self.skip == 0
     }
 
-    /// Whether something was begun that must be completed before anything can be done with it: the
-    /// greeting, headers, or any frame but DATA, whose content is a call's own affair.
+    /// Whether the input ends inside the preface, a header block or any frame but DATA. The call's
+    /// body timeout covers DATA.
     #[must_use]
     pub fn is_incomplete(&self) -> bool {
         let in_frame = self.skip > 0 && self.within != Some(kind::DATA);
@@ -150,27 +150,27 @@ mod tests {
     }
 
     #[test]
-    fn knows_what_is_unfinished() {
+    fn detects_incomplete_input() {
         let mut scanner = Scanner::of_client();
         let mut feed = |bytes: &[u8]| {
             scanner.feed(bytes, |_| ());
             (scanner.is_incomplete(), scanner.is_between_frames())
         };
-        assert_eq!(feed(b""), (true, false), "nothing was said");
+        assert_eq!(feed(b""), (true, false), "no input yet");
         assert_eq!(feed(&[b'x'; PREFACE]), (true, true), "no frame came");
         assert_eq!(feed(&frame(kind::SETTINGS, 0, 0)), (false, true));
         assert_eq!(feed(&frame(kind::SETTINGS, 0, 6)[..12]), (true, false));
         assert_eq!(feed(&[0; 3]), (false, true));
-        assert_eq!(feed(&frame(kind::HEADERS, 0, 5)), (true, true), "headers go on");
+        assert_eq!(feed(&frame(kind::HEADERS, 0, 5)), (true, true), "the header block continues");
         assert_eq!(feed(&frame(kind::CONTINUATION, END_HEADERS, 1)), (false, true));
         assert_eq!(feed(&frame(kind::DATA, 0, 100)[..50]), (false, false));
         assert_eq!(feed(&[0; 59]), (false, true));
-        assert_eq!(feed(&[0, 0]), (true, false), "part of a head");
+        assert_eq!(feed(&[0, 0]), (true, false), "part of a header");
     }
 
     proptest! {
         #[test]
-        fn cutting_makes_no_difference(
+        fn splitting_the_input_makes_no_difference(
             frames in prop::collection::vec((any::<u8>(), any::<u8>(), 0usize..300), 0..20),
             cuts in prop::collection::vec(1usize..40, 1..60),
         ) {

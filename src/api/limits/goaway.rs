@@ -1,10 +1,11 @@
-//! Ends an HTTP/2 connection whose library cannot be asked to: writes GOAWAY between its frames.
+//! Closes an HTTP/2 connection gracefully by writing GOAWAY between the frames of a library that
+//! has no API for it.
 //!
-//! `frame_guard` ↔ **this** ↔ HTTP/2. As RFC 9113 (6.8) has it, in two steps. The first GOAWAY names no
-//! stream, and a PING goes with it; what the client sent before it read them is served. When the
-//! PING is answered nothing more can come, and when the last answer has left the second GOAWAY names
-//! the last stream, and HTTP/2 is told that the client closed the connection. The answer to our PING is
-//! taken out of what HTTP/2 reads, which did not ask.
+//! `frame_guard` ↔ **this** ↔ HTTP/2. It follows the two steps of RFC 9113, 6.8. The first GOAWAY
+//! has the maximum stream id and comes with a PING, so requests in transit are still served. After
+//! the PING's ack no more can arrive. Once the last response is written, the second GOAWAY names
+//! the last stream and the library sees the end of the input. The ack is hidden from the library,
+//! which sent no PING.
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -17,38 +18,38 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::frames::{Scanner, kind};
 use super::streams::Streams;
 
-/// The number of a stream that no client reaches.
+/// The maximum stream id, which no client reaches.
 const NO_STREAM: u32 = 0x7fff_ffff;
-/// What our PING carries; no library's does.
-const MARK: [u8; 8] = *b"farewell";
-/// The answer to it.
-const ANSWER: [u8; 17] =
-    [0, 0, 8, kind::PING, 1, 0, 0, 0, 0, b'f', b'a', b'r', b'e', b'w', b'e', b'l', b'l'];
+/// The payload of our PING, distinct from any library's.
+const MARK: [u8; 8] = *b"shutdown";
+/// Its acknowledgement.
+const ACK: [u8; 17] =
+    [0, 0, 8, kind::PING, 1, 0, 0, 0, 0, b's', b'h', b'u', b't', b'd', b'o', b'w', b'n'];
 
-/// Says that the client should go.
+/// Signals that a connection should close gracefully.
 #[derive(Clone, Debug, Default)]
-pub struct CloseSignal(Rc<Said>);
+pub struct CloseSignal(Rc<SignalState>);
 
 #[derive(Debug, Default)]
-struct Said {
-    said: Cell<bool>,
-    /// Whom the connection's reader wakes.
+struct SignalState {
+    requested: Cell<bool>,
+    /// The waker of the connection's reader.
     reader: RefCell<Option<Waker>>,
 }
 
 impl CloseSignal {
-    /// See the type.
+    /// Requests the close.
     pub fn request(&self) {
-        self.0.said.set(true);
+        self.0.requested.set(true);
         if let Some(reader) = self.0.reader.take() {
             reader.wake();
         }
     }
 
-    /// Whether it was said.
+    /// Whether the close was requested.
     #[must_use]
     pub fn is_requested(&self) -> bool {
-        self.0.said.get()
+        self.0.requested.get()
     }
 
     fn listen(&self, waker: &Waker) {
@@ -61,34 +62,34 @@ impl CloseSignal {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// Nothing was said.
-    Staying,
-    /// The first GOAWAY and the PING are being written, or wait for their answer.
-    Told,
-    /// The client knows.
-    Known,
+    /// No GOAWAY has been sent.
+    Open,
+    /// The first GOAWAY and the PING are being written or await the ack.
+    AwaitingAck,
+    /// The client has acknowledged them.
+    Acknowledged,
     /// The second GOAWAY is being written.
-    Leaving,
-    /// All was said.
+    Closing,
+    /// The second GOAWAY has been written.
     Gone,
 }
 
-/// See the module.
+/// An I/O wrapper that sends GOAWAY when its [`CloseSignal`] is set.
 #[derive(Debug)]
 pub struct GoAwayIo<T> {
     inner: T,
-    wish: CloseSignal,
+    signal: CloseSignal,
     phase: Phase,
     incoming: Scanner,
     outgoing: Scanner,
     streams: Streams,
-    /// The server said something: its settings, which must come first.
+    /// Whether the server has written anything. Its SETTINGS frame must come first.
     greeted: bool,
-    /// Ours, to be written between two frames.
+    /// Our frames, to be written between two of the library's.
     pending: Vec<u8>,
-    /// Some of it was written.
+    /// Whether `pending` is partly written.
     within: bool,
-    /// The last bytes that came, where the answer may have begun.
+    /// The last bytes read, which may hold the start of the ack.
     tail: Vec<u8>,
 }
 
@@ -107,12 +108,12 @@ fn ping() -> Vec<u8> {
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> GoAwayIo<T> {
-    /// A connection over `inner` that ends when `wish` says so.
-    pub fn new(inner: T, wish: CloseSignal) -> Self {
+    /// Wraps `inner`, and closes it gracefully on `signal`.
+    pub fn new(inner: T, signal: CloseSignal) -> Self {
         Self {
             inner,
-            wish,
-            phase: Phase::Staying,
+            signal,
+            phase: Phase::Open,
             incoming: Scanner::of_client(),
             outgoing: Scanner::of_server(),
             streams: Streams::default(),
@@ -123,19 +124,19 @@ impl<T: AsyncRead + AsyncWrite + Unpin> GoAwayIo<T> {
         }
     }
 
-    /// Says what is to be said, as far as that can be done now.
-    fn go_on(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+    /// Writes the frames that are due, as far as that is possible without blocking.
+    fn advance(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if !self.greeted || !self.outgoing.is_between_frames() {
             return Ok(());
         }
         match self.phase {
-            Phase::Staying if self.wish.is_requested() => {
+            Phase::Open if self.signal.is_requested() => {
                 self.pending = [goaway(NO_STREAM), ping()].concat();
-                self.phase = Phase::Told;
+                self.phase = Phase::AwaitingAck;
             }
-            Phase::Known if self.streams.is_idle() => {
+            Phase::Acknowledged if self.streams.is_idle() => {
                 self.pending = goaway(self.streams.highest());
-                self.phase = Phase::Leaving;
+                self.phase = Phase::Closing;
             }
             _ => {}
         }
@@ -146,10 +147,10 @@ impl<T: AsyncRead + AsyncWrite + Unpin> GoAwayIo<T> {
             Poll::Ready(Err(error)) => Err(error),
             Poll::Pending => Ok(()),
             Poll::Ready(Ok(())) => {
-                if self.phase == Phase::Leaving {
+                if self.phase == Phase::Closing {
                     self.phase = Phase::Gone;
                 }
-                // Whatever is not flushed now is flushed with what follows, or when it is closed.
+                // A pending flush completes with the next write or on shutdown.
                 match Pin::new(&mut self.inner).poll_flush(cx) {
                     Poll::Ready(flushed) => flushed,
                     Poll::Pending => Ok(()),
@@ -170,20 +171,20 @@ impl<T: AsyncRead + AsyncWrite + Unpin> GoAwayIo<T> {
         Poll::Ready(Ok(()))
     }
 
-    /// Looks for the answer to our PING in bytes that just came; where it is whole among them, it is
-    /// taken out. Gives back how many bytes are left.
-    fn take_answer(&mut self, bytes: &mut [u8]) -> usize {
-        if let Some(at) = bytes.windows(ANSWER.len()).position(|part| part == ANSWER) {
-            self.phase = Phase::Known;
-            bytes.copy_within(at + ANSWER.len().., at);
-            return bytes.len() - ANSWER.len();
+    /// Searches new input for our PING's ack, and removes it unless it is split across reads.
+    /// Returns the remaining length.
+    fn take_ack(&mut self, bytes: &mut [u8]) -> usize {
+        if let Some(at) = bytes.windows(ACK.len()).position(|part| part == ACK) {
+            self.phase = Phase::Acknowledged;
+            bytes.copy_within(at + ACK.len().., at);
+            return bytes.len() - ACK.len();
         }
-        self.tail.extend_from_slice(bytes.get(..ANSWER.len()).unwrap_or(bytes));
-        if self.tail.windows(ANSWER.len()).any(|part| part == ANSWER) {
-            self.phase = Phase::Known;
+        self.tail.extend_from_slice(bytes.get(..ACK.len()).unwrap_or(bytes));
+        if self.tail.windows(ACK.len()).any(|part| part == ACK) {
+            self.phase = Phase::Acknowledged;
         }
-        self.tail.extend_from_slice(bytes.get(ANSWER.len()..).unwrap_or_default());
-        let surplus = self.tail.len().saturating_sub(ANSWER.len() - 1);
+        self.tail.extend_from_slice(bytes.get(ACK.len()..).unwrap_or_default());
+        let surplus = self.tail.len().saturating_sub(ACK.len() - 1);
         self.tail.drain(..surplus);
         bytes.len()
     }
@@ -193,12 +194,12 @@ impl<T: AsyncRead + AsyncWrite + Unpin> GoAwayIo<T> {
         self.outgoing.feed(bytes, |frame| streams.sent(frame));
         self.greeted |= !bytes.is_empty();
         let due = match self.phase {
-            Phase::Staying => self.wish.is_requested(),
-            Phase::Known => self.streams.is_idle(),
+            Phase::Open => self.signal.is_requested(),
+            Phase::Acknowledged => self.streams.is_idle(),
             _ => false,
         };
         if due && self.outgoing.is_between_frames() {
-            // HTTP/2 reads again, and with that `go_on` happens.
+            // The library then reads again, which calls `advance`.
             cx.waker().wake_by_ref();
         }
     }
@@ -212,8 +213,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for GoAwayIo<T> {
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         loop {
-            this.wish.listen(cx.waker());
-            this.go_on(cx)?;
+            this.signal.listen(cx.waker());
+            this.advance(cx)?;
             if this.phase == Phase::Gone {
                 return Poll::Ready(Ok(()));
             }
@@ -225,8 +226,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for GoAwayIo<T> {
             }
             let streams = &mut this.streams;
             this.incoming.feed(bytes, |frame| streams.received(frame));
-            if this.phase == Phase::Told {
-                let left = this.take_answer(bytes);
+            if this.phase == Phase::AwaitingAck {
+                let left = this.take_ack(bytes);
                 buffer.set_filled(before + left);
             }
             if buffer.filled().len() > before {
@@ -293,20 +294,20 @@ mod tests {
     const REQUEST: [u8; 10] = [0, 0, 1, kind::HEADERS, 5, 0, 0, 0, 7, 0x88];
     const RESPONSE: [u8; 10] = [0, 0, 1, kind::HEADERS, 5, 0, 0, 0, 7, 0x88];
 
-    /// A connection after both sides greeted.
+    /// A connection after both prefaces.
     async fn greeted() -> (GoAwayIo<DuplexStream>, DuplexStream, CloseSignal) {
         let (mut client, server) = tokio::io::duplex(4096);
-        let wish = CloseSignal::default();
-        let mut server = GoAwayIo::new(server, wish.clone());
+        let signal = CloseSignal::default();
+        let mut server = GoAwayIo::new(server, signal.clone());
         client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("sends");
         let mut preface = [0; 24];
         server.read_exact(&mut preface).await.expect("reads");
         server.write_all(&SETTINGS).await.expect("writes");
         client.read_exact(&mut [0; 9]).await.expect("reads");
-        (server, client, wish)
+        (server, client, signal)
     }
 
-    /// What HTTP/2 reads now, without waiting.
+    /// What the library would read now, without waiting.
     fn reads(server: &mut GoAwayIo<DuplexStream>) -> Option<Vec<u8>> {
         let mut buffer = [0; 100];
         let mut buffer = ReadBuf::new(&mut buffer);
@@ -317,7 +318,7 @@ mod tests {
         }
     }
 
-    async fn told(client: &mut DuplexStream) {
+    async fn expect_goaway(client: &mut DuplexStream) {
         let mut frames = [0; 34];
         client.read_exact(&mut frames).await.expect("reads");
         assert_eq!(frames[..17], goaway(NO_STREAM));
@@ -325,16 +326,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_sent_before_the_client_knew_is_answered() {
-        let (mut server, mut client, wish) = greeted().await;
+    async fn a_request_in_transit_is_still_served() {
+        let (mut server, mut client, signal) = greeted().await;
         assert_eq!(reads(&mut server), None);
-        wish.request();
+        signal.request();
         assert_eq!(reads(&mut server), None);
-        told(&mut client).await;
-        // It had sent a request; then it answers, in the same piece.
-        client.write_all(&[&REQUEST[..], &ANSWER].concat()).await.expect("sends");
-        assert_eq!(reads(&mut server).as_deref(), Some(&REQUEST[..]), "without our own business");
-        assert_eq!(reads(&mut server), None, "it waits for the answer");
+        expect_goaway(&mut client).await;
+        // A request in transit, followed by the ack in the same read.
+        client.write_all(&[&REQUEST[..], &ACK].concat()).await.expect("sends");
+        assert_eq!(reads(&mut server).as_deref(), Some(&REQUEST[..]), "without our ack");
+        assert_eq!(reads(&mut server), None, "it waits for the response");
         server.write_all(&RESPONSE).await.expect("writes");
         assert_eq!(reads(&mut server), Some(Vec::new()), "the end");
         drop(server);
@@ -344,18 +345,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_idle_connection_ends_with_the_answer_wherever_it_is_cut() {
-        for cut in 0..ANSWER.len() {
-            // Streams of the library have nothing to read for who takes all of a turn.
+    async fn an_idle_connection_closes_on_the_ack_wherever_it_is_split() {
+        for cut in 0..ACK.len() {
+            // Resets tokio's cooperative budget, without which reads stay pending.
             tokio::task::yield_now().await;
-            let (mut server, mut client, wish) = greeted().await;
-            wish.request();
+            let (mut server, mut client, signal) = greeted().await;
+            signal.request();
             assert_eq!(reads(&mut server), None);
-            told(&mut client).await;
-            let (begin, end) = ANSWER.split_at(cut);
+            expect_goaway(&mut client).await;
+            let (begin, end) = ACK.split_at(cut);
             client.write_all(begin).await.expect("sends");
             let passed = reads(&mut server).map_or(0, |bytes| bytes.len());
-            assert_eq!(passed, cut, "what is not whole passes");
+            assert_eq!(passed, cut, "a partial ack passes through");
             client.write_all(end).await.expect("sends");
             if cut > 0 {
                 assert_eq!(reads(&mut server).as_deref(), Some(end));
@@ -368,25 +369,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_said_within_a_frame_or_before_the_greeting() {
+    async fn goaway_is_not_sent_inside_a_frame_or_before_settings() {
         let (client, server) = tokio::io::duplex(4096);
-        let wish = CloseSignal::default();
-        let mut early = GoAwayIo::new(server, wish.clone());
-        wish.request();
+        let signal = CloseSignal::default();
+        let mut early = GoAwayIo::new(server, signal.clone());
+        signal.request();
         assert_eq!(reads(&mut early), None);
         drop(early);
-        let mut said = Vec::new();
-        tokio::io::BufReader::new(client).read_to_end(&mut said).await.expect("reads");
-        assert_eq!(said, b"");
-        let (mut server, mut client, wish) = greeted().await;
+        let mut requested = Vec::new();
+        tokio::io::BufReader::new(client).read_to_end(&mut requested).await.expect("reads");
+        assert_eq!(requested, b"");
+        let (mut server, mut client, signal) = greeted().await;
         server.write_all(&RESPONSE[..4]).await.expect("writes");
-        wish.request();
+        signal.request();
         assert_eq!(reads(&mut server), None);
         server.write_all(&RESPONSE[4..]).await.expect("writes");
         assert_eq!(reads(&mut server), None);
         let mut frame = [0; 10];
         client.read_exact(&mut frame).await.expect("reads");
         assert_eq!(frame, RESPONSE);
-        told(&mut client).await;
+        expect_goaway(&mut client).await;
     }
 }

@@ -1,13 +1,13 @@
-//! Which streams of an HTTP/2 connection are open, by the heads of frames on their way past.
+//! Tracks the open streams of an HTTP/2 connection from its frame headers.
 //!
-//! A stream is open from the client's first headers until the server sent the last of its answer, or
-//! one side reset it. What is open is bounded by the HTTP/2 library, which knows the same streams.
+//! A stream is open from the client's first HEADERS until the server ends its response or either
+//! side resets it. The HTTP/2 library bounds their number.
 
 use std::collections::BTreeSet;
 
 use super::frames::{FrameHead, kind};
 
-/// See the module.
+/// The open streams of one connection.
 #[derive(Clone, Debug, Default)]
 pub struct Streams {
     highest: u32,
@@ -15,7 +15,7 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// The client sent a frame.
+    /// Records a frame from the client.
     pub fn received(&mut self, frame: FrameHead) {
         match frame.kind {
             kind::HEADERS if frame.stream > self.highest => {
@@ -27,7 +27,7 @@ impl Streams {
         }
     }
 
-    /// The server sent a frame.
+    /// Records a frame from the server.
     pub fn sent(&mut self, frame: FrameHead) {
         if frame.ends_stream() {
             self.open.remove(&frame.stream);
@@ -58,35 +58,35 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_open_until_its_answer_is_complete() {
+    fn a_stream_is_open_until_its_response_is_complete() {
         let mut streams = Streams::default();
         assert!(streams.is_idle() && streams.highest() == 0);
         streams.received(head(kind::HEADERS, 0, 1));
         streams.received(head(kind::DATA, END, 1));
-        assert!(!streams.is_idle(), "the request is complete, the answer is not");
+        assert!(!streams.is_idle(), "the request is complete, the response is not");
         streams.sent(head(kind::HEADERS, 0, 1));
         streams.sent(head(kind::DATA, 0, 1));
         assert!(!streams.is_idle());
         streams.sent(head(kind::DATA, END, 1));
         assert!(streams.is_idle() && streams.highest() == 1);
-        // Trailers open nothing; the answer may come before the request is complete.
+        // Trailers open no stream, even if the response was complete before them.
         streams.received(head(kind::HEADERS, END, 1));
         assert!(streams.is_idle());
-        // An answer that is nothing but headers.
+        // A response with only headers.
         streams.received(head(kind::HEADERS, END, 3));
         streams.sent(head(kind::HEADERS, END, 3));
         assert!(streams.is_idle() && streams.highest() == 3);
     }
 
     #[test]
-    fn either_side_may_give_up() {
+    fn either_side_may_reset_a_stream() {
         let mut streams = Streams::default();
         for stream in [1, 3, 5] {
             streams.received(head(kind::HEADERS, END, stream));
         }
         streams.received(head(kind::RST_STREAM, 0, 3));
         streams.sent(head(kind::RST_STREAM, 0, 1));
-        // A flag of another kind has another meaning.
+        // The same flag has another meaning in other frame types.
         streams.sent(head(kind::WINDOW_UPDATE, END, 5));
         assert!(!streams.is_idle());
         streams.received(head(kind::RST_STREAM, 0, 5));

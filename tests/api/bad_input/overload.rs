@@ -37,7 +37,7 @@ async fn what_is_over_the_limit_is_refused_at_once() {
             refused(client.clone().create_process_instance_with_result(with_result()).await);
         assert_eq!(code, Code::ResourceExhausted);
         let expected = "gateway limit `limits.in_flight` reached: 4 of 8 commands in use, 1 more \
-                        wanted, 4 kept for what does not wait for a process to end";
+                        requested, 4 reserved for calls that do not await a result";
         assert_eq!(message, expected);
         let body = br#"{"processDefinitionId":"p","awaitCompletion":true}"#;
         let answer = stand.post("/v2/process-instances", body).await;

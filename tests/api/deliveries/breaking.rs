@@ -1,8 +1,8 @@
-//! Clients that vanish at every few bytes of an answer with a job.
+//! Clients that disconnect at many offsets of a response with a job.
 //!
-//! What a client has is judged by the bytes that it read: with the whole message, or the whole
-//! REST answer, the job is its own. Otherwise another client must get it within a second, with all
-//! its retries; its lock lasts longer than the test.
+//! A client owns the job if it read the complete gRPC message or REST response. Otherwise another
+//! client must receive the job within a second, with all its retries. The job's lock outlasts the
+//! test.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -61,8 +61,7 @@ fn grpc_poll() -> Vec<u8> {
     out
 }
 
-/// The job in these bytes of a connection, if its message is whole; and whether the call's end is
-/// there, too.
+/// The job in these bytes if its message is complete, and whether the call has ended.
 fn grpc_job(mut bytes: &[u8]) -> (Option<i64>, bool) {
     let (mut data, mut ended) = (Vec::new(), false);
     while let Some((head, rest)) = bytes.split_at_checked(9) {
@@ -89,7 +88,7 @@ fn rest_poll() -> Vec<u8> {
     text.replace("Connection: close\r\n", "").into_bytes()
 }
 
-/// The job in these bytes of an answer, if it is whole; and whether it is.
+/// The job in this response if it is complete, and whether it is.
 fn rest_job(bytes: &[u8]) -> (Option<i64>, bool) {
     let text = String::from_utf8_lossy(bytes);
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return (None, false) };
@@ -102,38 +101,38 @@ fn rest_job(bytes: &[u8]) -> (Option<i64>, bool) {
     (key, key.is_some())
 }
 
-/// Finds the job in the bytes of an answer, and says whether the answer is whole.
+/// Finds the job in a response, and reports whether the response is complete.
 type FindJob = fn(&[u8]) -> (Option<i64>, bool);
 
-/// How a client leaves.
+/// How a client disconnects.
 #[derive(Clone, Copy, Debug)]
 enum Leave {
-    /// As a process does that ends: with a reset only if there are bytes it did not read.
+    /// Like an exiting process: with a reset only if there is unread data.
     Close,
-    /// With a reset, whatever there is.
+    /// Always with a reset.
     Reset,
 }
 
-/// Sends the request, reads at most `count` bytes and leaves. Gives back what it read.
-async fn break_off(to: SocketAddr, request: &[u8], count: usize, leave: Leave) -> Vec<u8> {
+/// Sends the request, reads at most `count` bytes and disconnects. Returns the bytes read.
+async fn disconnect_after(to: SocketAddr, request: &[u8], count: usize, leave: Leave) -> Vec<u8> {
     let mut stream = TcpStream::connect(to).await.expect("connects");
     stream.write_all(request).await.expect("sends");
     let mut read = vec![0; count];
     tokio::time::timeout(PATIENCE, stream.read_exact(&mut read))
         .await
         .expect("in time")
-        .expect("the answer");
+        .expect("the response");
     if let Leave::Reset = leave {
         stream.set_zero_linger().expect("a socket option");
     }
     read
 }
 
-/// A client that leaves within this time is seen to leave: bodies with jobs stay open for 100 ms.
+/// A disconnect within this time is detected, because bodies with jobs stay open for 100 ms.
 const SEEN_WITHIN: Duration = Duration::from_millis(80);
 
-/// Reads the whole answer; its length.
-async fn whole(to: SocketAddr, request: &[u8], job: FindJob) -> Vec<u8> {
+/// Reads the complete response.
+async fn read_all(to: SocketAddr, request: &[u8], job: FindJob) -> Vec<u8> {
     let mut stream = TcpStream::connect(to).await.expect("connects");
     stream.write_all(request).await.expect("sends");
     let mut read = Vec::new();
@@ -142,7 +141,7 @@ async fn whole(to: SocketAddr, request: &[u8], job: FindJob) -> Vec<u8> {
         let more = tokio::time::timeout(PATIENCE, more).await.expect("in time").expect("reads");
         assert!(more > 0, "ended early");
     }
-    // A client that read all may leave as it likes: the job is its own.
+    // A client that has read everything owns the job, however it disconnects.
     read
 }
 
@@ -152,7 +151,7 @@ struct Outcome {
     slowest: Duration,
 }
 
-/// Breaks off at every `step`-th byte of the answer.
+/// Disconnects at every `step`-th byte of the response.
 async fn at_many_offsets(
     stand: &Stand,
     to: SocketAddr,
@@ -163,14 +162,14 @@ async fn at_many_offsets(
     let mut client = stand.client().await;
     let mut outcome = Outcome { delivered: 0, returned: 0, slowest: Duration::ZERO };
     create(&mut client).await;
-    let first = whole(to, request, job).await;
+    let first = read_all(to, request, job).await;
     complete(&mut client, job(&first).0.expect("a job")).await.expect("it is the client's");
     let offsets = (0..first.len()).step_by(step).chain([first.len() - 1, first.len()]);
     for (index, offset) in offsets.enumerate() {
         create(&mut client).await;
         let leave = if index % 2 == 0 { Leave::Close } else { Leave::Reset };
         let began = Instant::now();
-        let read = break_off(to, request, offset, leave).await;
+        let read = disconnect_after(to, request, offset, leave).await;
         let gone = Instant::now();
         let left_late = gone - began > SEEN_WITHIN;
         if let Some(key) = job(&read).0 {
@@ -178,11 +177,11 @@ async fn at_many_offsets(
             complete(&mut client, key).await.expect("the client has it");
             continue;
         }
-        let answer = client.activate_jobs(poll("t", 1, 5_000)).await.expect("polls");
-        let message = answer.into_inner().message().await.expect("polls");
+        let response = client.activate_jobs(poll("t", 1, 5_000)).await.expect("polls");
+        let message = response.into_inner().message().await.expect("polls");
         let took = gone.elapsed();
         let what = format!("after {offset} of {} bytes, {leave:?}", first.len());
-        // On a busy machine the client may leave when the job counts as delivered.
+        // On a busy machine the job may count as delivered before the client disconnects.
         if message.is_none() && left_late {
             continue;
         }
@@ -202,7 +201,7 @@ async fn create(client: &mut GatewayClient<Channel>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_job_is_delivered_or_returned_wherever_its_answer_breaks_off() {
+async fn a_job_is_delivered_or_returned_wherever_its_response_is_cut() {
     let stand = Stand::start(|config| config.long_polling.probe_timeout = PATIENCE * 10).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     let surfaces = [

@@ -1,4 +1,4 @@
-//! Jobs that are too many or too large for one answer.
+//! Jobs that are too many or too large for one response.
 
 use std::collections::BTreeSet;
 
@@ -28,23 +28,23 @@ async fn rest_poll(stand: &Stand, max: usize) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_answer_over_rest_takes_no_more_jobs_once_it_is_large() {
+async fn a_rest_response_takes_no_more_jobs_once_it_is_large() {
     const JOBS: usize = 30;
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     for _ in 0..JOBS {
         create(&stand, "p", MEBIBYTE - 1000).await;
     }
-    let (mut keys, mut answers) = (BTreeSet::new(), 0);
+    let (mut keys, mut responses) = (BTreeSet::new(), 0);
     while keys.len() < JOBS {
         let jobs = rest_poll(&stand, JOBS).await;
-        // The limit of 4 MiB, and what the broker puts into the answer that reaches it.
-        assert!(jobs.len() <= 8, "{} jobs in one answer", jobs.len());
+        // The limit of 4 MiB, plus the rest of the batch that reaches it.
+        assert!(jobs.len() <= 8, "{} jobs in one response", jobs.len());
         keys.extend(jobs.iter().map(|job| job["jobKey"].as_i64().expect("a key")));
-        answers += 1;
-        assert!(answers < 200, "{} of {JOBS} jobs came", keys.len());
+        responses += 1;
+        assert!(responses < 200, "{} of {JOBS} jobs came", keys.len());
     }
-    assert!(answers >= JOBS / 8);
+    assert!(responses >= JOBS / 8);
     stand.quiet().await;
 }
 
@@ -58,7 +58,7 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
     stand.deploy(&process("p", task)).await.expect("deploys");
     create(&stand, "p", 100_000).await;
     let mut client = stand.client().await;
-    // A poll that waits would be given the job again and again.
+    // A waiting poll would otherwise activate the job in a loop.
     let waits = client.activate_jobs(poll("t", 5, 1_500)).await.expect("polls");
     assert!(waits.into_inner().message().await.expect("an empty OK").is_none());
     eventually("an incident", || stand.count("incidents") == 1).await;
@@ -66,7 +66,7 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
     let jobs = actors.iter().find(|actor| actor.kind == "job-activation").expect("jobs");
     assert_eq!(jobs.observed["jobs_given_back"], 1, "{}", jobs.observed);
 
-    // Smaller ones beside a large one still come.
+    // Small jobs next to a large one are still delivered.
     create(&stand, "p", 10).await;
     create(&stand, "p", 100_000).await;
     create(&stand, "p", 10).await;
@@ -76,7 +76,7 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
     eventually("another incident", || stand.count("incidents") == 2).await;
 }
 
-/// Polls until this many jobs came.
+/// Polls until it has this many jobs.
 async fn take_until(
     jobs: &mut Vec<pb::ActivatedJob>,
     client: &mut pb::gateway_client::GatewayClient<tonic::transport::Channel>,

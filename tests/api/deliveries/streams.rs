@@ -26,7 +26,7 @@ pub(super) fn open(job_type: &str) -> pb::StreamActivatedJobsRequest {
     }
 }
 
-/// A client of its own connection with a window of [`WINDOW`] bytes.
+/// A client on its own connection, with a window of [`WINDOW`] bytes.
 pub(super) async fn narrow(stand: &Stand) -> GatewayClient<Channel> {
     let endpoint = Channel::from_shared(format!("http://{}", stand.grpc)).expect("an address");
     let window = u32::try_from(WINDOW).expect("small");
@@ -76,28 +76,28 @@ async fn a_client_that_does_not_read_holds_no_more_than_its_windows() {
     for _ in 0..JOBS {
         client.create_process_instance(creation("p", &variables)).await.expect("creates");
     }
-    // The client's window, the job that has no room in it, and what waits for that in the gateway. All
-    // the others reach the reader.
-    let most = window + 1 + stand.config.limits.pushed_bytes as u64 / SIZE as u64 + 1;
+    // The client's window, the job that does not fit into it, and those queued in the gateway. All
+    // others reach the reader.
+    let max = window + 1 + stand.config.limits.pushed_bytes as u64 / SIZE as u64 + 1;
     eventually("the reader has all others", || {
         let held = stand.count("jobs_activated");
-        held + read.load(SeqCst) == JOBS && (window + 1..=most).contains(&held)
+        held + read.load(SeqCst) == JOBS && (window + 1..=max).contains(&held)
     })
     .await;
 
-    // It leaves: what its window had no room for is given back, or taken by the reader.
+    // When it disconnects, the jobs beyond its window are returned or go to the reader.
     drop((unread, blocked));
     eventually("what waited in the gateway is back", || stand.count("jobs_activated") == window)
         .await;
     assert_eq!(stand.count("incidents") + stand.count("jobs_failed"), 0);
-    // The jobs in the window of the client that left stay locked: they had reached it.
+    // The jobs within its window stay locked, because they had reached it.
     reading.abort();
     drop(client);
     stand.quiet().await;
 }
 
-/// Creates many instances at once, while workers, each with a stream of its own, complete their jobs;
-/// every third one is slow, if there are several.
+/// Creates many instances at once while each worker receives jobs on its own stream. Every third
+/// worker is slow.
 async fn burst(workers: usize) {
     const JOBS: usize = 1_000;
     const AT_ONCE: usize = 100;
@@ -157,8 +157,8 @@ async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
         }));
         let mut client = stand.client().await;
         ends.push(tokio::spawn(async move {
-            let mut answer = client.activate_jobs(poll("t", 1, 600_000)).await?.into_inner();
-            answer.message().await.map(|message| message.is_none())
+            let mut response = client.activate_jobs(poll("t", 1, 600_000)).await?.into_inner();
+            response.message().await.map(|message| message.is_none())
         }));
     }
     registered(&stand, STREAMS).await;

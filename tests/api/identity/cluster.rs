@@ -172,8 +172,9 @@ fn long_polls_end_when_the_user_is_deleted() {
             api.cluster(|cluster| cluster.users.clear());
         };
         let (rest, grpc, ()) = soon(async { futures::join!(rest, grpc, delete) }).await;
-        assert_eq!(rest.status, 401, "{rest:?}");
-        assert_eq!(grpc.expect_err("refused").code(), Code::Unauthenticated);
+        assert_eq!((rest.status, rest.json()), (200, json!({"jobs": []})));
+        assert_eq!(grpc.expect("ends without jobs"), None);
+        assert_eq!(whole.outcome(Some(&demo())).await, REFUSED, "the next call gets the error");
     });
 }
 

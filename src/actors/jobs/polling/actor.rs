@@ -10,7 +10,7 @@ use super::batch::{command, is_exhausted, read, terms};
 use super::gauges::Gauges;
 use super::wait::wait;
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
-use crate::jobs::give_back::{GiveBack, NOT_SENT, Owed, Why};
+use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
@@ -29,26 +29,26 @@ use beegate_routing::long_poll::{
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::Address;
 
-/// Kind of this actor.
+/// The kind of this actor.
 pub const KIND: &str = "job-activation";
 
-/// How often at most polls whose client went away are cleared out.
+/// The minimum interval between two sweeps for cancelled polls.
 const SWEEP: Millis = Millis(1_000);
-/// Ids of one life of the actor; answers to an earlier life match nothing.
-const IDS_PER_LIFE: u32 = 48;
+/// Id bits per incarnation of the actor, so that responses to an earlier one match nothing.
+const INCARNATION_SHIFT: u32 = 48;
 
-/// A poll of a client.
+/// A client's poll.
 #[derive(Debug)]
 pub struct Activate {
     /// The request.
     pub poll: ActivateJobs,
     /// The data thread of its client.
     pub thread: usize,
-    /// Who gets the jobs. The poll is given up when the client went away.
+    /// Receives the jobs.
     pub caller: JobCaller,
 }
 
-/// A broker says that jobs became available at a partition that it leads.
+/// A broker's notification that jobs are available at a partition that it leads.
 #[derive(Clone, Debug)]
 pub struct JobsAvailable {
     /// Their type.
@@ -57,28 +57,28 @@ pub struct JobsAvailable {
     pub sender: Address,
 }
 
-/// Another configuration is in force.
+/// The configuration has changed.
 #[derive(Clone, Copy, Debug)]
 pub struct Reconfigured;
 
-/// A partition's answer: its jobs, and whether it left some out for size.
-struct Answered {
-    ask: ActivationId,
+/// A partition's response: its jobs, and whether the batch was truncated.
+struct Responded {
+    activation: ActivationId,
     poll: PollId,
     partition: PartitionId,
     outcome: Result<(Activated, bool), GatewayError>,
 }
 
-/// Jobs between a broker's answer and a delivery. Those that are left when it is dropped go back.
+/// Jobs between a broker's response and a delivery. Dropping it returns the remaining ones.
 struct Activated {
     jobs: Vec<ActivatedJob>,
-    /// Why they go back.
-    why: Why,
-    give_back: GiveBack,
+    /// The reason if they are returned.
+    why: ReturnReason,
+    returner: JobReturner,
 }
 
 impl Activated {
-    /// Takes the next `count` out.
+    /// Removes the next `count` jobs.
     fn next(&mut self, count: usize) -> Vec<ActivatedJob> {
         let others = self.jobs.split_off(count.min(self.jobs.len()));
         std::mem::replace(&mut self.jobs, others)
@@ -87,7 +87,7 @@ impl Activated {
 
 impl Drop for Activated {
     fn drop(&mut self) {
-        self.give_back.jobs(self.why, self.jobs.iter().map(Owed::from), NOT_SENT);
+        self.returner.jobs(self.why, self.jobs.iter().map(JobReturn::from), NOT_SENT);
     }
 }
 
@@ -95,18 +95,18 @@ impl Drop for Activated {
 enum Progress {
     /// It keeps `count` of its `of` jobs.
     Taken { poll: PollId, count: usize, of: usize },
-    /// It dropped them: the client went away.
+    /// It dropped them, because the client is gone.
     Gone { poll: PollId },
 }
 
-/// What outlives restarts of the actor.
+/// The state that survives restarts of the actor.
 pub(super) struct ActivationParts {
     /// The data thread that it runs on.
     pub(super) thread: usize,
     pub(super) mailbox: Mailbox<JobActivation>,
     pub(super) shared: Shared,
     pub(super) submitter: Submitter,
-    pub(super) give_back: GiveBack,
+    pub(super) returner: JobReturner,
     pub(super) gauges: Arc<Gauges>,
     pub(super) waiting: Arc<WaitingPolls>,
 }
@@ -119,15 +119,15 @@ struct Open {
     _waits: Waits,
 }
 
-/// See the module.
+/// Serves the polls of some job types.
 pub struct JobActivation {
     parts: Arc<ActivationParts>,
     polls: LongPolls,
     /// Boxed: ids only grow, which leaves the nodes of a tree half empty.
     open: BTreeMap<PollId, Box<Open>>,
-    /// Partitions with a leader, and who that is.
+    /// The leader of each partition that has one.
     leaders: BTreeMap<PartitionId, BrokerId>,
-    /// Whether there is a reason for a sweep.
+    /// Whether a sweep is needed.
     callers_left: bool,
     next_sweep: Millis,
     alarm: Alarm,
@@ -143,9 +143,9 @@ fn settings(config: &Config) -> Settings {
 
 impl JobActivation {
     pub(super) fn new(parts: Arc<ActivationParts>) -> Self {
-        let life = parts.gauges.lives.fetch_add(1, Relaxed);
+        let incarnation = parts.gauges.incarnations.fetch_add(1, Relaxed);
         let settings = settings(&parts.shared.config());
-        let polls = LongPolls::with_ids_from(settings, life << IDS_PER_LIFE);
+        let polls = LongPolls::with_ids_from(settings, incarnation << INCARNATION_SHIFT);
         let mut actor = Self {
             polls,
             open: BTreeMap::new(),
@@ -155,8 +155,8 @@ impl JobActivation {
             alarm: Alarm::default(),
             parts,
         };
-        let asked = actor.take_over_partitions();
-        debug_assert!(asked.is_empty(), "without polls nothing is asked");
+        let activations = actor.update_partitions();
+        debug_assert!(activations.is_empty(), "nothing is activated without polls");
         actor
     }
 
@@ -164,8 +164,8 @@ impl JobActivation {
         self.parts.shared.clock().now()
     }
 
-    /// Reads which partitions have a leader.
-    fn take_over_partitions(&mut self) -> Vec<Output> {
+    /// Updates the partition leaders from the cluster view.
+    fn update_partitions(&mut self) -> Vec<Output> {
         let view = self.parts.shared.view();
         let led = view.partitions.iter().filter_map(|known| Some((known.id, known.leader?)));
         let leaders: BTreeMap<_, _> = led.collect();
@@ -188,7 +188,7 @@ impl JobActivation {
         out
     }
 
-    /// The partitions that the broker at this internal address leads, as far as is known.
+    /// The partitions led by the broker with this internal address.
     fn led_by(&self, address: &Address) -> Vec<PartitionId> {
         let (view, address) = (self.parts.shared.view(), address.to_string());
         let sender = view.brokers.iter().find(|broker| broker.internal_address == address);
@@ -202,7 +202,7 @@ impl JobActivation {
         let mut out = Vec::new();
         self.parts.gauges.polls.fetch_add(1, Relaxed);
         if self.parts.gauges.retired.load(Relaxed) {
-            // As if there were no jobs: the worker asks again, and by then elsewhere.
+            // As if there were no jobs: the worker retries, by then at another gateway.
             caller.complete();
             return out;
         }
@@ -223,13 +223,13 @@ impl JobActivation {
         out
     }
 
-    /// Does what the scheduler decided, and sets the timer it needs.
-    fn carry_out(&mut self, out: Vec<Output>, context: &mut Context<Self>) {
-        self.carry_out_on(None, out, context);
+    /// Performs the scheduler's outputs and sets its timer.
+    fn perform(&mut self, out: Vec<Output>, context: &mut Context<Self>) {
+        self.perform_on(None, out, context);
     }
 
-    /// The same with questions going out on this `thread`, if one is given.
-    fn carry_out_on(
+    /// Like `perform`, but sends activations from `thread` if it is given.
+    fn perform_on(
         &mut self,
         thread: Option<usize>,
         mut out: Vec<Output>,
@@ -237,25 +237,25 @@ impl JobActivation {
     ) {
         while !out.is_empty() {
             for output in std::mem::take(&mut out) {
-                self.carry_out_one(output, thread, &mut out);
+                self.perform_one(output, thread, &mut out);
             }
         }
         let gauges = &self.parts.gauges;
         gauges.waiting.store(self.open.len() as u64, Relaxed);
-        gauges.asking.store(self.polls.activations_in_flight() as u64, Relaxed);
+        gauges.in_flight.store(self.polls.activations_in_flight() as u64, Relaxed);
         self.set_timer(context);
     }
 
-    fn carry_out_one(&mut self, output: Output, thread: Option<usize>, out: &mut Vec<Output>) {
+    fn perform_one(&mut self, output: Output, thread: Option<usize>, out: &mut Vec<Output>) {
         match output {
-            Output::Activate { activation: ask, poll, partition, max_jobs } => {
+            Output::Activate { activation, poll, partition, max_jobs } => {
                 let open = self.open.get(&poll).filter(|open| !open.caller.is_gone());
                 match open {
                     Some(open) => {
                         let thread = thread.unwrap_or(open.thread);
-                        self.ask(ask, poll, &open.request, partition, max_jobs, thread);
+                        self.activate(activation, poll, &open.request, partition, max_jobs, thread);
                     }
-                    None => self.withdraw(ask, poll, out),
+                    None => self.withdraw(activation, poll, out),
                 }
             }
             Output::Complete { poll } => {
@@ -264,7 +264,7 @@ impl JobActivation {
                 }
             }
             Output::Exhausted { poll } => match self.end(poll) {
-                // Without long polling the JVM gateway does not tell either (command-api §4.2).
+                // Without long polling the JVM gateway reports no error either (command-api §4.2).
                 Some(open) if !self.parts.shared.config().long_polling.enabled => {
                     open.caller.complete()
                 }
@@ -280,17 +280,17 @@ impl JobActivation {
         self.open.remove(&poll).map(|open| *open)
     }
 
-    /// The client is gone: its question is not sent, another poll may have its turn.
-    fn withdraw(&mut self, ask: ActivationId, poll: PollId, out: &mut Vec<Output>) {
+    /// Drops the activation of a cancelled poll, so that another poll gets its turn.
+    fn withdraw(&mut self, activation: ActivationId, poll: PollId, out: &mut Vec<Output>) {
         let now = self.now();
         self.open.remove(&poll);
         self.polls.cancel(poll, now, out);
-        self.polls.responded(ask, PartitionResponse::NotSent, now, out);
+        self.polls.responded(activation, PartitionResponse::NotSent, now, out);
     }
 
-    fn ask(
+    fn activate(
         &self,
-        ask: ActivationId,
+        activation: ActivationId,
         poll: PollId,
         request: &ActivateJobs,
         partition: PartitionId,
@@ -298,7 +298,7 @@ impl JobActivation {
         thread: usize,
     ) {
         let (value, authorization) = command(request, max_jobs);
-        self.parts.gauges.asked.fetch_add(1, Relaxed);
+        self.parts.gauges.activations.fetch_add(1, Relaxed);
         self.parts.mailbox.cell().sent();
         let command = Command {
             kind: CommandKind::ActivateJobs,
@@ -310,29 +310,30 @@ impl JobActivation {
             transport_retry: false,
             timeout: None,
         };
-        let (mailbox, give_back) = (self.parts.mailbox.clone(), self.parts.give_back.clone());
-        let answered = move |answer: CommandResult| {
-            let activated =
-                |(jobs, truncated)| (Activated { jobs, why: Why::Late, give_back }, truncated);
-            let outcome = answer.and_then(|reply| read(&reply)).map(activated);
-            mailbox.send(Answered { ask, poll, partition, outcome });
+        let (mailbox, returner) = (self.parts.mailbox.clone(), self.parts.returner.clone());
+        let responded = move |response: CommandResult| {
+            let activated = |(jobs, truncated)| {
+                (Activated { jobs, why: ReturnReason::Late, returner }, truncated)
+            };
+            let outcome = response.and_then(|reply| read(&reply)).map(activated);
+            mailbox.send(Responded { activation, poll, partition, outcome });
         };
-        self.parts.submitter.submit_on(thread, command, ReplyTo::Callback(Box::new(answered)));
+        self.parts.submitter.submit_on(thread, command, ReplyTo::Callback(Box::new(responded)));
     }
 
-    fn answered(&mut self, answered: Answered) -> Vec<Output> {
-        let Answered { ask, poll, partition, outcome } = answered;
+    fn handle_response(&mut self, responded: Responded) -> Vec<Output> {
+        let Responded { activation, poll, partition, outcome } = responded;
         let now = self.now();
         let mut out = Vec::new();
         match outcome {
             Ok((mut jobs, truncated)) => {
-                jobs.why = Why::NotSent;
-                let answer = PartitionResponse::Jobs { count: jobs.jobs.len(), truncated };
-                let shares = self.polls.responded(ask, answer, now, &mut out);
+                jobs.why = ReturnReason::NotSent;
+                let response = PartitionResponse::Jobs { count: jobs.jobs.len(), truncated };
+                let shares = self.polls.responded(activation, response, now, &mut out);
                 self.distribute(jobs, &shares);
             }
             Err(error @ GatewayError::Rejected { .. }) => {
-                self.polls.responded(ask, PartitionResponse::Rejected, now, &mut out);
+                self.polls.responded(activation, PartitionResponse::Rejected, now, &mut out);
                 if let Some(open) = self.open.remove(&poll) {
                     open.caller.fail(error);
                 }
@@ -342,13 +343,18 @@ impl JobActivation {
                     "event=partition_did_not_activate partition={partition} cause=\"{error}\""
                 );
                 let exhausted = is_exhausted(&error);
-                self.polls.responded(ask, PartitionResponse::Failed { exhausted }, now, &mut out);
+                self.polls.responded(
+                    activation,
+                    PartitionResponse::Failed { exhausted },
+                    now,
+                    &mut out,
+                );
             }
         }
         out
     }
 
-    /// Each poll gets its share, in order; what is left goes back.
+    /// Gives each poll its share, in order, and returns the rest.
     fn distribute(&mut self, mut jobs: Activated, shares: &[Share]) {
         for Share { poll, count } in shares {
             if let Some(open) = self.open.get_mut(poll) {
@@ -372,7 +378,7 @@ impl JobActivation {
         out
     }
 
-    /// Forgets polls whose client went away while they waited.
+    /// Removes polls that were cancelled while they waited.
     fn sweep(&mut self, now: Millis, out: &mut Vec<Output>) {
         if now < self.next_sweep || !std::mem::take(&mut self.callers_left) {
             return;
@@ -399,17 +405,17 @@ impl JobActivation {
         let mut out = Vec::new();
         self.sweep(now, &mut out);
         self.polls.handle_timeout(now, &mut out);
-        // Such questions seldom bring jobs, so no other thread is woken for them.
-        self.carry_out_on(Some(self.parts.thread), out, context);
+        // These activations rarely yield jobs, so they are not worth waking another thread.
+        self.perform_on(Some(self.parts.thread), out, context);
     }
 }
 
 /// Sends jobs to the client of a poll.
 fn deliver(parts: &Arc<ActivationParts>, poll: PollId, open: &mut Open, jobs: Vec<ActivatedJob>) {
-    let owed: Arc<[Owed]> = jobs.iter().map(Owed::from).collect();
+    let returns: Arc<[JobReturn]> = jobs.iter().map(JobReturn::from).collect();
     let (parts, mailbox) = (parts.clone(), parts.mailbox.clone());
-    let on_unconfirmed = parts.give_back.on_unconfirmed(owed.clone());
-    let settle = Box::new(move |delivered| settle(&parts, poll, &owed, delivered));
+    let on_unconfirmed = parts.returner.on_unconfirmed(returns.clone());
+    let settle = Box::new(move |delivered| settle(&parts, poll, &returns, delivered));
     let of = jobs.len();
     let taken = Box::new(move |count| mailbox.send(Progress::Taken { poll, count, of }));
     let delivery = JobDelivery::new(jobs, settle).with_on_taken(taken);
@@ -417,28 +423,31 @@ fn deliver(parts: &Arc<ActivationParts>, poll: PollId, open: &mut Open, jobs: Ve
     open.caller.may_end_early();
 }
 
-/// What became of a delivery: gives back what is owed, and ends the poll of a client that is gone.
-/// Runs on the frontend's thread.
-fn settle(parts: &ActivationParts, poll: PollId, owed: &[Owed], delivered: Delivered) {
+/// Handles the outcome of a delivery: returns undelivered jobs, and ends the poll if its client is
+/// gone. Runs on the frontend's thread.
+fn settle(parts: &ActivationParts, poll: PollId, returns: &[JobReturn], delivered: Delivered) {
     let count = match delivered {
-        Delivered::All => owed.len(),
+        Delivered::All => returns.len(),
         Delivered::Except { returned, reason } => {
-            // The JVM gateway has one reason and takes no retry (gateway-behaviour §8.1).
+            // The JVM gateway uses one message and deducts no retry (gateway-behaviour §8.1).
             let exact = parts.shared.config().compatibility.exact;
-            let count = owed.len().saturating_sub(returned.len());
+            let count = returns.len().saturating_sub(returned.len());
             for one in returned {
-                let Some(job) = owed.get(one.index).map(|job| job.clone().after(one.pause)) else {
+                let Some(job) = returns.get(one.index).map(|job| job.clone().after(one.pause))
+                else {
                     continue;
                 };
                 match one.fault.as_ref().filter(|_| !exact) {
-                    Some(fault) => parts.give_back.jobs(Why::TooLarge, [job.charged()], fault),
-                    None => parts.give_back.jobs(Why::NoRoom, [job], &reason),
+                    Some(fault) => {
+                        parts.returner.jobs(ReturnReason::TooLarge, [job.charged()], fault)
+                    }
+                    None => parts.returner.jobs(ReturnReason::NoCapacity, [job], &reason),
                 }
             }
             count
         }
         Delivered::Nothing => {
-            parts.give_back.jobs(Why::NotSent, owed.iter().cloned(), NOT_SENT);
+            parts.returner.jobs(ReturnReason::NotSent, returns.iter().cloned(), NOT_SENT);
             parts.mailbox.send(Progress::Gone { poll });
             0
         }
@@ -451,7 +460,7 @@ impl Actor for JobActivation {
 }
 
 impl Supervised for JobActivation {
-    /// Drops every poll, which tells the clients that got nothing yet, and starts anew.
+    /// Drops every poll, which fails those that have no jobs yet, and starts over.
     fn restarting(&mut self, _: &mut Self::Context) {
         *self = Self::new(self.parts.clone());
     }
@@ -462,16 +471,16 @@ impl Handler<Mail<Activate>> for JobActivation {
 
     fn handle(&mut self, mail: Mail<Activate>, context: &mut Self::Context) {
         let out = self.arrive(mail.open());
-        self.carry_out(out, context);
+        self.perform(out, context);
     }
 }
 
-impl Handler<Mail<Answered>> for JobActivation {
+impl Handler<Mail<Responded>> for JobActivation {
     type Result = ();
 
-    fn handle(&mut self, mail: Mail<Answered>, context: &mut Self::Context) {
-        let out = self.answered(mail.open());
-        self.carry_out(out, context);
+    fn handle(&mut self, mail: Mail<Responded>, context: &mut Self::Context) {
+        let out = self.handle_response(mail.open());
+        self.perform(out, context);
     }
 }
 
@@ -480,7 +489,7 @@ impl Handler<Mail<Progress>> for JobActivation {
 
     fn handle(&mut self, mail: Mail<Progress>, context: &mut Self::Context) {
         let out = self.progressed(mail.open());
-        self.carry_out(out, context);
+        self.perform(out, context);
     }
 }
 
@@ -492,7 +501,7 @@ impl Handler<Mail<JobsAvailable>> for JobActivation {
         self.parts.gauges.notifications.fetch_add(1, Relaxed);
         let mut out = Vec::new();
         self.polls.notified(&job_type, &self.led_by(&sender), self.now(), &mut out);
-        self.carry_out(out, context);
+        self.perform(out, context);
     }
 }
 
@@ -501,8 +510,8 @@ impl Handler<Mail<ViewChanged>> for JobActivation {
 
     fn handle(&mut self, mail: Mail<ViewChanged>, context: &mut Self::Context) {
         let ViewChanged = mail.open();
-        let out = self.take_over_partitions();
-        self.carry_out(out, context);
+        let out = self.update_partitions();
+        self.perform(out, context);
     }
 }
 
@@ -529,14 +538,14 @@ impl Handler<Mail<Retire>> for JobActivation {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Retire>, context: &mut Self::Context) {
-        let Retire { for_good } = mail.open();
-        self.parts.gauges.retired.fetch_or(for_good, Relaxed);
+        let Retire { permanently } = mail.open();
+        self.parts.gauges.retired.fetch_or(permanently, Relaxed);
         let now = self.now();
         let mut out = Vec::new();
         for (poll, open) in std::mem::take(&mut self.open) {
             open.caller.complete();
             self.polls.cancel(poll, now, &mut out);
         }
-        self.carry_out(out, context);
+        self.perform(out, context);
     }
 }

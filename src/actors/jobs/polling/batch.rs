@@ -1,4 +1,4 @@
-//! The ActivateJobs command and its answer, between polls and brokers.
+//! Encodes the ActivateJobs command and decodes its response.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -9,7 +9,7 @@ use beegate_error::GatewayError;
 use beegate_model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
 use beegate_wire::record::{JobBatchRecord, Record as _, with_properties};
 
-/// The jobs in a reply, and whether the broker left some out for size.
+/// The jobs in a reply, and whether the batch was truncated.
 pub(super) fn read(reply: &Reply) -> Result<(Vec<ActivatedJob>, bool), GatewayError> {
     let batch = JobBatchRecord::from_bytes(&reply.value)
         .map_err(|e| GatewayError::Internal(format!("unreadable job batch: {e}")))?;
@@ -33,7 +33,7 @@ pub(super) fn command(request: &ActivateJobs, max_jobs: i32) -> (Bytes, Authoriz
     (record, request.authorization.clone())
 }
 
-/// Equal for polls that may get each other's jobs.
+/// A hash that is equal for polls that may receive each other's jobs.
 pub(super) fn terms(request: &ActivateJobs) -> u64 {
     let mut hasher = DefaultHasher::new();
     let ActivateJobs { worker, timeout_ms, fetch_variables, authorization, newer, .. } = request;

@@ -1,13 +1,13 @@
-//! Job activation: polls for jobs, and who they wait for.
+//! Long polling for jobs.
 //!
-//! Frontend → **job-activation** → dispatcher → leader connections. What to ask and whom to serve is
-//! decided by [`LongPolls`]; this actor holds what the scheduler does not know: the requests, the
-//! clients' channels, and the jobs between a broker's answer and the client. Each data thread has one,
-//! for its share of the job types. It only decides: a question goes out on the thread of its poll's client, and
-//! the answer is read there.
+//! Session → **job-activation** → dispatcher → leader connections.
+//! [`LongPolls`](beegate_routing::long_poll::LongPolls) decides which partition to query and which
+//! poll to serve. The actor holds the rest: the requests, the clients' queues, and the jobs in
+//! transit. Each data thread has one actor for its share of the job types. Activations are sent,
+//! and their responses decoded, on the thread of the poll's client.
 //!
-//! Invariant: an activated job is delivered or given back. An answer carries the duty from the
-//! connection to this actor, a delivery from here to the client; dropping either gives back.
+//! Invariant: an activated job is either delivered or returned. The response owns the jobs until
+//! they reach the actor, and a delivery from there to the client; dropping either returns them.
 
 mod actor;
 mod batch;

@@ -1,11 +1,11 @@
-//! How long a poll waits for jobs.
+//! The wait time of a poll.
 
 use beegate_config::LongPolling;
 use beegate_model::Millis;
 use beegate_routing::long_poll::Wait;
 use beegate_runtime::clock::whole_millis;
 
-/// What a request's timeout means: 0 is the configured time, a negative one no waiting at all
+/// Interprets a request timeout: 0 is the configured time, and a negative value disables waiting
 /// (command-api §4.4).
 pub(super) fn wait(config: &LongPolling, request_timeout_ms: i64) -> Wait {
     match request_timeout_ms {
@@ -22,7 +22,7 @@ mod tests {
     use beegate_config::Config;
 
     #[test]
-    fn timeouts_mean_what_they_mean_to_the_jvm_gateway() {
+    fn timeouts_are_interpreted_like_in_the_jvm_gateway() {
         let mut config = Config::defaults().long_polling;
         assert_eq!(wait(&config, 0), Wait::For(Millis(10_000)));
         assert_eq!(wait(&config, 700), Wait::For(Millis(700)));

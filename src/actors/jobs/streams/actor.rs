@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::delivery::{Pushed, delivery};
 use super::ids::fresh_id;
 use super::messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure, gone};
-use crate::jobs::give_back::{GiveBack, NOT_SENT, Owed, Why};
+use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::counter::Counted;
@@ -28,129 +28,130 @@ use beegate_wire::Address;
 use beegate_wire::record::JobPush;
 use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
 
-/// Kind of this actor.
+/// The kind of this actor.
 pub const KIND: &str = "job-streams";
-/// Name under which brokers push jobs, whatever the partition group.
+/// The subject under which brokers push the jobs of all partition groups.
 pub const PUSH: &str = "stream-push";
 
-/// How often at most clients that went away are cleared out.
+/// The minimum interval between two sweeps for cancelled streams.
 const SWEEP: Millis = Millis(1_000);
-/// When the gateway stops, streams end in about this many batches over about this long, so that
-/// their clients do not all open them elsewhere at the same moment.
-const LAST_BATCHES: usize = 20;
-const LAST_PAUSE: Millis = Millis(100);
-/// So few streams end at once.
+/// On shutdown, streams end in about this many batches, about this far apart, so that their clients
+/// do not all reconnect at once.
+const SHUTDOWN_BATCHES: usize = 20;
+const SHUTDOWN_PAUSE: Millis = Millis(100);
+/// The minimum size of such a batch, over all actors.
 const SMALL_BATCH: usize = 8;
-/// Ids of one life of the actor.
-const IDS_PER_LIFE: u32 = 48;
+/// Id bits per incarnation of the actor.
+const INCARNATION_SHIFT: u32 = 48;
 
-/// A client wants jobs pushed.
+/// Opens a client's job stream.
 #[derive(Debug)]
 pub struct Open {
-    /// Which jobs.
+    /// The request.
     pub stream: StreamJobs,
-    /// Who gets them. The stream is over when the client went away.
+    /// Receives the jobs.
     pub caller: JobCaller,
 }
 
-/// A broker forgot our streams and asks for them.
+/// A broker has lost our streams and requests that we register them again.
 #[derive(Debug)]
 pub struct Recreate {
     /// Its internal address.
     pub sender: Address,
 }
 
-/// A broker, where streams are registered.
+/// A broker that streams are registered at.
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
     pub(super) address: Address,
     pub(super) release: Release,
 }
 
-/// The first actor tells the others that a broker is ready for their streams, or no longer.
+/// The first actor notifies the others whether a broker is ready for their streams.
 pub(super) struct Readiness(pub MemberId, pub Option<Peer>);
 
-/// How a request to a broker ended.
+/// The outcome of a request to a broker.
 pub(super) enum Ended {
     Cleaned(MemberId),
     Added(Uuid, MemberId, bool),
     Removed(Uuid, MemberId, bool),
 }
 
-/// What became of a pushed job.
+/// The outcome of a pushed job's delivery.
 struct Settled {
     push: PushId,
     client: ClientId,
     taken: bool,
-    owed: Owed,
+    returns: JobReturn,
 }
 
-/// What an actor last showed.
+/// An actor's last published status.
 pub(super) type Published = Arc<ArcSwap<serde_json::Value>>;
 
 #[derive(Clone)]
 pub(super) struct JobStreamParts {
     pub(super) shard: usize,
-    /// All other actors, for the first one.
+    /// In the first actor: all the others.
     pub(super) followers: Vec<Mailbox<JobStreamActor>>,
     pub(super) mailbox: Mailbox<JobStreamActor>,
     pub(super) shared: Shared,
     pub(super) messenger: Messenger,
-    pub(super) give_back: GiveBack,
+    pub(super) returner: JobReturner,
     pub(super) observed: Published,
-    pub(super) lives: Arc<AtomicU64>,
-    /// Clients of all actors.
+    pub(super) incarnations: Arc<AtomicU64>,
+    /// The number of clients of all actors.
     pub(super) open: Arc<AtomicU64>,
-    /// Of the jobs that wait for them.
+    /// The bytes of the jobs that wait for a client, over all actors.
     pub(super) waiting_bytes: Arc<AtomicUsize>,
 }
 
-/// The end of all streams.
+/// The schedule for ending all streams.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ending {
     batch: usize,
     next: Millis,
 }
 
-/// See the module.
+/// Serves the job streams of some job types.
 pub struct JobStreamActor {
     pub(super) parts: JobStreamParts,
     pub(super) streams: JobStreams,
     pub(super) clients: BTreeMap<ClientId, JobCaller>,
-    /// One for each client, among those of all actors.
+    /// One guard per client, counting it in `open`.
     pub(super) counted: Vec<Counted>,
-    /// Jobs that wait for a client. Their brokers are told when they waited in vain.
+    /// Jobs that wait for a client. If none becomes free, the push is rejected.
     pub(super) waiting: BTreeMap<PushId, JobPush>,
-    /// Pushes that the broker still waits for.
+    /// Pushes that have no response yet.
     pub(super) responders: BTreeMap<PushId, Responder>,
     pub(super) brokers: BTreeMap<MemberId, Peer>,
     pub(super) pushed: u64,
     pub(super) accepted: u64,
     pub(super) refused: u64,
-    /// Of the refused: those for streams that nobody has here.
+    /// Rejected pushes to unknown streams.
     pub(super) unknown: u64,
-    /// Whether there is a reason for a sweep.
+    /// Whether a sweep is needed.
     pub(super) callers_left: bool,
     pub(super) next_sweep: Millis,
-    /// Brokers that may not know us yet, and until when we wait for it.
-    pub(super) strangers: BTreeMap<BrokerId, Millis>,
-    pub(super) next_look: Millis,
-    pub(super) shown: Millis,
-    /// Whether something changed since then.
+    /// Brokers that may not have discovered this gateway yet, and how long we wait for that.
+    pub(super) undiscovered: BTreeMap<BrokerId, Millis>,
+    pub(super) next_check: Millis,
+    pub(super) published_at: Millis,
+    /// Whether the status has changed since it was published.
     pub(super) stale: bool,
     pub(super) ending: Option<Ending>,
-    /// Streams that no broker knows, and when the next warning of them is due.
-    pub(super) lonely: BTreeMap<Uuid, Millis>,
+    /// Streams that are registered at no broker, and when to warn about each next.
+    pub(super) unregistered: BTreeMap<Uuid, Millis>,
     pub(super) alarm: Alarm,
 }
 
 impl JobStreamActor {
     pub(super) fn new(parts: JobStreamParts) -> Self {
-        let life = parts.lives.fetch_add(1, Relaxed);
+        let incarnation = parts.incarnations.fetch_add(1, Relaxed);
         let waiting_bytes = Arc::clone(&parts.waiting_bytes);
         let mut actor = Self {
             parts,
-            streams: JobStreams::with_ids_from(life << IDS_PER_LIFE).sharing(waiting_bytes),
+            streams: JobStreams::with_ids_from(incarnation << INCARNATION_SHIFT)
+                .sharing(waiting_bytes),
             clients: BTreeMap::new(),
             counted: Vec::new(),
             waiting: BTreeMap::new(),
@@ -162,22 +163,22 @@ impl JobStreamActor {
             unknown: 0,
             callers_left: false,
             next_sweep: Millis(0),
-            strangers: BTreeMap::new(),
-            next_look: Millis(0),
-            shown: Millis(0),
+            undiscovered: BTreeMap::new(),
+            next_check: Millis(0),
+            published_at: Millis(0),
             stale: false,
             ending: None,
-            lonely: BTreeMap::new(),
+            unregistered: BTreeMap::new(),
             alarm: Alarm::default(),
         };
         if actor.parts.shard > 0 {
             return actor;
         }
-        // Brokers that were known before; nothing is sent while there are no streams.
+        // The brokers that are already in the view. Nothing is sent while there are no streams.
         let brokers: Vec<BrokerId> =
             actor.parts.shared.view().brokers.iter().map(|broker| broker.id).collect();
         for broker in brokers {
-            let effects = actor.meet(broker);
+            let effects = actor.broker_added(broker);
             actor.perform(effects);
         }
         actor
@@ -214,7 +215,7 @@ impl JobStreamActor {
         for effect in effects {
             match effect {
                 Effect::RemoveAll { broker } => self.clean(broker),
-                // A gateway that stops wants no more jobs.
+                // A stopping gateway accepts no more jobs.
                 Effect::Add { .. } if self.ending.is_some() => {}
                 Effect::Add { stream, broker } => self.add(stream, broker),
                 Effect::Remove { stream, broker } => self.remove(stream, broker),
@@ -247,7 +248,7 @@ impl JobStreamActor {
         match ended {
             Ended::Cleaned(broker) => {
                 self.streams.cleaned(&broker, &mut out);
-                self.tell_followers(&broker, self.brokers.get(&broker));
+                self.notify_followers(&broker, self.brokers.get(&broker));
             }
             Ended::Added(stream, broker, success) => {
                 self.streams.added(stream, &broker, success, now, &mut out);
@@ -264,7 +265,7 @@ impl JobStreamActor {
         self.pushed += 1;
         self.stale = true;
         match self.streams.push(stream, bytes, self.now()) {
-            // Those that are on their way or wait are bounded by the windows and in bytes.
+            // Held pushes are bounded by the clients' windows and by a byte limit.
             Routed::To(client, id) => {
                 responder.hold();
                 self.responders.insert(id, responder);
@@ -280,7 +281,7 @@ impl JobStreamActor {
                 self.unknown += 1;
                 let text = format!("no stream with id {stream}");
                 responder.reply(failure(StreamErrorCode::NotFound, text, 0));
-                self.tell_all(REMOVE, &encoded(&RemoveStreamRequest { id: stream }));
+                self.send_to_all(REMOVE, &encoded(&RemoveStreamRequest { id: stream }));
             }
             Routed::Blocked(clients) => {
                 self.refused += 1;
@@ -291,8 +292,8 @@ impl JobStreamActor {
 
     fn deliver(&self, client: ClientId, push: PushId, job: JobPush) {
         let mailbox = self.parts.mailbox.clone();
-        let settle = move |taken, owed| mailbox.send(Settled { push, client, taken, owed });
-        let delivery = delivery(job, &self.parts.give_back, settle);
+        let settle = move |taken, returns| mailbox.send(Settled { push, client, taken, returns });
+        let delivery = delivery(job, &self.parts.returner, settle);
         match self.clients.get(&client) {
             Some(caller) => caller.send(delivery),
             None => drop(delivery),
@@ -300,13 +301,13 @@ impl JobStreamActor {
     }
 
     fn settled(&mut self, settled: Settled) -> Vec<Effect> {
-        let Settled { push, client, taken, owed } = settled;
+        let Settled { push, client, taken, returns } = settled;
         let mut out = Vec::new();
         let broker_waits = self.streams.settled(push, taken, self.now(), &mut out);
         if !taken {
             match self.responders.remove(&push).filter(|_| broker_waits) {
                 Some(responder) => responder.reply(gone()),
-                None => self.parts.give_back.jobs(Why::NotSent, [owed], NOT_SENT),
+                None => self.parts.returner.jobs(ReturnReason::NotSent, [returns], NOT_SENT),
             }
             if self.clients.get(&client).is_some_and(JobCaller::is_gone) {
                 self.close(client, &mut out);
@@ -321,21 +322,22 @@ impl JobStreamActor {
         self.streams.close(client, out);
     }
 
-    /// Performs what follows an input that may have changed registrations.
+    /// Performs `effects`, publishes the status and sets the timer.
     fn finish(&mut self, effects: Vec<Effect>, context: &mut Context<Self>) {
         self.perform(effects);
         self.counted.truncate(self.clients.len());
         self.stale = true;
-        self.show();
+        self.publish_status();
         self.set_timer(context);
     }
 
     fn set_timer(&mut self, context: &mut Context<Self>) {
         let sweep = Some(self.next_sweep).filter(|_| self.callers_left);
-        let lonely = self.lonely.values().min().copied();
+        let unregistered = self.unregistered.values().min().copied();
         let end = self.ending.filter(|_| !self.clients.is_empty()).map(|ending| ending.next);
-        let look = Some(self.next_look).filter(|_| !self.strangers.is_empty());
-        let others = [sweep, lonely, end, look, self.next_show()].into_iter().flatten();
+        let check = Some(self.next_check).filter(|_| !self.undiscovered.is_empty());
+        let others =
+            [sweep, unregistered, end, check, self.next_publication()].into_iter().flatten();
         if let Some(due) = others.chain(self.streams.next_deadline()).min() {
             self.alarm.set_by(due, self.parts.shared.clock(), context, Self::due);
         }
@@ -344,7 +346,7 @@ impl JobStreamActor {
     fn due(&mut self, context: &mut Context<Self>) {
         self.alarm.fired();
         let now = self.now();
-        let mut out = self.join_introduced(now);
+        let mut out = self.join_discovered(now);
         if now >= self.next_sweep && std::mem::take(&mut self.callers_left) {
             self.next_sweep = now + SWEEP;
             let gone = self.clients.iter().filter(|(_, caller)| caller.is_gone());
@@ -353,16 +355,16 @@ impl JobStreamActor {
                 self.close(client, &mut out);
             }
         }
-        self.warn_of_lonely(now);
+        self.warn_about_unregistered(now);
         self.streams.handle_timeout(now, &mut out);
         self.end_some(now, &mut out);
         self.finish(out, context);
     }
 
-    /// Ends the next streams, when the gateway stops and it is time.
+    /// Ends the next batch of streams, if one is due.
     fn end_some(&mut self, now: Millis, out: &mut Vec<Effect>) {
         let Some(ending) = self.ending.as_mut().filter(|ending| ending.next <= now) else { return };
-        let pause = LAST_PAUSE.0;
+        let pause = SHUTDOWN_PAUSE.0;
         ending.next = now + Millis(random::rng().random_range(pause / 2..pause * 3 / 2));
         let last: Vec<ClientId> = self.clients.keys().take(ending.batch).copied().collect();
         for client in last {
@@ -383,8 +385,9 @@ impl Actor for JobStreamActor {
 }
 
 impl Supervised for JobStreamActor {
-    /// Ends every stream; clients open them again. Brokers learn of the old ones by their pushes.
-    /// A job that is on its way to a client is accepted: its delivery gives it back if need be.
+    /// Ends every stream, and clients reopen them. Brokers learn of the old ones when their pushes
+    /// are rejected. A job in transit to a client is accepted, because its delivery returns it if
+    /// necessary.
     fn restarting(&mut self, _: &mut Self::Context) {
         for push in self.waiting.keys() {
             if let Some(responder) = self.responders.remove(push) {
@@ -461,7 +464,7 @@ impl Handler<Mail<BrokerEvent>> for JobStreamActor {
 
     fn handle(&mut self, mail: Mail<BrokerEvent>, context: &mut Self::Context) {
         let effects = match mail.open() {
-            BrokerEvent::Added(broker) => self.meet(broker),
+            BrokerEvent::Added(broker) => self.broker_added(broker),
             BrokerEvent::Removed(broker) => {
                 self.leave(broker);
                 Vec::new()
@@ -494,18 +497,18 @@ impl Handler<Mail<Retire>> for JobStreamActor {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Retire>, context: &mut Self::Context) {
-        let Retire { for_good } = mail.open();
+        let Retire { permanently } = mail.open();
         if self.parts.shard == 0 {
-            self.tell_all(REMOVE_ALL, &Bytes::new());
+            self.send_to_all(REMOVE_ALL, &Bytes::new());
         }
         let all = self.clients.len();
         let small = SMALL_BATCH.div_ceil(self.parts.shared.spawner().cluster().len());
-        let batch = if for_good { all.div_ceil(LAST_BATCHES).max(small) } else { all };
+        let batch = if permanently { all.div_ceil(SHUTDOWN_BATCHES).max(small) } else { all };
         let (now, before) = (self.now(), self.ending);
         self.ending = Some(Ending { batch, next: now });
         let mut out = Vec::new();
         self.end_some(now, &mut out);
-        if !for_good {
+        if !permanently {
             self.ending = before;
         }
         self.finish(out, context);

@@ -1,4 +1,4 @@
-//! What job streams ask of brokers.
+//! Registers and unregisters job streams at the brokers.
 
 use std::time::Duration;
 
@@ -18,48 +18,49 @@ use beegate_wire::record::{JobStreamMetadata, with_properties};
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::{AddStreamRequest, AddStreamResponse, RemoveStreamRequest};
 
-/// How long a broker has to answer a request (cluster-protocol §8.1).
+/// The timeout of a request to a broker (cluster-protocol §8.1).
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a broker has to forget what an earlier gateway of our name left there. Brokers need not
-/// answer this message.
+/// The timeout for removing the streams of an earlier gateway with our member id. Brokers need not
+/// respond to this message.
 const CLEAN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How often brokers that may not know us yet are looked at, and when they are asked all the same: the
-/// others have told them of us by then.
-const LOOK: Millis = Millis(250);
-const INTRODUCED: Millis = Millis(2_000);
+/// How often to check whether a new broker has discovered us, and when to assume that it has
+/// through gossip.
+const CHECK_INTERVAL: Millis = Millis(250);
+const DISCOVERY_TIMEOUT: Millis = Millis(2_000);
 
 impl JobStreamActor {
-    /// A broker appeared. Until it knows us it refuses what we ask of it, and says so in its log.
-    pub(super) fn meet(&mut self, broker: BrokerId) -> Vec<Effect> {
-        if self.knows_us(broker) {
+    /// Handles a new broker. Until it has discovered us, it rejects our requests and logs them.
+    pub(super) fn broker_added(&mut self, broker: BrokerId) -> Vec<Effect> {
+        if self.has_discovered_us(broker) {
             return self.join(broker);
         }
         let now = self.now();
-        self.strangers.insert(broker, now + INTRODUCED);
-        self.next_look = now + LOOK;
+        self.undiscovered.insert(broker, now + DISCOVERY_TIMEOUT);
+        self.next_check = now + CHECK_INTERVAL;
         Vec::new()
     }
 
-    /// Whether the broker has talked with us: then it keeps us as a member.
-    fn knows_us(&self, broker: BrokerId) -> bool {
+    /// Whether the broker has contacted us, and so has us in its member list.
+    fn has_discovered_us(&self, broker: BrokerId) -> bool {
         let (view, id) = (self.parts.shared.view(), broker.to_string());
         let member = view.members.iter().find(|member| member.id.as_str() == id);
         member.is_none_or(|member| member.last_seen > Millis(0))
     }
 
-    /// Goes on with those that know us by now.
-    pub(super) fn join_introduced(&mut self, now: Millis) -> Vec<Effect> {
-        if self.strangers.is_empty() || now < self.next_look {
+    /// Joins the brokers that have discovered us since the last check.
+    pub(super) fn join_discovered(&mut self, now: Millis) -> Vec<Effect> {
+        if self.undiscovered.is_empty() || now < self.next_check {
             return Vec::new();
         }
-        self.next_look = now + LOOK;
-        let waiting = self.strangers.iter();
-        let known = waiting.filter(|(broker, until)| **until <= now || self.knows_us(**broker));
+        self.next_check = now + CHECK_INTERVAL;
+        let waiting = self.undiscovered.iter();
+        let known =
+            waiting.filter(|(broker, until)| **until <= now || self.has_discovered_us(**broker));
         let known: Vec<BrokerId> = known.map(|(broker, _)| *broker).collect();
         let mut out = Vec::new();
         for broker in known {
-            self.strangers.remove(&broker);
+            self.undiscovered.remove(&broker);
             out.extend(self.join(broker));
         }
         out
@@ -76,9 +77,9 @@ impl JobStreamActor {
             Some(Ok(peer)) => {
                 let member = MemberId::new(broker.to_string());
                 self.brokers.insert(member.clone(), peer);
-                // It may be a new process with the id of one we knew.
+                // It may be a new process with a known id.
                 self.streams.broker_left(&member);
-                self.tell_followers(&member, None);
+                self.notify_followers(&member, None);
                 self.streams.broker_joined(member, &mut out);
             }
             Some(Err(error)) => {
@@ -91,19 +92,20 @@ impl JobStreamActor {
 
     pub(super) fn leave(&mut self, broker: BrokerId) {
         let member = MemberId::new(broker.to_string());
-        self.strangers.remove(&broker);
+        self.undiscovered.remove(&broker);
         self.brokers.remove(&member);
         self.streams.broker_left(&member);
-        self.tell_followers(&member, None);
+        self.notify_followers(&member, None);
     }
 
-    pub(super) fn tell_followers(&self, broker: &MemberId, ready: Option<&Peer>) {
+    pub(super) fn notify_followers(&self, broker: &MemberId, ready: Option<&Peer>) {
         for follower in &self.parts.followers {
             follower.send(Readiness(broker.clone(), ready.cloned()));
         }
     }
 
-    /// Only the first actor has a broker forget old streams: that would take the others' along.
+    /// Only the first actor removes a broker's old streams, because that removes those of all
+    /// actors.
     pub(super) fn follow(&mut self, Readiness(broker, ready): Readiness) -> Vec<Effect> {
         let mut out = Vec::new();
         self.brokers.remove(&broker);
@@ -116,7 +118,7 @@ impl JobStreamActor {
     }
 
     pub(super) fn clean(&self, broker: MemberId) {
-        // Only a configured member id can be that of an earlier gateway; others are random.
+        // Only a configured member id can be an earlier gateway's; other ids are random.
         if self.parts.shared.config().cluster.member_id.is_empty() {
             return self.parts.mailbox.send(Ended::Cleaned(broker));
         }
@@ -158,7 +160,7 @@ impl JobStreamActor {
     pub(super) fn remove(&self, stream: Uuid, broker: MemberId) {
         let request = encoded(&RemoveStreamRequest { id: stream });
         self.request(&broker.clone(), REMOVE, request, REQUEST_TIMEOUT, move |result| {
-            // An answer of any kind is final; silence is not (cluster-protocol §8.3).
+            // Any response is final, but a timeout is not (cluster-protocol §8.3).
             let done = match result {
                 Ok(_) => true,
                 Err(error) => matches!(
@@ -173,7 +175,7 @@ impl JobStreamActor {
         });
     }
 
-    /// Sends a request and mails its outcome. Runs on this actor's thread.
+    /// Sends a request and delivers its outcome to the mailbox. Runs on this actor's thread.
     fn request(
         &self,
         broker: &MemberId,
@@ -192,7 +194,7 @@ impl JobStreamActor {
         });
     }
 
-    pub(super) fn tell_all(&self, subject: &str, payload: &Bytes) {
+    pub(super) fn send_to_all(&self, subject: &str, payload: &Bytes) {
         let group = self.parts.shared.group();
         for (broker, Peer { address, release }) in &self.brokers {
             let subject = &versions::subject(group, subject, *release);

@@ -1,39 +1,40 @@
-//! A pushed job on its way to a client.
+//! The delivery of a pushed job to a client.
 
 use uuid::Uuid;
 
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
-use crate::jobs::give_back::{GiveBack, Owed};
+use crate::jobs::job_return::{JobReturn, JobReturner};
 use beegate_model::Key;
 use beegate_net::Responder;
 use beegate_wire::record::JobPush;
 
-/// A broker pushes a job.
+/// A job that a broker pushed.
 #[derive(Debug)]
 pub(super) struct Pushed {
     pub stream: Uuid,
     pub job: JobPush,
-    /// Its size as it came.
+    /// Its encoded size.
     pub bytes: usize,
     pub responder: Responder,
 }
 
-/// `settle` is told once whether the client's transport took the job, and how to give it back.
+/// `settle` is called once, with whether the client's transport accepted the job and with what is
+/// needed to return it.
 pub(super) fn delivery(
     job: JobPush,
-    give_back: &GiveBack,
-    settle: impl FnOnce(bool, Owed) + Send + 'static,
+    returner: &JobReturner,
+    settle: impl FnOnce(bool, JobReturn) + Send + 'static,
 ) -> JobDelivery {
     let job = ActivatedJob { key: Key(job.key), record: job.record };
-    let owed = Owed::from(&job);
-    let on_unconfirmed = give_back.on_unconfirmed([owed.clone()].into());
+    let returns = JobReturn::from(&job);
+    let on_unconfirmed = returner.on_unconfirmed([returns.clone()].into());
     let on_delivered = move |delivered| {
         let taken = match delivered {
             Delivered::All => true,
             Delivered::Except { returned, .. } => returned.is_empty(),
             Delivered::Nothing => false,
         };
-        settle(taken, owed);
+        settle(taken, returns);
     };
     JobDelivery::new(vec![job], Box::new(on_delivered)).with_on_unconfirmed(on_unconfirmed)
 }

@@ -1,5 +1,5 @@
-//! Ids of streams. Brokers push the jobs of all partition groups under one name, so the id of a stream says
-//! which group it is of, and which of its actors.
+//! Job stream ids. Brokers push the jobs of all partition groups under one subject, so a stream's
+//! id encodes its group and its actor.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -9,12 +9,12 @@ use uuid::Uuid;
 use beegate_model::DEFAULT_GROUP;
 use beegate_runtime::random;
 
-/// The byte that has the number of the actor.
+/// The byte that holds the actor's index.
 const SHARD: usize = 7;
-/// Where the group stands in the id. Before it are the version and the variant.
+/// The bytes that hold the group's hash. They follow the UUID version and variant.
 const MARK: std::ops::Range<usize> = 9..16;
 
-/// An id for a new stream of a group. The default one leaves no mark.
+/// A new stream id. Ids of the default group carry no hash.
 pub(super) fn fresh_id(group: &str, shard: usize) -> Uuid {
     let mut bytes: [u8; 16] = random::rng().random();
     bytes[SHARD] = shard as u8;
@@ -26,12 +26,12 @@ pub(super) fn fresh_id(group: &str, shard: usize) -> Uuid {
     uuid::Builder::from_random_bytes(bytes).into_uuid()
 }
 
-/// The number of the actor that made the id.
+/// The index of the actor that created the id.
 pub(super) fn shard_of(stream: Uuid) -> usize {
     stream.as_bytes()[SHARD].into()
 }
 
-/// Whether a stream is of this group, which is not the default one.
+/// Whether a stream belongs to `group`, which must not be the default one.
 #[must_use]
 pub fn is_of_group(stream: Uuid, group: &str) -> bool {
     stream.as_bytes().get(MARK).is_some_and(|end| end == mark(group))
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_differ_and_say_their_group() {
+    fn ids_are_unique_and_encode_their_group() {
         let (one, other) = (fresh_id("billing", 3), fresh_id("billing", 3));
         assert_ne!(one, other);
         for id in [one, other] {

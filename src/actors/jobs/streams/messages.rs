@@ -1,4 +1,4 @@
-//! What is said to brokers about job streams.
+//! The job stream messages that are sent to brokers.
 
 use bytes::{Bytes, BytesMut};
 
@@ -10,20 +10,20 @@ pub(super) const ADD: &str = "stream-add";
 pub(super) const REMOVE: &str = "stream-remove";
 pub(super) const REMOVE_ALL: &str = "stream-remove-all";
 
-/// The bytes of a message.
+/// Encodes a message.
 pub(super) fn encoded(message: &impl Message) -> Bytes {
     let mut out = BytesMut::new();
     message.encode(&mut out);
     out.freeze()
 }
 
-/// The reply to a push when no client can take it.
+/// The reply to a push that no client has capacity for.
 pub(super) fn blocked(clients: usize) -> Bytes {
     let text = format!("none of {clients} clients can take a job");
     failure(StreamErrorCode::Exhausted, text, clients)
 }
 
-/// The reply to a push whose client did not take it.
+/// The reply to a push whose client is gone.
 pub(super) fn gone() -> Bytes {
     failure(StreamErrorCode::Exhausted, "the client went away".to_owned(), 1)
 }

@@ -1,10 +1,11 @@
-//! Streams of pushed jobs: keeps them registered at every broker and hands pushed jobs to clients.
+//! Job streams: keeps them registered at every broker and delivers pushed jobs to clients.
 //!
-//! Brokers → **job-streams** → frontends. Decisions are [`JobStreams`]'s; this actor sends its
-//! requests, and holds the clients' channels and the brokers' pushes that are not answered yet.
+//! Brokers → **job-streams** → frontends. [`JobStreams`](beegate_routing::job_streams::JobStreams)
+//! makes the decisions. The actor sends its requests, and holds the clients' queues and the pushes
+//! that have no response yet.
 //!
-//! Invariant: a push is answered with success only when the client's transport took the job, or when
-//! the job is in a delivery that gives it back if the client goes away.
+//! Invariant: a push succeeds only once the client's transport has accepted the job, or the job is
+//! in a delivery that returns it if the client goes away.
 
 mod actor;
 mod brokers;

@@ -1,7 +1,7 @@
-//! The job stream actors, one on each cluster thread.
+//! The job stream actors, one per cluster thread.
 //!
-//! All streams of a job type meet in one actor, because their clients take turns. The first actor also follows the brokers, and tells the others when one is ready for
-//! their streams.
+//! All streams of a job type go to the same actor, because their clients take turns. The first
+//! actor also tracks the brokers, and notifies the others when one is ready for their streams.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -13,7 +13,7 @@ use super::delivery::Pushed;
 use super::ids::shard_of;
 use super::messages::failure;
 use super::status::Totals;
-use crate::jobs::give_back::GiveBack;
+use crate::jobs::job_return::JobReturner;
 use crate::runtime::cell::Observe;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::policy::JOB_ACTIVATION;
@@ -26,7 +26,7 @@ use beegate_wire::record::{JobPush, Record as _};
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::PushStreamRequest;
 
-/// See the module. Cheap to clone.
+/// The mailboxes of the job stream actors. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Shards {
     actors: Arc<[Mailbox<JobStreamActor>]>,
@@ -34,50 +34,50 @@ pub struct Shards {
 }
 
 impl Shards {
-    /// Starts them.
+    /// Starts the actors.
     #[must_use]
-    pub fn start(shared: &Shared, messenger: &Messenger, give_back: &GiveBack) -> Self {
-        let places = shared.spawner().cluster();
-        let published: Vec<Published> = places.iter().map(|_| Arc::default()).collect();
+    pub fn start(shared: &Shared, messenger: &Messenger, returner: &JobReturner) -> Self {
+        let executors = shared.spawner().cluster();
+        let published: Vec<Published> = executors.iter().map(|_| Arc::default()).collect();
         let (open, waiting_bytes) = (Arc::default(), Arc::default());
-        let start = |shard: usize, followers, shown: Arc<dyn Observe>| {
-            let cell = shared.register(KIND, &of_thread(shard), shown);
+        let start = |shard: usize, followers, observed_state: Arc<dyn Observe>| {
+            let cell = shared.register(KIND, &of_thread(shard), observed_state);
             let supervision = shared.supervision(JOB_ACTIVATION);
-            let (shared, messenger, give_back) =
-                (shared.clone(), messenger.clone(), give_back.apart());
+            let (shared, messenger, returner) =
+                (shared.clone(), messenger.clone(), returner.unshared());
             let (observed, open) = (Arc::clone(&published[shard]), Arc::clone(&open));
             let waiting_bytes = Arc::clone(&waiting_bytes);
-            supervise::start(&places[shard], cell, supervision, move |mailbox| {
-                let lives = Arc::default();
+            supervise::start(&executors[shard], cell, supervision, move |mailbox| {
+                let incarnations = Arc::default();
                 JobStreamActor::new(JobStreamParts {
                     shard,
                     followers,
                     mailbox,
                     shared,
                     messenger,
-                    give_back,
+                    returner,
                     observed,
-                    lives,
+                    incarnations,
                     open,
                     waiting_bytes,
                 })
             })
         };
         let mut actors: Vec<_> =
-            (1..places.len()).map(|shard| start(shard, Vec::new(), Arc::new(()))).collect();
+            (1..executors.len()).map(|shard| start(shard, Vec::new(), Arc::new(()))).collect();
         let first = start(0, actors.clone(), Arc::new(Totals(published.clone())));
         actors.insert(0, first.clone());
         shared.on_broker(move |event| first.send(event.clone()));
         Self { actors: actors.into(), open }
     }
 
-    /// The actor that has the streams of this job type.
+    /// The actor that owns this job type.
     #[must_use]
     pub fn of(&self, job_type: &str) -> &Mailbox<JobStreamActor> {
         by_name(&self.actors, job_type)
     }
 
-    /// Reads a push, on the thread of its connection, and brings it to the actor that has its stream.
+    /// Decodes a push on its connection's thread and sends it to the actor that owns its stream.
     pub fn push(&self, payload: &Bytes, responder: Responder) {
         let PushStreamRequest { id: stream, payload } = match PushStreamRequest::decode(payload) {
             Ok(request) => request,
@@ -95,12 +95,12 @@ impl Shards {
         }
     }
 
-    /// Each of them.
+    /// All actors.
     pub fn all(&self) -> impl Iterator<Item = &Mailbox<JobStreamActor>> {
         self.actors.iter()
     }
 
-    /// Clients with a job stream.
+    /// The number of open client streams.
     #[must_use]
     pub fn open(&self) -> usize {
         self.open.load(Relaxed) as usize

@@ -1,4 +1,4 @@
-//! What is told of job streams: on the admin endpoint, and of those that no broker knows in the log.
+//! The status of job streams for the admin port, and warnings about unregistered streams.
 
 use std::sync::Arc;
 
@@ -8,16 +8,16 @@ use super::actor::{JobStreamActor, Published};
 use crate::runtime::cell::Observe;
 use beegate_model::{MemberId, Millis};
 
-/// Streams shown on the admin endpoint.
-const SHOWN: usize = 100;
-/// A stream that no broker knows for this long gets a warning, and another after each
+/// How many streams the admin port lists.
+const LISTED_MAX: usize = 100;
+/// A stream that is registered at no broker for this long is logged, and again after each
 /// [`REMINDER`].
-const LONELY: Millis = Millis(10_000);
+const WARN_AFTER: Millis = Millis(10_000);
 const REMINDER: Millis = Millis(60_000);
-/// What the admin endpoint shows is at most this old.
-const SHOW_INTERVAL: Millis = Millis(100);
+/// The minimum interval between two publications of the status.
+const PUBLISH_INTERVAL: Millis = Millis(100);
 
-/// The sums over all actors. The first one shows them.
+/// The sums over all actors, published by the first.
 pub(super) struct Totals(pub Vec<Published>);
 
 impl Observe for Totals {
@@ -27,7 +27,7 @@ impl Observe for Totals {
         let streams = all.iter().filter_map(|one| one["shown"].as_array()).flatten();
         let mut totals = json!({
             "brokers": counts("brokers").max().unwrap_or(0),
-            "shown": streams.take(SHOWN).collect::<Vec<_>>(),
+            "shown": streams.take(LISTED_MAX).collect::<Vec<_>>(),
             // A released field. Every push passes through the actor.
             "bypassed": 0,
         });
@@ -39,18 +39,18 @@ impl Observe for Totals {
 }
 
 impl JobStreamActor {
-    /// Publishes what the admin endpoint shows, unless that was done a moment ago.
-    pub(super) fn show(&mut self) {
+    /// Publishes the status if it has changed and the interval has passed.
+    pub(super) fn publish_status(&mut self) {
         let now = self.now();
-        if !self.stale || now < self.shown + SHOW_INTERVAL {
+        if !self.stale || now < self.published_at + PUBLISH_INTERVAL {
             return;
         }
-        (self.shown, self.stale) = (now, false);
-        self.warn_of_lonely(now);
-        let streams = self.streams.registrations().take(SHOWN).map(|(id, shape, clients, told)| {
+        (self.published_at, self.stale) = (now, false);
+        self.warn_about_unregistered(now);
+        let streams = self.streams.registrations().take(LISTED_MAX).map(|(id, shape, clients, brokers)| {
             json!({
                 "id": id.to_string(), "type": shape.job_type, "worker": shape.worker,
-                "clients": clients, "brokers": told,
+                "clients": clients, "brokers": brokers,
                 "timeout_ms": shape.timeout_ms, "fetch_variables": shape.fetch_variables,
                 "tenants": shape.tenant_ids,
                 "confirmed_by": self.streams.confirmed_by(id).map(MemberId::to_string).collect::<Vec<_>>(),
@@ -68,19 +68,19 @@ impl JobStreamActor {
         })));
     }
 
-    /// When [`JobStreamActor::show`] has something to publish.
-    pub(super) fn next_show(&self) -> Option<Millis> {
-        self.stale.then(|| self.shown + SHOW_INTERVAL)
+    /// When [`JobStreamActor::publish_status`] is next due.
+    pub(super) fn next_publication(&self) -> Option<Millis> {
+        self.stale.then(|| self.published_at + PUBLISH_INTERVAL)
     }
 
-    /// Warns of streams that get no jobs because no broker knows them.
-    pub(super) fn warn_of_lonely(&mut self, now: Millis) {
-        let known = std::mem::take(&mut self.lonely);
+    /// Warns about streams that get no jobs because they are registered at no broker.
+    pub(super) fn warn_about_unregistered(&mut self, now: Millis) {
+        let known = std::mem::take(&mut self.unregistered);
         for (stream, shape, clients, brokers) in self.streams.registrations() {
             if brokers > 0 || self.ending.is_some() {
                 continue;
             }
-            let mut due = known.get(&stream).copied().unwrap_or(now + LONELY);
+            let mut due = known.get(&stream).copied().unwrap_or(now + WARN_AFTER);
             if due <= now {
                 due = now + REMINDER;
                 log::warn!(
@@ -88,7 +88,7 @@ impl JobStreamActor {
                     shape.job_type,
                 );
             }
-            self.lonely.insert(stream, due);
+            self.unregistered.insert(stream, due);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Returns activated jobs that no client took, so that they are not locked until their timeout.
+//! Returns undelivered jobs to their broker, so that they do not stay locked until their timeout.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -10,77 +10,78 @@ use beegate_metrics::{Exposition, Kind, Local, Source};
 use beegate_model::{Command, CommandKind, Key, Millis, PartitionId, Reply, Route};
 use beegate_wire::record::{AuthInfo, JobBatchRecord, JobRecord, Record};
 
-/// The reason when the client went away (command-api §4.1).
+/// The error message if the client is gone (command-api §4.1).
 pub const NOT_SENT: &str = "Failed to send activated jobs to client";
 
-/// Why jobs are given back.
+/// ReturnReason jobs are returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
-    /// The client went away before they left for it, or no poll was left that takes them.
+pub enum ReturnReason {
+    /// The client left before they were sent, or no poll was left to take them.
     NotSent,
-    /// The client's system threw them away unread.
+    /// The client's OS discarded them unread.
     Unread,
-    /// They came when nobody waited for the answer any more.
+    /// They arrived after the activation was abandoned.
     Late,
-    /// Another message has room for them.
-    NoRoom,
-    /// No message has room for them.
+    /// They did not fit into this message, but fit into another.
+    NoCapacity,
+    /// They fit into no message.
     TooLarge,
 }
 
-impl Why {
-    const ALL: [Self; 5] = [Self::NotSent, Self::Unread, Self::Late, Self::NoRoom, Self::TooLarge];
+impl ReturnReason {
+    const ALL: [Self; 5] =
+        [Self::NotSent, Self::Unread, Self::Late, Self::NoCapacity, Self::TooLarge];
 
     fn label(self) -> &'static str {
         match self {
             Self::NotSent => "not-sent",
             Self::Unread => "unread",
             Self::Late => "late",
-            Self::NoRoom => "no-room",
+            Self::NoCapacity => "no-room",
             Self::TooLarge => "too-large",
         }
     }
 }
 
-/// What a job needs to be given back.
+/// What is needed to return a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Owed {
+pub struct JobReturn {
     key: Key,
     retries: i32,
-    /// Of a job with a lease. Without it the broker takes nothing back.
+    /// The lease token, if any. The broker rejects a leased job's failure without it.
     lease_token: String,
-    /// How long nobody can activate it.
+    /// The retry backoff.
     pause: Millis,
 }
 
-impl Owed {
+impl JobReturn {
     fn new(key: Key, job: &JobRecord) -> Self {
         let lease_token = job.job_lease_token.clone();
         Self { key, retries: job.retries, lease_token, pause: Millis(0) }
     }
 
-    /// The same, to be kept by the broker for this long.
+    /// Sets the retry backoff.
     #[must_use]
     pub fn after(self, pause: Millis) -> Self {
         Self { pause, ..self }
     }
 
-    /// The same with one retry less; without any left the broker raises an incident.
+    /// Deducts one retry. With none left, the broker raises an incident.
     #[must_use]
     pub fn charged(self) -> Self {
         Self { retries: (self.retries - 1).max(0), ..self }
     }
 }
 
-impl From<&ActivatedJob> for Owed {
+impl From<&ActivatedJob> for JobReturn {
     fn from(job: &ActivatedJob) -> Self {
         Self::new(job.key, &job.record)
     }
 }
 
-/// Gives jobs back. Works from any thread and without the actor. Cheap to clone.
+/// Returns jobs, from any thread and without an actor. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct GiveBack(Local<Inner>);
+pub struct JobReturner(Local<Inner>);
 
 #[derive(Clone, Debug)]
 struct Inner {
@@ -90,7 +91,7 @@ struct Inner {
 
 #[derive(Debug, Default)]
 struct Counts {
-    returned: [AtomicU64; Why::ALL.len()],
+    returned: [AtomicU64; ReturnReason::ALL.len()],
     maybe_lost: AtomicU64,
 }
 
@@ -98,9 +99,9 @@ impl Source for Counts {
     fn expose(&self, out: &mut Exposition) {
         const RETURNED: &str = "beegate_jobs_returned_total";
         const MAYBE_LOST: &str = "beegate_jobs_maybe_lost_total";
-        let help = "Activated jobs given back to the broker because no client got them.";
+        let help = "Activated jobs returned to the broker because no client received them.";
         out.family(RETURNED, Kind::Counter, help);
-        for (why, count) in Why::ALL.iter().zip(&self.returned) {
+        for (why, count) in ReturnReason::ALL.iter().zip(&self.returned) {
             out.sample(RETURNED, &[("reason", why.label())], count.load(Relaxed));
         }
         let help = "Jobs sent to a client that closed its connection within a second without a \
@@ -110,41 +111,46 @@ impl Source for Counts {
     }
 }
 
-impl GiveBack {
+impl JobReturner {
     /// Sends through this submitter.
     #[must_use]
     pub fn new(submitter: Submitter) -> Self {
         Self(Arc::new(Inner { submitter, counts: Arc::default() }.into()))
     }
 
-    /// The same with a count of references of its own, for an actor that clones it for every delivery.
+    /// A clone with its own reference count, for an actor that clones it for every delivery.
     #[must_use]
-    pub fn apart(&self) -> Self {
+    pub fn unshared(&self) -> Self {
         Self(Arc::new((*self.0).clone()))
     }
 
-    /// What it counts.
+    /// Its metrics.
     #[must_use]
     pub fn metrics(&self) -> Arc<dyn Source> {
         self.0.counts.clone()
     }
 
-    /// Jobs given back so far.
+    /// The number of jobs returned so far.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.0.counts.returned.iter().map(|count| count.load(Relaxed)).sum()
     }
 
-    /// Gives jobs back, with a reason for the broker. Bounded by the jobs that were activated
-    /// before.
-    pub fn jobs(&self, why: Why, owed: impl IntoIterator<Item = Owed>, reason: &str) {
-        for job in owed {
+    /// Returns jobs with `reason` as their error message. The number of these commands is bounded
+    /// by the jobs that were activated.
+    pub fn jobs(
+        &self,
+        why: ReturnReason,
+        returns: impl IntoIterator<Item = JobReturn>,
+        reason: &str,
+    ) {
+        for job in returns {
             if let Some(count) = self.0.counts.returned.get(why as usize) {
                 count.fetch_add(1, Relaxed);
             }
             let key = job.key;
-            let report = move |answer| {
-                if let Err(error) = answer {
+            let report = move |response| {
+                if let Err(error) = response {
                     log::warn!("event=job_not_given_back key={key} cause=\"{error}\"");
                 }
             };
@@ -152,13 +158,13 @@ impl GiveBack {
         }
     }
 
-    /// Gives back the jobs of an activation that nobody waits for.
+    /// Returns the jobs of an abandoned activation.
     pub fn reply(&self, partition: PartitionId, reply: &Reply) {
         match JobBatchRecord::from_bytes(&reply.value) {
             Ok(batch) => {
                 let jobs = batch.job_keys.iter().zip(&batch.jobs);
-                let owed = jobs.map(|(key, job)| Owed::new(Key(*key), job));
-                self.jobs(Why::Late, owed, NOT_SENT);
+                let returns = jobs.map(|(key, job)| JobReturn::new(Key(*key), job));
+                self.jobs(ReturnReason::Late, returns, NOT_SENT);
             }
             Err(error) => {
                 log::warn!("event=late_jobs_unreadable partition={partition} cause=\"{error}\"");
@@ -166,16 +172,16 @@ impl GiveBack {
         }
     }
 
-    /// Gives back jobs that turn out to be unread after they were delivered.
+    /// A callback that returns delivered jobs that turn out to be unread.
     #[must_use]
-    pub fn on_unconfirmed(&self, owed: Arc<[Owed]>) -> OnUnconfirmed {
+    pub fn on_unconfirmed(&self, returns: Arc<[JobReturn]>) -> OnUnconfirmed {
         let this = self.clone();
         Box::new(move |unconfirmed, returned| {
-            let delivered = owed.iter().enumerate();
+            let delivered = returns.iter().enumerate();
             let delivered = delivered.filter(|(index, _)| !returned.contains(index));
             let delivered = delivered.map(|(_, job)| job.clone());
             match unconfirmed {
-                Unconfirmed::Unread => this.jobs(Why::Unread, delivered, NOT_SENT),
+                Unconfirmed::Unread => this.jobs(ReturnReason::Unread, delivered, NOT_SENT),
                 Unconfirmed::Unknown => {
                     this.0.counts.maybe_lost.fetch_add(delivered.count() as u64, Relaxed);
                 }
@@ -184,9 +190,9 @@ impl GiveBack {
     }
 }
 
-/// Fails the job, with its retries unchanged unless it was charged, on the gateway's own authority
+/// A command that fails the job with its recorded retries, authorized as the gateway itself
 /// (command-api §4.3).
-fn command(job: Owed, reason: &str) -> Command {
+fn command(job: JobReturn, reason: &str) -> Command {
     let record = JobRecord {
         retries: job.retries,
         retry_backoff: job.pause.0,
@@ -211,10 +217,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_job_with_a_lease_is_given_back_with_its_token() {
+    fn a_leased_job_is_returned_with_its_token() {
         let record = JobRecord { retries: 3, ..JobRecord::default() };
         let sent = |record: &JobRecord| {
-            let command = command(Owed::new(Key(7), record), NOT_SENT);
+            let command = command(JobReturn::new(Key(7), record), NOT_SENT);
             JobRecord::from_bytes(&command.value).expect("a job")
         };
         let leased = JobRecord { job_lease_token: "token".to_owned(), ..record.clone() };
