@@ -3,7 +3,8 @@
 
 use std::process::ExitCode;
 
-use beegate::config::{Arguments, LiveConfig, Task};
+use beegate::config::LiveConfig;
+use beegate::tools::cli::{Arguments, Task};
 use beegate::{bootstrap, logging, tools};
 use clap::Parser;
 
@@ -13,10 +14,11 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
-        Err(error) => return tools::not_understood(&error),
+        Err(error) => return tools::usage(&error),
     };
     match &arguments.task {
         Some(Task::Status(status)) => return tools::status::run(status),
+        Some(Task::Verify(verify)) => return tools::verify::run(verify),
         Some(Task::Deploy(deploy)) => return tools::steps::deploy(deploy),
         Some(Task::Start(start)) => return tools::steps::start(start),
         Some(Task::Jobs(jobs)) => return tools::steps::jobs(jobs),
@@ -32,7 +34,7 @@ fn main() -> ExitCode {
         print!("{}", beegate_config::DEFAULTS);
         return ExitCode::SUCCESS;
     }
-    let loaded = match arguments.load() {
+    let loaded = match arguments.loader().load() {
         Ok(loaded) => loaded,
         Err(error) => {
             eprintln!("beegate: {error}");
@@ -66,7 +68,7 @@ fn main() -> ExitCode {
     for warning in &loaded.warnings {
         log::warn!("event=configuration {warning}");
     }
-    match bootstrap::run(&LiveConfig::new(loaded, Some(arguments))) {
+    match bootstrap::run(&LiveConfig::new(loaded, Some(arguments.loader()))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             log::error!("event=failed cause=\"{error}\"");

@@ -44,6 +44,13 @@ pub fn split(path: &str) -> (&str, &str) {
     named.unwrap_or((DEFAULT_GROUP, path))
 }
 
+/// The path without a leading `/physical-tenants/{id}`, whatever follows it.
+pub(crate) fn strip_prefix(path: &str) -> &str {
+    let is_id = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+    let rest = path.strip_prefix(PATH).map(|rest| rest.trim_start_matches(is_id));
+    rest.filter(|rest| rest.starts_with('/')).unwrap_or(path)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

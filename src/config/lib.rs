@@ -6,11 +6,9 @@
 
 mod base_path;
 mod claim_path;
-mod cli;
 mod config;
 mod convert;
 mod error;
-mod hints;
 mod host;
 mod id_pattern;
 mod jvm;
@@ -25,14 +23,9 @@ mod value;
 
 pub use base_path::BasePath;
 pub use claim_path::ClaimPath;
-pub use cli::{
-    Arguments, DeployArguments, EventsArguments, GatewayArguments, HealthArguments, JobsArguments,
-    PublishArguments, ResolveArguments, StartArguments, StatusArguments, Task,
-};
 pub use config::{Config, DEFAULTS};
 pub use convert::{Converted, convert};
 pub use error::{ConfigError, Source};
-pub use hints::{hint, of_file as hint_of_file};
 pub use id_pattern::IdPattern;
 pub use jvm::yaml::YamlError;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
@@ -66,7 +59,9 @@ pub use sections::tls::{ClientCertificates, ClusterTls, ServerTls};
 pub use sections::tracing::Tracing;
 pub use sources::encoding::decode;
 pub use sources::layers::{Layers, Loaded};
+pub use sources::loader::Loader;
 pub use sources::ports::not_bound;
+pub use value::duration::parse as parse_duration;
 
 #[cfg(test)]
 mod manual_tests;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use serde_json::{Map, Value, json};
 
-use crate::cli::Arguments;
 use crate::config::Config;
 use crate::error::Source;
 use crate::reload;
 use crate::sources::encoding;
 use crate::sources::layers::Loaded;
+use crate::sources::loader::Loader;
 
 /// What a secret looks like from outside.
 const MASK: &str = "******";
@@ -51,7 +51,7 @@ struct State {
 pub struct LiveConfig {
     state: Arc<ArcSwap<State>>,
     /// Where it is read from again; none where it came from no command line.
-    arguments: Option<Arc<Arguments>>,
+    loader: Option<Arc<Loader>>,
 }
 
 impl fmt::Debug for LiveConfig {
@@ -74,10 +74,10 @@ pub struct ReloadStats {
 impl LiveConfig {
     /// What was loaded at the start, and the arguments by which it can be loaded again.
     #[must_use]
-    pub fn new(loaded: Loaded, arguments: Option<Arguments>) -> Self {
+    pub fn new(loaded: Loaded, loader: Option<Loader>) -> Self {
         let state = State { loaded, last: None, waiting: Vec::new(), reloads: 0 };
         let state = Arc::new(ArcSwap::from_pointee(state));
-        Self { state, arguments: arguments.map(Arc::new) }
+        Self { state, loader: loader.map(Arc::new) }
     }
 
     /// These values, of which it is not known where they are from.
@@ -104,19 +104,19 @@ impl LiveConfig {
     /// The text of the file it is read from, to see whether that changed. Blocks.
     #[must_use]
     pub fn file_text(&self) -> Option<String> {
-        encoding::read(&self.arguments.as_ref()?.path()).ok()
+        encoding::read(&self.loader.as_ref()?.path()).ok()
     }
 
     /// Where that file is.
     #[must_use]
     pub fn file_path(&self) -> Option<std::path::PathBuf> {
-        Some(self.arguments.as_ref()?.path())
+        Some(self.loader.as_ref()?.path())
     }
 
     /// Reads the configuration again, because of `cause`, and logs what came of it. Blocks.
     pub fn reload(&self, cause: &'static str, now_ms: i64) -> Reloaded {
-        let Some(arguments) = &self.arguments else { return Reloaded::Unchanged };
-        let read = arguments.load().map_err(|error| vec![error.to_string()]);
+        let Some(loader) = &self.loader else { return Reloaded::Unchanged };
+        let read = loader.load().map_err(|error| vec![error.to_string()]);
         self.take(read, cause, now_ms)
     }
 

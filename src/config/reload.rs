@@ -104,6 +104,14 @@ pub struct Adopted {
     pub waiting: Vec<(String, &'static str)>,
 }
 
+impl Config {
+    /// The names of all keys, sorted.
+    #[must_use]
+    pub fn keys() -> Vec<String> {
+        values(&Self::defaults()).into_keys().collect()
+    }
+}
+
 impl Loaded {
     /// What becomes of this configuration when `new` was read.
     ///

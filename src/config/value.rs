@@ -7,7 +7,11 @@ pub(super) mod duration {
 
     use serde::{Deserialize, Deserializer, Serializer, de};
 
-    pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+    /// Parses a duration such as `250ms` or `PT15S`.
+    ///
+    /// # Errors
+    /// A message that says why it is not a duration.
+    pub fn parse(text: &str) -> Result<Duration, String> {
         let text = text.trim();
         if text.starts_with(['P', 'p', '+', '-']) {
             let span: jiff::SignedDuration =

@@ -1,4 +1,4 @@
-//! `beegate events`: what happens at an embedded broker, as it happens.
+//! `beegate events`: streams an embedded broker's events.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -12,23 +12,24 @@ use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
 
-use super::client::{CallError, bearer, causes, no_answer, printable};
-use beegate_config::EventsArguments;
+use super::cli::EventsArguments;
+use super::client::block_on;
+use super::credentials::bearer;
+use super::error::{CallError, root_cause};
+use super::output::printable;
 
 const PATH: &str = "/broker/events";
-/// How long the beginning of the answer may take.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// There is an empty line at least every ten seconds.
-const SILENCE: Duration = Duration::from_secs(30);
+/// Timeout for the response headers.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The server sends an empty line at least every ten seconds.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Prints events until nobody reads them any more.
+/// Prints events until standard output is closed.
 #[must_use]
 pub fn run(arguments: &EventsArguments) -> ExitCode {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let followed = runtime.map_err(CallError::from).and_then(|it| it.block_on(follow(arguments)));
-    match followed {
+    match block_on(follow(arguments)) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => no_answer(&error),
+        Err(error) => error.report(),
     }
 }
 
@@ -36,102 +37,108 @@ async fn follow(arguments: &EventsArguments) -> Result<(), CallError> {
     let address = &arguments.address;
     let lost = |cause: String| CallError::Unreachable { address: address.clone(), cause };
     let mut body = open(arguments).await?;
-    let mut text = Vec::new();
+    let mut buffer = Vec::new();
     loop {
-        let frame = tokio::time::timeout(SILENCE, body.frame()).await;
-        let frame = frame.map_err(|_| lost(format!("nothing came for {SILENCE:?}")))?;
+        let frame = tokio::time::timeout(IDLE_TIMEOUT, body.frame()).await;
+        let frame = frame.map_err(|_| lost(format!("nothing received for {IDLE_TIMEOUT:?}")))?;
         let Some(frame) = frame else {
-            return Err(CallError::Failed(format!("{address} has ended the events")));
+            return Err(CallError::Failed(format!("{address} closed the event stream")));
         };
-        let frame = frame.map_err(|error| lost(causes(&error)))?;
-        text.extend_from_slice(frame.data_ref().map_or(&[], |data| &data[..]));
-        while let Some(end) = text.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = text.drain(..=end).collect();
-            let told = told(arguments, line.trim_ascii())
-                .map_err(|error| CallError::Failed(format!("{address} sent no event: {error}")))?;
+        let frame = frame.map_err(|error| lost(root_cause(&error)))?;
+        buffer.extend_from_slice(frame.data_ref().map_or(&[], |data| &data[..]));
+        while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
+            let line: Vec<u8> = buffer.drain(..=end).collect();
+            let output = render(arguments, line.trim_ascii()).map_err(|error| {
+                CallError::Failed(format!("{address} sent an invalid event: {error}"))
+            })?;
             let mut out = io::stdout().lock();
-            if let Some(told) = told
-                && writeln!(out, "{told}").and_then(|()| out.flush()).is_err()
+            if let Some(output) = output
+                && writeln!(out, "{output}").and_then(|()| out.flush()).is_err()
             {
-                // Whoever read them has enough.
+                // The reader has closed the pipe.
                 return Ok(());
             }
         }
     }
 }
 
-/// Asks, and sees that there are events.
+/// Opens the event stream.
 async fn open(arguments: &EventsArguments) -> Result<Incoming, CallError> {
     let address = &arguments.address;
     let mut request = Request::get(format!("http://{address}{PATH}"));
     if let Some(file) = &arguments.token_file {
-        let token = Bytes::copy_from_slice(bearer(file)?.as_encoded_bytes());
-        request = request.header(header::AUTHORIZATION, &token[..]);
+        request = request.header(header::AUTHORIZATION, bearer(file)?);
     }
     let request = request.body(Empty::<Bytes>::new());
     let request = request.map_err(|_| CallError::Address(address.clone()))?;
     let unreachable = |cause: String| CallError::Unreachable { address: address.clone(), cause };
     let client = Client::builder(TokioExecutor::new()).build_http();
-    let answer = tokio::time::timeout(PATIENCE, client.request(request)).await;
-    let answer = answer.map_err(|_| unreachable(format!("no answer within {PATIENCE:?}")))?;
-    let answer = answer.map_err(|error| unreachable(causes(&error)))?;
-    match answer.status() {
-        StatusCode::OK => Ok(answer.into_body()),
+    let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.request(request)).await;
+    let response =
+        response.map_err(|_| unreachable(format!("no response within {RESPONSE_TIMEOUT:?}")))?;
+    let response = response.map_err(|error| unreachable(root_cause(&error)))?;
+    match response.status() {
+        StatusCode::OK => Ok(response.into_body()),
         StatusCode::NOT_FOUND => Err(CallError::Failed(format!(
-            "{address} has no events: it is no admin port (that is 9601 by default), or has no embedded \
-             broker that keeps records"
+            "{address} has no events: it is not an admin port (9601 by default), or has no embedded \
+             broker that retains records"
         ))),
-        status => Err(CallError::Failed(format!("{address} answers {status}"))),
+        status => Err(CallError::Failed(format!("{address} returned {status}"))),
     }
 }
 
-/// What is printed of a line, if anything.
-fn told(arguments: &EventsArguments, line: &[u8]) -> serde_json::Result<Option<String>> {
+/// The output for a line of the stream, if any.
+fn render(arguments: &EventsArguments, line: &[u8]) -> serde_json::Result<Option<String>> {
     if line.is_empty() {
         return Ok(None);
     }
     let record: Value = serde_json::from_slice(line)?;
-    Ok(if !is_wanted(arguments, &record) {
+    Ok(if !matches_filters(arguments, &record) {
         None
     } else if arguments.json {
         Some(record.to_string())
     } else {
-        in_words(&record).map(|words| printable(&words))
+        describe(&record).map(|words| printable(&words))
     })
 }
 
-fn text<'a>(value: &'a Value, name: &str) -> &'a str {
+fn string<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default()
 }
 
-fn is_wanted(arguments: &EventsArguments, record: &Value) -> bool {
+fn matches_filters(arguments: &EventsArguments, record: &Value) -> bool {
     if record.get("lost").is_some() {
         return true;
     }
     let value = &record["value"];
-    let kind = text(record, "valueType").to_lowercase().replace('_', "-");
+    let kind = string(record, "valueType").to_lowercase().replace('_', "-");
     let is = |wanted: &[String], given: &str| {
         wanted.is_empty() || wanted.iter().any(|wanted| wanted == given)
     };
     let instance = value["processInstanceKey"].as_i64();
     is(&arguments.about, &kind)
-        && is(&arguments.process, text(value, "bpmnProcessId"))
+        && is(&arguments.process, string(value, "bpmnProcessId"))
         && (arguments.instance.is_empty()
             || instance.is_some_and(|key| arguments.instance.contains(&key)))
 }
 
-/// What a person wants to know of it, if anything.
-fn in_words(record: &Value) -> Option<String> {
+/// A readable description of the record, if it is of interest.
+fn describe(record: &Value) -> Option<String> {
     if let Some(count) = record.get("lost") {
         return Some(format!("(too slow: {count} events are missing here)"));
     }
     let value = &record["value"];
-    let what = said(text(record, "valueType"), text(record, "intent"), &record["key"], value)?;
+    let what = describe_event(
+        string(record, "valueType"),
+        string(record, "intent"),
+        &record["key"],
+        value,
+    )?;
     let at = jiff::Timestamp::from_millisecond(record["timestamp"].as_i64()?).ok()?;
     let at = at.strftime("%H:%M:%S%.3f");
     Some(match value["processInstanceKey"].as_i64() {
         Some(instance) if instance > 0 => {
-            let process = match text(value, "bpmnProcessId") {
+            let process = match string(value, "bpmnProcessId") {
                 "" => String::new(),
                 process => format!(" {process}"),
             };
@@ -141,8 +148,8 @@ fn in_words(record: &Value) -> Option<String> {
     })
 }
 
-fn said(kind: &str, intent: &str, key: &Value, value: &Value) -> Option<String> {
-    let of = |name: &str| text(value, name);
+fn describe_event(kind: &str, intent: &str, key: &Value, value: &Value) -> Option<String> {
+    let of = |name: &str| string(value, name);
     let element = of("elementId");
     Some(match (kind, intent) {
         ("PROCESS", _) => format!("process {}, version {}", of("bpmnProcessId"), value["version"]),
@@ -157,7 +164,7 @@ fn said(kind: &str, intent: &str, key: &Value, value: &Value) -> Option<String> 
                 "ELEMENT_TERMINATED" => "is terminated",
                 "SUSPENDED" => "is suspended",
                 "RESUMED" => "is resumed",
-                "ELEMENT_MIGRATED" => "goes on with another version",
+                "ELEMENT_MIGRATED" => "is migrated",
                 _ => return None,
             };
             format!("{element} {step}")
@@ -183,7 +190,7 @@ fn said(kind: &str, intent: &str, key: &Value, value: &Value) -> Option<String> 
         }
         ("USER_TASK", intent) => {
             let step = match (intent, of("assignee")) {
-                ("CREATED", "") => "waits for somebody".to_owned(),
+                ("CREATED", "") => "waits for an assignee".to_owned(),
                 ("CREATED", who) => format!("waits for {who}"),
                 ("COMPLETED", _) => "is completed".to_owned(),
                 ("CANCELED", _) => "is canceled".to_owned(),
@@ -221,11 +228,11 @@ mod tests {
         let record = json!({
             "key": 7, "timestamp": 1_000, "valueType": kind, "intent": intent, "value": value,
         });
-        told(&EventsArguments::default(), record.to_string().as_bytes()).expect("a record")
+        render(&EventsArguments::default(), record.to_string().as_bytes()).expect("a record")
     }
 
     #[test]
-    fn records_are_told_in_words() {
+    fn records_are_described_in_words() {
         let of = |more: Value| {
             let mut value = json!({
                 "processInstanceKey": 5, "bpmnProcessId": "order", "elementId": "charge",
@@ -233,31 +240,31 @@ mod tests {
             value.as_object_mut().expect("one").extend(more.as_object().expect("one").clone());
             value
         };
-        let job = |more| words("JOB", "FAILED", of(more)).expect("told");
+        let job = |more| words("JOB", "FAILED", of(more)).expect("described");
         insta::assert_snapshot!(
             job(json!({"type": "card", "retries": 2, "errorMessage": "no\u{1b}[2J card"})),
             @"00:00:01.000 5 order: job 7 (card) of charge has failed, 2 retries left: no?[2J card"
         );
         let instance = of(json!({"bpmnElementType": "PROCESS"}));
         insta::assert_snapshot!(
-            words("PROCESS_INSTANCE", "ELEMENT_COMPLETED", instance.clone()).expect("told"),
+            words("PROCESS_INSTANCE", "ELEMENT_COMPLETED", instance.clone()).expect("described"),
             @"00:00:01.000 5 order: the instance is completed"
         );
         assert_eq!(words("PROCESS_INSTANCE", "ELEMENT_COMPLETING", instance), None);
         insta::assert_snapshot!(
-            words("PROCESS", "CREATED", json!({"bpmnProcessId": "order", "version": 2})).expect("told"),
+            words("PROCESS", "CREATED", json!({"bpmnProcessId": "order", "version": 2})).expect("described"),
             @"00:00:01.000 process order, version 2"
         );
     }
 
     #[test]
-    fn only_what_is_wanted_is_told() {
+    fn filters_select_records() {
         let record =
             br#"{"valueType":"USER_TASK","value":{"processInstanceKey":5,"bpmnProcessId":"p"}}"#;
         let wanted = |change: fn(&mut EventsArguments)| {
             let mut arguments = EventsArguments { json: true, ..EventsArguments::default() };
             change(&mut arguments);
-            told(&arguments, record).expect("a record").is_some()
+            render(&arguments, record).expect("a record").is_some()
         };
         assert!(wanted(|it| it.about = vec!["job".to_owned(), "user-task".to_owned()]));
         assert!(!wanted(|it| it.about = vec!["job".to_owned()]));

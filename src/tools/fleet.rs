@@ -1,17 +1,18 @@
-//! `beegate status --fleet`: the gateways that know of each other.
+//! `beegate status --fleet`: prints the gateways of a fleet.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
 use serde::Serialize;
 
-use super::client::{CallError, ask, connect, failed, no_answer, request};
-use super::table::{json, listed, table};
-use beegate_config::{GatewayArguments, StatusArguments};
+use super::cli::{GatewayArguments, StatusArguments};
+use super::client::{call, connect};
+use super::error::CallError;
+use super::output::{json, listed, table};
 use beegate_proto::fleet::fleet_client::FleetClient;
 use beegate_proto::fleet::{self as pb, GatewaysRequest, GatewaysResponse};
 
-/// Who the mapping is made for: that of the admin page.
+/// The client name that the mapping is computed for. The admin page uses the same one.
 const OPERATOR: &str = "operator";
 
 /// The fleet as a gateway sees it.
@@ -19,15 +20,19 @@ const OPERATOR: &str = "operator";
 struct Fleet {
     address: String,
     gateways: Vec<Gateway>,
-    mapping: Vec<Mapped>,
-    strangers: Vec<Stranger>,
+    mapping: Vec<Mapping>,
+    unauthenticated_peers: Vec<UnauthenticatedPeer>,
+    /// The released name of `unauthenticated_peers`.
+    strangers: Vec<UnauthenticatedPeer>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct Stranger {
+struct UnauthenticatedPeer {
     member_id: String,
     gossip_id: String,
     grpc: String,
+    reason: String,
+    /// The released name of `reason`.
     because: String,
 }
 
@@ -43,57 +48,57 @@ struct Gateway {
     streams: u32,
     polls: u32,
     in_flight: u32,
-    /// Partitions it is best for.
+    /// The partitions for which this is the best gateway.
     partitions: Vec<i32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct Mapped {
+struct Mapping {
     partition: i32,
     broker: Option<i32>,
     gateway: String,
 }
 
-/// Asks, and prints what comes.
+/// Requests the fleet and prints it.
 pub(super) fn run(arguments: &StatusArguments) -> ExitCode {
-    match ask(&arguments.gateway, gateways(&arguments.gateway)) {
-        Ok(answer) => {
-            let fleet = Fleet::new(&arguments.gateway.address, answer);
+    match call(&arguments.gateway, gateways(&arguments.gateway)) {
+        Ok(response) => {
+            let fleet = Fleet::new(&arguments.gateway.address, response);
             print!("{}", if arguments.json { fleet.json() } else { fleet.tables() });
             let all = fleet.gateways.iter().all(|one| !one.draining);
             if all && !fleet.gateways.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        Err(error) => no_answer(&error),
+        Err(error) => error.report(),
     }
 }
 
 async fn gateways(arguments: &GatewayArguments) -> Result<GatewaysResponse, CallError> {
-    let question =
+    let request =
         GatewaysRequest { client: OPERATOR.to_owned(), strangers: true, ..Default::default() };
-    let request = request(arguments, question)?;
     let mut client = FleetClient::new(connect(arguments).await?);
-    let answer = client.gateways(request).await;
-    Ok(answer.map_err(|status| failed(&status))?.into_inner())
+    Ok(client.gateways(request).await?.into_inner())
 }
 
 impl Fleet {
-    fn new(address: &str, answer: GatewaysResponse) -> Self {
-        let GatewaysResponse { gateways, mapping, strangers } = answer;
-        let mapped = |one: pb::PartitionMapping| Mapped {
+    fn new(address: &str, response: GatewaysResponse) -> Self {
+        let GatewaysResponse { gateways, mapping, strangers } = response;
+        let mapped = |one: pb::PartitionMapping| Mapping {
             partition: one.partition,
             broker: one.broker,
             gateway: one.gateway,
         };
-        let mapping: Vec<Mapped> = mapping.into_iter().map(mapped).collect();
+        let mapping: Vec<Mapping> = mapping.into_iter().map(mapped).collect();
         let gateways = gateways.into_iter().map(|one| Gateway::new(one, &mapping)).collect();
-        let stranger = |one: pb::Stranger| Stranger {
+        let peer = |one: pb::Stranger| UnauthenticatedPeer {
             member_id: one.member_id,
             gossip_id: one.gossip_id,
             grpc: one.grpc,
+            reason: one.because.clone(),
             because: one.because,
         };
-        let strangers = strangers.into_iter().map(stranger).collect();
-        Self { address: address.to_owned(), gateways, mapping, strangers }
+        let peers: Vec<_> = strangers.into_iter().map(peer).collect();
+        let address = address.to_owned();
+        Self { address, gateways, mapping, strangers: peers.clone(), unauthenticated_peers: peers }
     }
 
     fn json(&self) -> String {
@@ -103,7 +108,8 @@ impl Fleet {
     fn tables(&self) -> String {
         let mut out = String::new();
         // Writing to a string cannot fail.
-        let _ = writeln!(out, "fleet  {} gateways, asked at {}", self.gateways.len(), self.address);
+        let _ =
+            writeln!(out, "fleet  {} gateways, as seen by {}", self.gateways.len(), self.address);
         let header = [
             "gateway",
             "state",
@@ -120,32 +126,36 @@ impl Fleet {
         table(&mut out, header, self.gateways.iter().map(Gateway::row));
         if !self.mapping.is_empty() {
             let header = ["partition", "leader", "gateway"];
-            table(&mut out, header, self.mapping.iter().map(Mapped::row));
+            table(&mut out, header, self.mapping.iter().map(Mapping::row));
         }
-        if !self.strangers.is_empty() {
-            let header = ["stranger", "gossip id", "grpc", "why no client is told of it"];
-            table(&mut out, header, self.strangers.iter().map(Stranger::row));
+        if !self.unauthenticated_peers.is_empty() {
+            let header = ["unauthenticated", "gossip id", "grpc", "why it is not advertised"];
+            table(
+                &mut out,
+                header,
+                self.unauthenticated_peers.iter().map(UnauthenticatedPeer::row),
+            );
         }
         out
     }
 }
 
-fn given(text: &str) -> String {
-    if text.is_empty() { "-".to_owned() } else { text.to_owned() }
+fn or_dash(value: &str) -> String {
+    if value.is_empty() { "-".to_owned() } else { value.to_owned() }
 }
 
 impl Gateway {
-    fn new(told: pb::Gateway, mapping: &[Mapped]) -> Self {
-        let load = told.load.unwrap_or_default();
-        let its = mapping.iter().filter(|one| one.gateway == told.member_id);
+    fn new(gateway: pb::Gateway, mapping: &[Mapping]) -> Self {
+        let load = gateway.load.unwrap_or_default();
+        let assigned = mapping.iter().filter(|one| one.gateway == gateway.member_id);
         Self {
-            partitions: its.map(|one| one.partition).collect(),
-            member_id: told.member_id,
-            rack: told.rack,
-            grpc: told.grpc,
-            rest: told.rest,
-            version: told.version,
-            draining: told.draining,
+            partitions: assigned.map(|one| one.partition).collect(),
+            member_id: gateway.member_id,
+            rack: gateway.rack,
+            grpc: gateway.grpc,
+            rest: gateway.rest,
+            version: gateway.version,
+            draining: gateway.draining,
             connections: load.connections,
             streams: load.streams,
             polls: load.polls,
@@ -157,9 +167,9 @@ impl Gateway {
         [
             self.member_id.clone(),
             if self.draining { "leaving" } else { "serves" }.to_owned(),
-            given(&self.rack),
+            or_dash(&self.rack),
             self.grpc.clone(),
-            given(&self.rest),
+            or_dash(&self.rest),
             self.version.clone(),
             self.connections.to_string(),
             self.streams.to_string(),
@@ -170,13 +180,13 @@ impl Gateway {
     }
 }
 
-impl Stranger {
+impl UnauthenticatedPeer {
     fn row(&self) -> [String; 4] {
-        [&self.member_id, &self.gossip_id, &self.grpc, &self.because].map(String::clone)
+        [&self.member_id, &self.gossip_id, &self.grpc, &self.reason].map(String::clone)
     }
 }
 
-impl Mapped {
+impl Mapping {
     fn row(&self) -> [String; 3] {
         let leader = self.broker.map_or_else(|| "-".to_owned(), |broker| broker.to_string());
         [self.partition.to_string(), leader, self.gateway.clone()]
@@ -188,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tables_show_each_gateway_and_what_it_is_best_for() {
+    fn tables_show_gateways_and_their_partitions() {
         let gateway = |id: &str, rack: &str, draining| pb::Gateway {
             member_id: id.to_owned(),
             rack: rack.to_owned(),
@@ -203,7 +213,7 @@ mod tests {
             broker,
             gateway: gateway.to_owned(),
         };
-        let answer = GatewaysResponse {
+        let response = GatewaysResponse {
             gateways: vec![gateway("one", "a", false), gateway("two", "", true)],
             mapping: vec![mapped(1, Some(0), "one"), mapped(2, None, "one")],
             strangers: vec![pb::Stranger {
@@ -213,9 +223,9 @@ mod tests {
                 because: "does not know fleet.secret".to_owned(),
             }],
         };
-        let fleet = Fleet::new("one:26500", answer);
+        let fleet = Fleet::new("one:26500", response);
         insta::assert_snapshot!(fleet.tables(), @r"
-        fleet  2 gateways, asked at one:26500
+        fleet  2 gateways, as seen by one:26500
 
         gateway  state    rack  grpc       rest  version  connections  streams  polls  in flight  partitions
         one      serves   a     one:26500  -     0.1.0    12           0        0      0          1, 2
@@ -225,11 +235,13 @@ mod tests {
         1          0       one
         2          -       one
 
-        stranger  gossip id  grpc             why no client is told of it
-        three     gateway-3  elsewhere:26500  does not know fleet.secret
+        unauthenticated  gossip id  grpc             why it is not advertised
+        three            gateway-3  elsewhere:26500  does not know fleet.secret
         ");
         let json: serde_json::Value = serde_json::from_str(&fleet.json()).expect("JSON");
         assert_eq!(json["gateways"][0]["partitions"], serde_json::json!([1, 2]));
+        assert_eq!(json["strangers"][0]["because"], "does not know fleet.secret");
+        assert_eq!(json["unauthenticated_peers"][0]["reason"], "does not know fleet.secret");
         assert_eq!(json["mapping"][1]["broker"], serde_json::Value::Null);
     }
 }

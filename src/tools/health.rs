@@ -1,26 +1,27 @@
-//! `beegate health`: asks the gateway of the same configuration on this machine how it is, for
-//! containers, which have neither shell nor curl.
+//! `beegate health`: a readiness check of the local gateway, for containers without a shell or
+//! curl.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use beegate_config::{Config, HealthArguments};
+use super::cli::HealthArguments;
+use beegate_config::Config;
 
-/// Longest answer that is looked at, in bytes; its first line is what counts.
-const ANSWER_MAX: u64 = 64 << 10;
+/// How much of the response is read, in bytes. Only the status line matters.
+const RESPONSE_MAX: u64 = 64 << 10;
 
-/// Asks, and says what the answer was if it was not the one hoped for.
+/// Requests the path and prints the status unless it is 200.
 #[must_use]
 pub fn run(arguments: &HealthArguments, config: &Config) -> ExitCode {
-    match ask(arguments, config) {
+    match probe(arguments, config) {
         Ok(Some(200)) => ExitCode::SUCCESS,
         Ok(Some(status)) => {
-            eprintln!("beegate: {} answers {status}", arguments.path);
+            eprintln!("beegate: {} returned {status}", arguments.path);
             ExitCode::FAILURE
         }
-        // Over TLS only that it listens can be seen without knowing its authority.
+        // Without the certificate's authority, only the open port can be checked.
         Ok(None) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("beegate: monitoring port {}: {error}", config.monitoring.port);
@@ -29,8 +30,8 @@ pub fn run(arguments: &HealthArguments, config: &Config) -> ExitCode {
     }
 }
 
-/// The status of the answer.
-fn ask(arguments: &HealthArguments, config: &Config) -> io::Result<Option<u16>> {
+/// The response's status, or `None` with TLS.
+fn probe(arguments: &HealthArguments, config: &Config) -> io::Result<Option<u16>> {
     let address = address(&config.monitoring.host, config.monitoring.port)?;
     let timeout = arguments.timeout.max(Duration::from_millis(1));
     let mut stream = TcpStream::connect_timeout(&address, timeout)?;
@@ -42,13 +43,13 @@ fn ask(arguments: &HealthArguments, config: &Config) -> io::Result<Option<u16>> 
     let head = "Host: localhost\r\nAccept: application/json\r\nConnection: close\r\n\r\n";
     let (base, path) = (config.monitoring.base_path.as_ref(), &arguments.path);
     stream.write_all(format!("GET {base}{path} HTTP/1.1\r\n{head}").as_bytes())?;
-    let mut answer = Vec::new();
-    stream.take(ANSWER_MAX).read_to_end(&mut answer)?;
-    let unclear = || io::Error::new(io::ErrorKind::InvalidData, "the answer is not HTTP");
-    status(&answer).ok_or_else(unclear).map(Some)
+    let mut response = Vec::new();
+    stream.take(RESPONSE_MAX).read_to_end(&mut response)?;
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "the response is not HTTP");
+    status(&response).ok_or_else(invalid).map(Some)
 }
 
-/// Where a listener with this host is reached from the same machine.
+/// The address at which a listener on `host` is reachable locally.
 fn address(host: &str, port: u16) -> io::Result<SocketAddr> {
     let found = (host, port).to_socket_addrs()?.next();
     let mut address = found.ok_or_else(|| io::Error::other("the host has no address"))?;
@@ -61,8 +62,8 @@ fn address(host: &str, port: u16) -> io::Result<SocketAddr> {
     Ok(address)
 }
 
-fn status(answer: &[u8]) -> Option<u16> {
-    let rest = answer.strip_prefix(b"HTTP/1.")?.get(2..5)?;
+fn status(response: &[u8]) -> Option<u16> {
+    let rest = response.strip_prefix(b"HTTP/1.")?.get(2..5)?;
     std::str::from_utf8(rest).ok()?.parse().ok()
 }
 
@@ -72,7 +73,7 @@ mod tests {
 
     use super::*;
 
-    fn asked(answer: &'static str) -> io::Result<Option<u16>> {
+    fn probed(response: &'static str) -> io::Result<Option<u16>> {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let mut config = Config::defaults();
         config.monitoring.port = listener.local_addr().expect("bound").port();
@@ -80,21 +81,21 @@ mod tests {
             let (mut stream, _) = listener.accept().expect("a client");
             let mut request = [0; 1024];
             let read = stream.read(&mut request).expect("a request");
-            stream.write_all(answer.as_bytes()).expect("taken");
+            stream.write_all(response.as_bytes()).expect("written");
             String::from_utf8_lossy(&request[..read]).into_owned()
         });
         let arguments =
             HealthArguments { path: "/ready".to_owned(), timeout: Duration::from_secs(10) };
-        let result = ask(&arguments, &config);
+        let result = probe(&arguments, &config);
         assert!(serve.join().expect("served").starts_with("GET /ready HTTP/1.1\r\nHost: "));
         result
     }
 
     #[test]
-    fn the_status_is_what_counts() {
-        assert_eq!(asked("HTTP/1.1 200 OK\r\n\r\n{}").expect("an answer"), Some(200));
-        assert_eq!(asked("HTTP/1.1 503 Service Unavailable\r\n\r\n").expect("one"), Some(503));
-        assert!(asked("SSH-2.0-x\r\n").is_err());
+    fn the_status_is_read_from_the_response() {
+        assert_eq!(probed("HTTP/1.1 200 OK\r\n\r\n{}").expect("a response"), Some(200));
+        assert_eq!(probed("HTTP/1.1 503 Service Unavailable\r\n\r\n").expect("one"), Some(503));
+        assert!(probed("SSH-2.0-x\r\n").is_err());
     }
 
     #[test]

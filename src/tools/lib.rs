@@ -1,16 +1,22 @@
-//! What the binary does besides serving: `beegate check`, `deploy`, `start`, `jobs`, `publish`, `resolve`, `events`,
-//! `status`, `health`, `convert`, `hash-password`.
+//! The command line, and the commands other than serving.
 //!
-//! Each answers on standard output, tells what is wrong on standard error, and has its exit code.
+//! Each command prints its result to standard output and errors to standard error, and returns its
+//! exit code.
 
+pub mod cli;
 mod client;
+mod credentials;
+mod error;
 pub mod events;
 mod fleet;
 pub mod health;
+mod hints;
+mod http;
 pub mod models;
+mod output;
 pub mod status;
 pub mod steps;
-mod table;
+pub mod verify;
 
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
@@ -20,31 +26,31 @@ use beegate_auth::hash_password as hash;
 use beegate_config::{self as config, Loaded};
 use beegate_tls as tls;
 
-/// Exit code for a configuration that cannot be used (`EX_CONFIG`).
+/// Exit code for an invalid configuration (`EX_CONFIG`).
 pub const BAD_CONFIGURATION: u8 = 78;
 
-/// Prints help, a version, or what is wrong with the arguments and what was probably meant.
+/// Prints the help, the version, or an argument error with a hint.
 #[must_use]
-pub fn not_understood(error: &clap::Error) -> ExitCode {
+pub fn usage(error: &clap::Error) -> ExitCode {
     let arguments = std::env::args_os().map(|one| one.to_string_lossy().into_owned());
     let arguments: Vec<String> = arguments.collect();
-    // A closed terminal is told nothing more.
+    // There is nowhere to report a closed terminal.
     let _closed = error.print();
-    if let Some(hint) = config::hint(error, &arguments) {
+    if let Some(hint) = hints::hint(error, &arguments) {
         eprintln!("\n  tip: {hint}");
     }
     u8::try_from(error.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from)
 }
 
-/// `beegate check`: prints warnings, what certificates have wrong, and that the rest is valid. The rules
-/// between keys have been checked before.
+/// `beegate check`: prints warnings and certificate errors, or confirms that the configuration is
+/// valid. The caller has already checked the rules between keys.
 #[must_use]
 pub fn check(loaded: &Loaded, strict: bool) -> ExitCode {
     for warning in &loaded.warnings {
         eprintln!("beegate: warning: {warning}");
     }
-    if let Err(wrong) = tls::check(&loaded.config) {
-        for error in wrong {
+    if let Err(errors) = tls::check(&loaded.config) {
+        for error in errors {
             eprintln!("beegate: {error}");
         }
         return ExitCode::from(BAD_CONFIGURATION);
@@ -58,13 +64,13 @@ pub fn check(loaded: &Loaded, strict: bool) -> ExitCode {
     if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
-/// `beegate convert`: a JVM gateway's file as a `config.toml`. Fails when the result is not to be
-/// used without a look at it.
+/// `beegate convert`: prints a JVM gateway's file as a `config.toml`. Fails if the result needs a
+/// review.
 #[must_use]
 pub fn convert(file: &Path) -> ExitCode {
     let name = file.display().to_string();
     let converted = match read(file)
-        .and_then(|text| config::convert(&name, &text).map_err(|e| e.to_string()))
+        .and_then(|input| config::convert(&name, &input).map_err(|e| e.to_string()))
     {
         Ok(converted) => converted,
         Err(error) => {
@@ -85,19 +91,19 @@ pub fn convert(file: &Path) -> ExitCode {
     for refused in &converted.refused {
         eprintln!("beegate: NOT TAKEN OVER: {refused}");
     }
-    let whole = converted.refused.is_empty() && converted.left_out.is_empty();
-    if whole { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let complete = converted.refused.is_empty() && converted.left_out.is_empty();
+    if complete { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Longest password that is read, in bytes; a header can hold no longer one.
+/// The longest password, in bytes. A longer one would not fit in a header.
 const PASSWORD_MAX: u64 = 1024;
 
-/// `beegate hash-password`: the hash of the first line of standard input.
+/// `beegate hash-password`: prints the hash of the first line of standard input.
 #[must_use]
 pub fn hash_password() -> ExitCode {
-    let mut text = Vec::new();
-    let read = io::stdin().lock().take(PASSWORD_MAX + 2).read_to_end(&mut text);
-    let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    let mut input = Vec::new();
+    let read = io::stdin().lock().take(PASSWORD_MAX + 2).read_to_end(&mut input);
+    let line = input.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let password = line.strip_suffix(b"\r").unwrap_or(line);
     let hash = match read {
         Err(error) => Err(format!("standard input: {error}")),

@@ -1,18 +1,18 @@
-//! `beegate check FILE…`: what the embedded broker would refuse of these files, and where.
+//! `beegate check FILE…`: reports why the embedded broker would reject these files.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use super::hints::file_hint;
 use beegate_broker::dry_run;
-use beegate_config as config;
 use beegate_runtime::clock::Clock;
 
-/// Prints the refusal with the line of each element, and fails when there is one.
+/// Prints the rejection, if any, with the line number of each element.
 #[must_use]
 pub fn check(files: &[PathBuf]) -> ExitCode {
     let mut resources = Vec::new();
     for file in files {
-        if let Some(hint) = config::hint_of_file(&file.display().to_string()) {
+        if let Some(hint) = file_hint(&file.display().to_string()) {
             eprintln!("beegate: {hint}");
             return ExitCode::FAILURE;
         }
@@ -36,7 +36,7 @@ pub fn check(files: &[PathBuf]) -> ExitCode {
     }
 }
 
-/// The reason, with the line in its file behind each element that it names.
+/// Appends the line number to each element that the reason names.
 fn with_lines(reason: &str, resources: &[(String, Vec<u8>)]) -> String {
     let mut content: &[u8] = &[];
     let mut lines = Vec::new();
@@ -56,10 +56,10 @@ fn with_lines(reason: &str, resources: &[(String, Vec<u8>)]) -> String {
     lines.join("\n")
 }
 
-/// Where the element with this id begins.
-fn line_of(text: &str, id: &str) -> Option<usize> {
-    let at = text.find(&format!("id=\"{id}\""))?;
-    Some(text.get(..at)?.matches('\n').count() + 1)
+/// The line on which the element with this id starts.
+fn line_of(xml: &str, id: &str) -> Option<usize> {
+    let at = xml.find(&format!("id=\"{id}\""))?;
+    Some(xml.get(..at)?.matches('\n').count() + 1)
 }
 
 #[cfg(test)]
@@ -67,11 +67,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_element_has_the_line_it_stands_in() {
-        let text = "<definitions>\n<process id=\"p\">\n<task id=\"a\"/>\n</process>";
+    fn elements_get_their_line_numbers() {
+        let xml = "<definitions>\n<process id=\"p\">\n<task id=\"a\"/>\n</process>";
         let reason =
             "errors:\n'x.bpmn': - Element: a > extensionElements\n    - ERROR: b\n- Element: gone";
-        let resources = [("x.bpmn".to_owned(), text.as_bytes().to_vec())];
+        let resources = [("x.bpmn".to_owned(), xml.as_bytes().to_vec())];
         assert_eq!(
             with_lines(reason, &resources),
             "errors:\n'x.bpmn': - Element: a > extensionElements (line 3)\n    - ERROR: b\n- Element: gone"

@@ -1,21 +1,22 @@
-//! `beegate status`: asks any gateway for its topology and shows it, as tables or as JSON.
+//! `beegate status`: prints a gateway's topology as tables or JSON.
 
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
 use serde::Serialize;
 
-use super::client::{CallError, ask, connect, failed, no_answer, printable, request};
+use super::cli::{GatewayArguments, StatusArguments};
+use super::client::{call, connect};
+use super::error::CallError;
 use super::fleet;
-use super::table::{json, listed, table};
-use beegate_config::{GatewayArguments, StatusArguments};
+use super::output::{json, listed, printable, table};
 use beegate_proto::gateway::gateway_client::GatewayClient;
 use beegate_proto::gateway::partition::{PartitionBrokerHealth as Health, PartitionBrokerRole};
 use beegate_proto::gateway::{BrokerInfo, TopologyRequest, TopologyResponse};
 
 /// A cluster as a gateway sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Status {
+pub(super) struct Status {
     address: String,
     gateway_version: String,
     cluster_size: i32,
@@ -39,37 +40,35 @@ struct Partition {
     id: i32,
     leader: Option<i32>,
     followers: Vec<i32>,
-    /// Replicas that are neither, or that are not healthy, each with what is wrong.
+    /// Descriptions of a missing leader and of inactive or unhealthy replicas.
     troubles: Vec<String>,
-    /// Whether it has a leader, and that is healthy.
+    /// Whether the partition has a healthy leader.
     healthy: bool,
 }
 
-/// Asks, and prints what comes.
+/// Requests the topology and prints it.
 #[must_use]
 pub fn run(arguments: &StatusArguments) -> ExitCode {
     if arguments.fleet {
         return fleet::run(arguments);
     }
-    match ask(&arguments.gateway, topology(&arguments.gateway)) {
+    match call(&arguments.gateway, topology(&arguments.gateway)) {
         Ok(topology) => {
             let status = Status::new(&arguments.gateway.address, &topology);
             print!("{}", if arguments.json { status.json() } else { status.tables() });
             if status.is_healthy() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        Err(error) => no_answer(&error),
+        Err(error) => error.report(),
     }
 }
 
 async fn topology(arguments: &GatewayArguments) -> Result<TopologyResponse, CallError> {
-    let request = request(arguments, TopologyRequest {})?;
     let mut client = GatewayClient::new(connect(arguments).await?);
-    let answer = client.topology(request).await;
-    Ok(answer.map_err(|status| failed(&status))?.into_inner())
+    Ok(client.topology(TopologyRequest {}).await?.into_inner())
 }
 
 impl Status {
-    fn new(address: &str, topology: &TopologyResponse) -> Self {
+    pub(super) fn new(address: &str, topology: &TopologyResponse) -> Self {
         let mut ids: Vec<i32> = (1..=topology.partitions_count.clamp(0, 8192)).collect();
         ids.extend(topology.brokers.iter().flat_map(|b| &b.partitions).map(|p| p.partition_id));
         ids.sort_unstable();
@@ -85,6 +84,11 @@ impl Status {
             brokers,
             partitions: ids.into_iter().map(|id| Partition::new(id, topology)).collect(),
         }
+    }
+
+    /// The partitions without a healthy leader.
+    pub(super) fn unhealthy_partitions(&self) -> Vec<i32> {
+        self.partitions.iter().filter(|one| !one.healthy).map(|one| one.id).collect()
     }
 
     fn is_healthy(&self) -> bool {
@@ -109,8 +113,8 @@ impl Status {
         );
         if self.brokers.is_empty() {
             out.push_str(
-                "\nThe gateway knows no broker. /ready on its monitoring port (9600) says why; it is most \
-                 often cluster.initial_contact_points.\n",
+                "\nThe gateway knows no broker. /ready on its monitoring port (9600) gives the reason; \
+                 the usual one is cluster.initial_contact_points.\n",
             );
         }
         if !self.partitions.is_empty() {
@@ -232,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn tables_show_who_leads_and_what_is_wrong() {
+    fn tables_show_leaders_and_problems() {
         let status = Status::new("gateway:26500", &topology());
         insta::assert_snapshot!(status.tables(), @r"
         gateway  8.6.0 at gateway:26500
@@ -263,18 +267,18 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_cannot_steer_the_terminal() {
+    fn a_gateway_cannot_control_the_terminal() {
         let mut evil = topology();
-        let text = "\u{1b}[2J\r\nFORGED\u{202e}\u{9b}".to_owned();
-        (evil.brokers[0].version, evil.gateway_version) = (text.clone(), text.clone());
+        let hostile = "\u{1b}[2J\r\nFORGED\u{202e}\u{9b}".to_owned();
+        (evil.brokers[0].version, evil.gateway_version) = (hostile.clone(), hostile.clone());
         let status = Status::new("a:1", &evil);
-        for shown in [
+        for output in [
             status.tables(),
             status.json(),
-            printable(&failed(&tonic::Status::internal(text)).to_string()),
+            printable(&CallError::from(tonic::Status::internal(hostile)).to_string()),
         ] {
-            assert!(!shown.contains(['\u{1b}', '\r', '\u{202e}', '\u{9b}']), "{shown:?}");
-            assert!(!shown.lines().any(|line| line.starts_with("FORGED")), "{shown:?}");
+            assert!(!output.contains(['\u{1b}', '\r', '\u{202e}', '\u{9b}']), "{output:?}");
+            assert!(!output.lines().any(|line| line.starts_with("FORGED")), "{output:?}");
         }
     }
 }

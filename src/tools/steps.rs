@@ -1,14 +1,16 @@
-//! `beegate deploy`, `start`, `jobs`, `publish` and `resolve`: the first steps with a process, from a shell.
+//! `beegate deploy`, `start`, `jobs`, `publish` and `resolve`: basic process operations
+//! from a shell.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
-use super::client::{CallError, ask, connect, failed, no_answer, request};
-use beegate_config::{
+use super::cli::{
     DeployArguments, JobsArguments, PublishArguments, ResolveArguments, StartArguments,
 };
+use super::client::{call, connect};
+use super::error::CallError;
 use beegate_proto::gateway::deployment::Metadata;
 use beegate_proto::gateway::gateway_client::GatewayClient;
 use beegate_proto::gateway::{
@@ -18,30 +20,28 @@ use beegate_proto::gateway::{
 };
 use beegate_runtime::clock::whole_millis;
 
-/// What can be deployed, by the end of its name.
-const KINDS: [&str; 4] = ["bpmn", "dmn", "form", "rpa"];
-/// Between two looks at files that are watched.
-const LOOK: Duration = Duration::from_millis(500);
+/// The file extensions that can be deployed.
+const EXTENSIONS: [&str; 4] = ["bpmn", "dmn", "form", "rpa"];
+/// How often watched files are checked.
+const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Prints what was done, or why it was not.
-fn told(done: Result<String, CallError>) -> ExitCode {
+/// Prints the result or the error.
+fn report(done: Result<String, CallError>) -> ExitCode {
     match done {
-        Ok(text) => {
-            println!("{text}");
+        Ok(output) => {
+            println!("{output}");
             ExitCode::SUCCESS
         }
-        Err(error) => no_answer(&error),
+        Err(error) => error.report(),
     }
 }
 
-fn unusable(file: &Path, cause: impl ToString) -> CallError {
-    CallError::File { file: file.display().to_string(), cause: cause.to_string() }
-}
-
-/// Text, or that of the file that it names after an `@`.
-fn text(given: &str) -> Result<String, CallError> {
+/// The argument itself, or the content of the file that it names after an `@`.
+fn inline_or_file(given: &str) -> Result<String, CallError> {
     match given.strip_prefix('@') {
-        Some(file) => std::fs::read_to_string(file).map_err(|e| unusable(Path::new(file), e)),
+        Some(file) => {
+            std::fs::read_to_string(file).map_err(|e| CallError::file(Path::new(file), e))
+        }
         None => Ok(given.to_owned()),
     }
 }
@@ -57,39 +57,39 @@ pub fn deploy(arguments: &DeployArguments) -> ExitCode {
                 return ExitCode::FAILURE;
             }
             Ok(found) => found,
-            Err(error) => return no_answer(&error),
+            Err(error) => return error.report(),
         };
         let is_new = |(file, changed): &(&PathBuf, &SystemTime)| known.get(*file) != Some(*changed);
         let new: Vec<_> = found.iter().filter(is_new).map(|(file, _)| file.clone()).collect();
         if !new.is_empty() {
-            let code = told(ask(&arguments.gateway, deploy_files(arguments, &new)));
+            let code = report(call(&arguments.gateway, deploy_files(arguments, &new)));
             if !arguments.watch {
                 return code;
             }
         }
         known = found;
-        std::thread::sleep(LOOK);
+        std::thread::sleep(WATCH_INTERVAL);
     }
 }
 
-/// The files with the time of their last change.
+/// The files with their modification times.
 fn found(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, SystemTime>, CallError> {
     let mut found = BTreeMap::new();
     for file in files {
-        let content = std::fs::metadata(file).map_err(|error| unusable(file, error))?;
+        let content = std::fs::metadata(file).map_err(|error| CallError::file(file, error))?;
         if content.is_dir() {
-            let entries = std::fs::read_dir(file).map_err(|error| unusable(file, error))?;
+            let entries = std::fs::read_dir(file).map_err(|error| CallError::file(file, error))?;
             for entry in entries {
-                let path = entry.map_err(|error| unusable(file, error))?.path();
+                let path = entry.map_err(|error| CallError::file(file, error))?.path();
                 let kind = path.extension().and_then(|kind| kind.to_str());
-                if kind.is_some_and(|kind| KINDS.contains(&kind)) {
-                    // One that has gone since is not there.
+                if kind.is_some_and(|kind| EXTENSIONS.contains(&kind)) {
+                    // A file that was deleted in the meantime is skipped.
                     let changed = path.metadata().and_then(|file| file.modified());
                     found.extend(changed.ok().map(|changed| (path, changed)));
                 }
             }
         } else {
-            let changed = content.modified().map_err(|error| unusable(file, error))?;
+            let changed = content.modified().map_err(|error| CallError::file(file, error))?;
             found.insert(file.clone(), changed);
         }
     }
@@ -98,15 +98,14 @@ fn found(files: &[PathBuf]) -> Result<BTreeMap<PathBuf, SystemTime>, CallError> 
 
 async fn deploy_files(arguments: &DeployArguments, files: &[PathBuf]) -> Result<String, CallError> {
     let resource = |file: &PathBuf| {
-        let content = std::fs::read(file).map_err(|error| unusable(file, error))?;
+        let content = std::fs::read(file).map_err(|error| CallError::file(file, error))?;
         let name = file.file_name().map(|name| name.to_string_lossy().into_owned());
         Ok(Resource { name: name.unwrap_or_default(), content: content.into() })
     };
     let resources = files.iter().map(resource).collect::<Result<_, CallError>>()?;
     let message = DeployResourceRequest { resources, tenant_id: arguments.tenant.clone() };
     let mut client = GatewayClient::new(connect(&arguments.gateway).await?);
-    let answer = client.deploy_resource(request(&arguments.gateway, message)?).await;
-    let deployed = answer.map_err(|status| failed(&status))?.into_inner().deployments;
+    let deployed = client.deploy_resource(message).await?.into_inner().deployments;
     Ok(deployed.iter().filter_map(described).collect::<Vec<_>>().join("\n"))
 }
 
@@ -122,25 +121,24 @@ fn described(deployment: &Deployment) -> Option<String> {
     Some(format!("{kind} {id}, version {version}, key {key}"))
 }
 
-/// Starts a process.
+/// Starts a process instance.
 #[must_use]
 pub fn start(arguments: &StartArguments) -> ExitCode {
-    told(ask(&arguments.gateway, started(arguments)))
+    report(call(&arguments.gateway, started(arguments)))
 }
 
 async fn started(arguments: &StartArguments) -> Result<String, CallError> {
     let creation = CreateProcessInstanceRequest {
         bpmn_process_id: arguments.process.clone(),
         version: arguments.version.unwrap_or(-1),
-        variables: text(&arguments.variables)?,
+        variables: inline_or_file(&arguments.variables)?,
         tenant_id: arguments.tenant.clone(),
         ..CreateProcessInstanceRequest::default()
     };
     let gateway = &arguments.gateway;
     let mut client = GatewayClient::new(connect(gateway).await?);
     if !arguments.wait {
-        let created = client.create_process_instance(request(gateway, creation)?).await;
-        let created = created.map_err(|status| failed(&status))?.into_inner();
+        let created = client.create_process_instance(creation).await?.into_inner();
         return Ok(created.process_instance_key.to_string());
     }
     let message = CreateProcessInstanceWithResultRequest {
@@ -148,42 +146,39 @@ async fn started(arguments: &StartArguments) -> Result<String, CallError> {
         request_timeout: whole_millis(gateway.timeout),
         fetch_variables: Vec::new(),
     };
-    let ended = client.create_process_instance_with_result(request(gateway, message)?).await;
-    Ok(ended.map_err(|status| failed(&status))?.into_inner().variables)
+    Ok(client.create_process_instance_with_result(message).await?.into_inner().variables)
 }
 
-/// Takes jobs.
+/// Activates jobs.
 #[must_use]
 pub fn jobs(arguments: &JobsArguments) -> ExitCode {
-    told(ask(&arguments.gateway, taken(arguments)))
+    report(call(&arguments.gateway, activated(arguments)))
 }
 
-async fn taken(arguments: &JobsArguments) -> Result<String, CallError> {
+async fn activated(arguments: &JobsArguments) -> Result<String, CallError> {
     let gateway = &arguments.gateway;
-    let completion = arguments.complete.as_deref().map(text).transpose()?;
+    let completion = arguments.complete.as_deref().map(inline_or_file).transpose()?;
     let message = ActivateJobsRequest {
         r#type: arguments.job_type.clone(),
         worker: "beegate jobs".to_owned(),
         timeout: whole_millis(arguments.hold),
         max_jobs_to_activate: arguments.max,
-        // Whoever looks does not wait.
+        // No long polling.
         request_timeout: -1,
         ..ActivateJobsRequest::default()
     };
     let mut client = GatewayClient::new(connect(gateway).await?);
-    let answers = client.activate_jobs(request(gateway, message)?).await;
-    let mut answers = answers.map_err(|status| failed(&status))?.into_inner();
+    let mut responses = client.activate_jobs(message).await?.into_inner();
     let mut lines = Vec::new();
-    while let Some(answer) = answers.message().await.map_err(|status| failed(&status))? {
-        for job in answer.jobs {
+    while let Some(response) = responses.message().await? {
+        for job in response.jobs {
             if let Some(variables) = &completion {
                 let message = CompleteJobRequest {
                     job_key: job.key,
                     variables: variables.clone(),
                     ..CompleteJobRequest::default()
                 };
-                let done = client.complete_job(request(gateway, message)?).await;
-                done.map_err(|status| failed(&status))?;
+                client.complete_job(message).await?;
             }
             lines.push(line(&job));
         }
@@ -209,7 +204,7 @@ fn line(job: &ActivatedJob) -> String {
 /// Publishes a message.
 #[must_use]
 pub fn publish(arguments: &PublishArguments) -> ExitCode {
-    told(ask(&arguments.gateway, published(arguments)))
+    report(call(&arguments.gateway, published(arguments)))
 }
 
 async fn published(arguments: &PublishArguments) -> Result<String, CallError> {
@@ -217,20 +212,19 @@ async fn published(arguments: &PublishArguments) -> Result<String, CallError> {
         name: arguments.name.clone(),
         correlation_key: arguments.key.clone(),
         time_to_live: whole_millis(arguments.ttl),
-        variables: text(&arguments.variables)?,
+        variables: inline_or_file(&arguments.variables)?,
         tenant_id: arguments.tenant.clone(),
         ..PublishMessageRequest::default()
     };
     let mut client = GatewayClient::new(connect(&arguments.gateway).await?);
-    let published = client.publish_message(request(&arguments.gateway, message)?).await;
-    let key = published.map_err(|status| failed(&status))?.into_inner().key;
+    let key = client.publish_message(message).await?.into_inner().key;
     Ok(format!("message {key} is published"))
 }
 
-/// Lets an incident go on.
+/// Resolves an incident.
 #[must_use]
 pub fn resolve(arguments: &ResolveArguments) -> ExitCode {
-    told(ask(&arguments.gateway, resolved(arguments)))
+    report(call(&arguments.gateway, resolved(arguments)))
 }
 
 async fn resolved(arguments: &ResolveArguments) -> Result<String, CallError> {
@@ -239,11 +233,9 @@ async fn resolved(arguments: &ResolveArguments) -> Result<String, CallError> {
     if let Some(job_key) = arguments.job {
         let retries = arguments.retries;
         let message = UpdateJobRetriesRequest { job_key, retries, ..Default::default() };
-        let updated = client.update_job_retries(request(gateway, message)?).await;
-        updated.map_err(|status| failed(&status))?;
+        client.update_job_retries(message).await?;
     }
     let message = ResolveIncidentRequest { incident_key: arguments.incident, ..Default::default() };
-    let resolved = client.resolve_incident(request(gateway, message)?).await;
-    resolved.map_err(|status| failed(&status))?;
+    client.resolve_incident(message).await?;
     Ok(format!("incident {} is resolved", arguments.incident))
 }

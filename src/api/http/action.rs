@@ -12,6 +12,7 @@ use futures::future::join_all;
 
 use super::connection::Connection;
 use super::endpoint::{Action, OCTETS, Translate, WriteResponse};
+use super::forward;
 use super::frontend::Frontend;
 use super::input::Input;
 use super::jobs_body::JobsBody;
@@ -21,7 +22,6 @@ use super::media::{self, Answered};
 use super::multipart::Part;
 use super::plain::Plain;
 use super::problem::Problem;
-use super::reads;
 use super::v2;
 use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_as};
 use crate::fleet::FleetQuery;
@@ -29,7 +29,6 @@ use beegate_actors::gateway::{Gateway, SessionHandle};
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Command, CommandKind, Key, Route};
-use beegate_request_log::note;
 use beegate_wire::DecodeError;
 
 static IDEMPOTENCY_KEYS: [HeaderName; 2] = {
@@ -43,11 +42,9 @@ pub(super) type Names = Vec<(&'static str, String)>;
 /// A request whose body was read.
 pub(super) struct Call<'a> {
     pub(super) request: &'a HttpRequest,
-    /// Its path as the cluster's own REST API knows it.
-    pub(super) known_as: &'a str,
     pub(super) frontend: &'a Frontend,
     pub(super) caller: &'a Caller,
-    pub(super) way: Option<Gateway>,
+    pub(super) physical_tenant: Option<Gateway>,
     pub(super) action: Action,
     pub(super) key: Key,
     pub(super) named: Names,
@@ -56,10 +53,26 @@ pub(super) struct Call<'a> {
     pub(super) answered: Answered,
 }
 
+/// The connection's session, for calls of this caller to this physical tenant.
+pub(super) fn session(
+    request: &HttpRequest,
+    caller: &Caller,
+    physical_tenant: Option<&Gateway>,
+) -> Result<SessionHandle, Problem> {
+    let connection = request.conn_data::<Connection>();
+    let session = connection.map_or(&Err(GatewayError::ShuttingDown), |c| &c.session);
+    let session = session.as_ref().map_err(|error| Problem::from(error.clone()))?;
+    let session = session.with_caller(caller.name().cloned()).with_expiry(caller.expires());
+    Ok(match physical_tenant {
+        None => session,
+        Some(gateway) => session.via(gateway),
+    })
+}
+
 impl Call<'_> {
     /// The way to its physical tenant.
     fn gateway(&self) -> &Gateway {
-        self.way.as_ref().unwrap_or(&self.frontend.gateway)
+        self.physical_tenant.as_ref().unwrap_or(&self.frontend.gateway)
     }
 
     /// Reads the request.
@@ -92,17 +105,8 @@ impl Call<'_> {
         Ok(HttpResponse::Ok().content_type(self.answered.media_type).body(body))
     }
 
-    /// The connection's session, for calls of this caller.
     fn session(&self) -> Result<SessionHandle, Problem> {
-        let connection = self.request.conn_data::<Connection>();
-        let session = connection.map_or(&Err(GatewayError::ShuttingDown), |c| &c.session);
-        let session = session.as_ref().map_err(|error| Problem::from(error.clone()))?;
-        let session =
-            session.with_caller(self.caller.name().cloned()).with_expiry(self.caller.expires());
-        Ok(match &self.way {
-            None => session,
-            Some(way) => session.via(way),
-        })
+        session(self.request, self.caller, self.physical_tenant.as_ref())
     }
 
     pub(super) async fn run(self) -> Result<HttpResponse, Problem> {
@@ -151,7 +155,7 @@ impl Call<'_> {
                 }
                 Ok(response.finish())
             }
-            Action::Forward { changes } => self.forward(changes).await,
+            Action::Forward { .. } => Err(forward::not_configured()),
             Action::Refuse(detail) => Err(Problem::bad_request(detail)),
         }
     }
@@ -175,17 +179,6 @@ impl Call<'_> {
             true => response.content_type(media::PLAIN).body(fleet.plain(&question)),
             false => response.json(fleet.respond(&question)),
         })
-    }
-
-    /// Has the cluster's own REST API answer.
-    async fn forward(self, changes: bool) -> Result<HttpResponse, Problem> {
-        if self.key != Key::NONE {
-            note(|note| note.key = Some(self.key));
-        }
-        let reads = self.frontend.reads.as_ref().ok_or_else(reads::nowhere)?;
-        let open = self.session()?.enter()?;
-        let Self { request, known_as: path, body, caller, .. } = self;
-        reads.ask(reads::Question { request, path, body, changes, caller }, open).await
     }
 
     async fn command(

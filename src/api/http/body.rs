@@ -37,6 +37,12 @@ impl BodyError {
     }
 }
 
+/// The body's length according to `Content-Length`, which `Transfer-Encoding` overrides.
+pub(super) fn announced_length(headers: &HeaderMap) -> Option<u64> {
+    let length = headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok();
+    length.filter(|_| !headers.contains_key(header::TRANSFER_ENCODING))
+}
+
 /// The whole body, if it has at most `limit` bytes; they are held in `bytes`.
 pub(super) async fn read(
     headers: &HeaderMap,
@@ -45,8 +51,7 @@ pub(super) async fn read(
     patience: Duration,
     bytes: &RequestBytes,
 ) -> Result<Bytes, BodyError> {
-    let announced = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok());
-    if let Some(length) = announced.and_then(|length| length.parse::<u64>().ok()) {
+    if let Some(length) = announced_length(headers) {
         let length = usize::try_from(length).ok().filter(|&length| length <= limit);
         bytes.hold(length.ok_or(BodyError::TooLarge)?).map_err(BodyError::NoRoom)?;
     }

@@ -11,14 +11,16 @@ use actix_web::web::{Payload, ThinData};
 use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
 use futures::FutureExt;
+use futures::future::Either;
 
-use super::action::{Call, Names};
-use super::body::BodyError;
+use super::action::{Call, Names, session};
+use super::body::{BodyError, announced_length};
 use super::charset;
 use super::connection::Connection;
 use super::documents;
 use super::endpoint::{Action, Body};
 use super::fallback::{filter_issue, options};
+use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Target};
 use super::frontend::{Frontend, LocalFrontend};
 use super::media;
 use super::multipart;
@@ -27,7 +29,8 @@ use super::problem::Problem;
 use super::router::Found;
 use super::unauthenticated;
 use crate::call::{self, Caller};
-use beegate_actors::gateway::Gateway;
+use crate::physical_tenant;
+use beegate_actors::gateway::{Gateway, Purpose, RequestBytes};
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Key};
 use beegate_request_log::{
@@ -107,50 +110,74 @@ fn begin(request: &HttpRequest, frontend: &Frontend) -> Journaled {
     frontend.gateway.request_log().begin(client, model::Frontend::Rest, operation, headers)
 }
 
-/// Answers a request, if its caller may make any.
+/// Where a request goes.
+enum Route<'a> {
+    /// The gateway responds, with this endpoint if one matches.
+    Local(Option<Found<'a>>),
+    Forwarded(&'a Forwarder, Target),
+}
+
+/// Routes and authenticates a request, then serves it.
 async fn guarded(
     request: &HttpRequest,
     payload: Payload,
     frontend: &Frontend,
-    room: Result<(), GatewayError>,
+    capacity: Result<(), GatewayError>,
 ) -> HttpResponse {
-    if let Err(full) = room {
-        return failed(full.into(), frontend, request.path());
+    let path = request.path();
+    if let Err(full) = capacity {
+        return failed(full.into(), frontend, path);
     }
+    let unrouted = |problem: Problem| {
+        frontend.metrics.unrouted(problem.status().as_u16());
+        failed(problem, frontend, path)
+    };
     let reads = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
     if let Some(refused) = frontend.pages.refusal(request, reads) {
-        frontend.metrics.unrouted(refused.status().as_u16());
-        return failed(refused, frontend, request.path());
+        return unrouted(refused);
     }
-    // A browser asks before it sends a proof of who calls.
-    let methods = || frontend.router.methods(request.path());
-    if let Some(answer) = frontend.pages.preflight(request, methods) {
-        return answer;
+    // A CORS preflight carries no credentials.
+    let methods = || {
+        let forwarded = frontend.forwarder.as_ref().and_then(|it| it.routes.methods(path));
+        forwarded.unwrap_or_else(|| frontend.router.methods(path))
+    };
+    if let Some(response) = frontend.pages.preflight(request, methods) {
+        return response;
     }
     if !frontend.exact
         && let Some(page) = page::handle(request, &frontend.base)
     {
         return page;
     }
-    // Before it is asked who calls, as the JVM gateway does.
-    let way = match frontend.way(request) {
-        Ok(way) => way,
-        Err(unknown) => {
-            frontend.metrics.unrouted(unknown.status().as_u16());
-            return failed(unknown, frontend, request.path());
-        }
+    let route = match route(request, frontend).await {
+        Ok(route) => route,
+        Err(problem) => return unrouted(problem),
     };
-    if let Some(there) = &way {
-        note(|note| note.physical_tenant = Some(Arc::clone(there.group())));
+    // The JVM gateway also checks the physical tenant before the credentials.
+    let tenant = frontend.router.tenant(path).as_bytes();
+    let physical_tenant = match physical_tenant::find(&frontend.gateway, Some(tenant)) {
+        Ok(gateway) => gateway,
+        // The cluster knows its own physical tenants.
+        Err(_) if matches!(route, Route::Forwarded(..)) => None,
+        Err(unknown) => return unrouted(Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", unknown)),
+    };
+    if let Some(gateway) = &physical_tenant {
+        note(|note| note.physical_tenant = Some(Arc::clone(gateway.group())));
     }
-    let Some(guard) = &frontend.guard else {
-        return serve(request, payload, frontend, &frontend.anonymous, way).await;
+    let open = matches!(&route, Route::Forwarded(_, target) if target.access == Access::Open);
+    let Some(guard) = frontend.guard.as_ref().filter(|_| !open) else {
+        return serve(request, payload, frontend, &frontend.anonymous, physical_tenant, route)
+            .await;
     };
     let value = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
-    let mut response = match guard.caller(value, client(request, frontend), way.as_ref()).await {
-        Ok(caller) => serve(request, payload, frontend, &caller, way).await,
+    let caller = guard.caller(value, client(request, frontend), physical_tenant.as_ref()).await;
+    let mut response = match caller {
+        Ok(caller) => serve(request, payload, frontend, &caller, physical_tenant, route).await,
+        Err(_) if cluster_decides(&route).await => {
+            serve(request, payload, frontend, &frontend.anonymous, physical_tenant, route).await
+        }
         Err(refusal) => {
-            let response = unauthenticated::response(&refusal, guard, request.path());
+            let response = unauthenticated::response(&refusal, guard, path);
             frontend.metrics.unrouted(response.status().as_u16());
             response
         }
@@ -159,37 +186,67 @@ async fn guarded(
     response
 }
 
-/// Answers a request; `way` leads to its physical tenant, if that is not the default one. A panic becomes a
-/// 500 and costs nobody else anything.
+async fn route<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> Result<Route<'a>, Problem> {
+    let found = frontend.router.lookup(request.method(), request.path());
+    let Some(forwarder) = &frontend.forwarder else { return Ok(Route::Local(found)) };
+    // Anyone can send a cookie, so it replaces the gateway's authentication only if the cluster
+    // checks it.
+    let session = forwarder.routes.is_browser_session(request)
+        && (frontend.guard.is_none() || Box::pin(forwarder.cluster_authenticates()).await);
+    let target = forwarder.routes.resolve(&frontend.router, request, found.as_ref(), session)?;
+    Ok(target.map_or(Route::Local(found), |target| Route::Forwarded(forwarder, target)))
+}
+
+/// Whether a request that the gateway's authentication rejects is left to the cluster's.
+async fn cluster_decides(route: &Route<'_>) -> bool {
+    let Route::Forwarded(forwarder, target) = route else { return false };
+    target.access == Access::Cluster && Box::pin(forwarder.cluster_authenticates()).await
+}
+
+/// Serves an authenticated request. `physical_tenant` is `None` for the default one. A panic becomes
+/// a 500 and affects no other request.
 async fn serve(
     request: &HttpRequest,
     payload: Payload,
     frontend: &Frontend,
     caller: &Caller,
-    way: Option<Gateway>,
+    physical_tenant: Option<Gateway>,
+    route: Route<'_>,
 ) -> HttpResponse {
     let path = request.path();
-    if request.method() == Method::OPTIONS {
-        let methods = frontend.router.methods(path);
-        if !methods.is_empty() {
-            return options(request, &methods);
+    let (index, operation, handler) = match route {
+        Route::Forwarded(forwarder, target) => {
+            let (index, operation) = (target.index, target.operation);
+            let forward =
+                forward(request, payload, frontend, caller, physical_tenant, forwarder, target);
+            // Boxed, so that commands do not carry its state.
+            (index, operation, Either::Left(Box::pin(forward)))
         }
-    }
-    let found = match frontend.router.find(request.method(), path, request.headers()) {
-        Ok(found) => found,
-        Err(miss) => {
-            let response = miss.response(request);
-            frontend.metrics.unrouted(response.status().as_u16());
-            return response;
+        Route::Local(found) => {
+            if request.method() == Method::OPTIONS {
+                let methods = frontend.router.methods(path);
+                if !methods.is_empty() {
+                    return options(request, &methods);
+                }
+            }
+            let found = match frontend.router.negotiate(found, path, request.headers()) {
+                Ok(found) => found,
+                Err(miss) => {
+                    let response = miss.response(request);
+                    frontend.metrics.unrouted(response.status().as_u16());
+                    return response;
+                }
+            };
+            let respond = respond(request, payload, frontend, caller, physical_tenant, found);
+            (found.index, found.endpoint.operation(), Either::Right(respond))
         }
     };
-    note(|note| note.operation = found.endpoint.operation());
-    let running = frontend.metrics.begin(found.index);
-    let answered = AssertUnwindSafe(answer(request, payload, frontend, caller, way, found));
-    let mut response = answered.catch_unwind().await.unwrap_or_else(|_| {
+    note(|note| note.operation = operation);
+    let running = frontend.metrics.begin(index);
+    let mut response = AssertUnwindSafe(handler).catch_unwind().await.unwrap_or_else(|_| {
         log::error!("event=rest_handler_panicked path={path:?}");
         frontend.metrics.panicked();
-        let detail = "the request made its handler fail; the gateway goes on";
+        let detail = "The request's handler panicked; the gateway keeps running";
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", detail).response(path)
     });
     if let Some(running) = running {
@@ -198,7 +255,7 @@ async fn serve(
     if frontend.exact && closes_in_8_6(response.status()) {
         close_after(&mut response);
     }
-    // A connection whose session failed can do no more; the client's next one gets a new session.
+    // A connection whose session failed is useless; the client's next one gets a new session.
     if let Some(connection) = request.conn_data::<Connection>().filter(|c| c.is_closed()) {
         close_after(&mut response);
         connection.close_signal.request();
@@ -206,43 +263,86 @@ async fn serve(
     response
 }
 
-async fn answer(
+/// Relays a request to the cluster's REST API.
+async fn forward(
     request: &HttpRequest,
     payload: Payload,
     frontend: &Frontend,
     caller: &Caller,
-    way: Option<Gateway>,
+    physical_tenant: Option<Gateway>,
+    forwarder: &Forwarder,
+    target: Target,
+) -> HttpResponse {
+    let forwarded = async {
+        let session = session(request, caller, physical_tenant.as_ref())?;
+        // Held until the response begins.
+        let bytes = frontend.gateway.request_bytes(Purpose::Ordinary);
+        let (body, length) = if forwarder.buffers(request, &target) {
+            let body = read_body(request, payload, frontend, &bytes).await;
+            let body = body.map_err(ForwardError::Body)?;
+            let length = body.len() as u64;
+            (RequestBody::Buffered(body), length)
+        } else {
+            (RequestBody::Streamed(payload), announced_length(request.headers()).unwrap_or(0))
+        };
+        note(|note| (note.request_bytes, note.key) = (length, target.key));
+        let open = session.enter().map_err(Problem::from)?;
+        let peer = client(request, frontend).peer;
+        forwarder.forward(Forwarded { request, target: &target, caller, peer, body, open }).await
+    };
+    forwarded.await.unwrap_or_else(|error| match error {
+        ForwardError::Problem(problem) => failed(problem, frontend, request.path()),
+        ForwardError::Body(error) => unreadable(error, Body::Any, frontend, request.path()),
+    })
+}
+
+async fn read_body(
+    request: &HttpRequest,
+    payload: Payload,
+    frontend: &Frontend,
+    bytes: &RequestBytes,
+) -> Result<Bytes, BodyError> {
+    if let Some(connection) = request.conn_data::<Connection>()
+        && request.version() < Version::HTTP_2
+    {
+        connection.turn.pass().await;
+    }
+    frontend.read(request.headers(), payload, frontend.body_max, bytes).await
+}
+
+/// Reads the body and runs an endpoint of the gateway.
+async fn respond(
+    request: &HttpRequest,
+    payload: Payload,
+    frontend: &Frontend,
+    caller: &Caller,
+    physical_tenant: Option<Gateway>,
     found: Found<'_>,
 ) -> HttpResponse {
     let path = request.path();
-    // Also what needs no session: whoever is over the limit of connections is to go elsewhere.
+    // This applies to endpoints without a session too: a client over the connection limit should
+    // move to another gateway.
     if let Some(Connection { session: Err(error @ GatewayError::Overloaded { .. }), .. }) =
         request.conn_data::<Connection>()
     {
         return failed(error.clone().into(), frontend, path);
     }
     if let Action::Documents(action) = found.endpoint.action {
-        let id = found.variables[0].map(|(_, text)| text);
+        let id = found.variables[0].map(|(_, value)| value);
         return documents::answer(request, payload, frontend, caller, action, id).await;
     }
     let (key, named) = match named(found.variables) {
         Ok(named) => named,
-        // Whoever answers it knows what its keys are.
+        // Some forwarded keys are not numbers.
         Err(_) if found.endpoint.is_forwarded() => (Key::NONE, Names::new()),
         Err(problem) => return problem.response(path),
     };
     let kind = found.endpoint.body;
-    // Held until there is an answer.
+    // Held until there is a response.
     let bytes = frontend.gateway.request_bytes(found.endpoint.kind().purpose());
-    if let Some(connection) = request.conn_data::<Connection>()
-        && kind != Body::None
-        && request.version() < Version::HTTP_2
-    {
-        connection.turn.pass().await;
-    }
     let body = match kind {
         Body::None => Bytes::new(),
-        _ => match frontend.read(request.headers(), payload, frontend.body_max, &bytes).await {
+        _ => match read_body(request, payload, frontend, &bytes).await {
             Ok(body) if matches!(kind, Body::Multipart | Body::Any) => body,
             Ok(body) => charset::to_utf8(body),
             Err(error) => return unreadable(error, kind, frontend, path),
@@ -261,15 +361,13 @@ async fn answer(
         _ => Vec::new(),
     };
     let action = found.endpoint.action;
-    let keys = frontend.keys(&way.as_ref().unwrap_or(&frontend.gateway).view());
+    let keys = frontend.keys(&physical_tenant.as_ref().unwrap_or(&frontend.gateway).view());
     let answered = media::answered(request.headers(), keys);
-    let known_as = found.path;
     let call = Call {
         request,
-        known_as,
         frontend,
         caller,
-        way,
+        physical_tenant,
         action,
         key,
         named,

@@ -5,8 +5,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix_web::HttpRequest;
-use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderMap;
 use actix_web::web::Payload;
 use bytes::Bytes;
@@ -14,17 +12,15 @@ use bytes::Bytes;
 use super::body::{self, BodyError};
 use super::documents::Store;
 use super::endpoint::Endpoint;
+use super::forward::{self, Forwarder};
 use super::media;
 use super::openapi;
-use super::problem::Problem;
-use super::reads::{self, Reads};
 use super::router::Router;
 use super::v2::ENDPOINTS;
 use crate::call::{Caller, Guard};
 use crate::fleet::Fleet;
 use crate::lifecycle::Lifecycle;
 use crate::pages::Pages;
-use crate::physical_tenant;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
@@ -70,8 +66,8 @@ pub(super) struct Frontend {
     /// `rest.keys`.
     keys: Keys,
     pub(super) documents: Arc<Store>,
-    /// Who answers searches and lookups, if anybody does.
-    pub(super) reads: Option<Reads>,
+    /// The proxy to the cluster's REST API, if `rest.reads_from` is set.
+    pub(super) forwarder: Option<Forwarder>,
     pub(super) metrics: Arc<HttpMetrics>,
     /// For the request log: the client of a request whose connection is not known.
     pub(super) nobody: Arc<Client>,
@@ -87,19 +83,6 @@ impl Frontend {
         bytes: &RequestBytes,
     ) -> Result<Bytes, BodyError> {
         body::read(headers, payload, limit, self.body_timeout, bytes).await
-    }
-
-    /// The way to the physical tenant that a request is for; `None` for the default one, and for requests
-    /// that the cluster answers itself: it knows its tenants.
-    pub(super) fn way(&self, request: &HttpRequest) -> Result<Option<Gateway>, Problem> {
-        let (method, path) = (request.method(), request.path());
-        let tenant = self.router.tenant(path);
-        physical_tenant::find(&self.gateway, Some(tenant.as_bytes())).or_else(|text| {
-            match self.reads.is_some() && self.router.forwards(method, path) {
-                true => Ok(None),
-                false => Err(Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", text)),
-            }
-        })
     }
 
     /// How keys stand in answers unless a client says so.
@@ -121,18 +104,18 @@ impl Frontend {
         let rows = |endpoints: &'static [Endpoint]| -> Vec<(&str, &str)> {
             endpoints.iter().map(|endpoint| (endpoint.method.as_str(), endpoint.path)).collect()
         };
-        let metrics = Arc::new(HttpMetrics::new(&rows(ENDPOINTS), &rows(reads::ENDPOINTS)));
+        let metrics = Arc::new(HttpMetrics::new(&rows(ENDPOINTS), &forward::metric_rows()));
         gateway.metrics().add(metrics.clone());
         let guard = authenticator.map(|one| Guard::new(one, Rest, config, &gateway));
         let needs_credentials = guard.is_some() && config.authentication.mode.is_enforced();
         Ok(Self {
             fleet: Fleet::new(config, &gateway),
             gateway,
+            forwarder: Forwarder::new(config, lifecycle.clone())?,
             lifecycle,
-            router: Router::new(ENDPOINTS.iter().chain(reads::ENDPOINTS), exact)
+            router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), exact)
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),
-            reads: Reads::new(config)?,
             description: openapi::document(&config.rest.base_path),
             pages: Pages::new(needs_credentials, &config.rest.allowed_origins),
             anonymous: Arc::new(Caller::unknown(Rest, &config.multi_tenancy)),

@@ -49,8 +49,6 @@ pub(super) struct Found<'a> {
     pub(super) endpoint: &'static Endpoint,
     /// Names and texts of the variables in its path.
     pub(super) variables: [Option<(&'static str, &'a str)>; 2],
-    /// The path as the cluster's own REST API knows it.
-    pub(super) path: &'a str,
 }
 
 impl Router {
@@ -79,64 +77,66 @@ impl Router {
         Self { by_length, exact, base: BasePath::default() }
     }
 
-    /// The same with this before all paths.
+    /// Serves all paths below `base`.
     pub(super) fn below(self, base: BasePath) -> Self {
         Self { base, ..self }
     }
 
-    /// The physical tenant that a path is for, and the path without it and with it.
-    fn place<'p>(&self, path: &'p str) -> (&'p str, &'p str, &'p str) {
-        let whole = self.base.within(path).unwrap_or_default();
-        let (tenant, path) = match self.exact {
-            true => (DEFAULT_GROUP, whole),
-            false => physical_tenant::split(whole),
-        };
-        (tenant, path, whole)
+    /// The path without the base path; empty if it is not below it.
+    fn relative<'p>(&self, path: &'p str) -> &'p str {
+        self.base.within(path).unwrap_or_default()
     }
 
-    /// The physical tenant that a path is for.
+    /// Splits a relative path into its physical tenant and the rest.
+    fn split_tenant<'p>(&self, path: &'p str) -> (&'p str, &'p str) {
+        if self.exact { (DEFAULT_GROUP, path) } else { physical_tenant::split(path) }
+    }
+
+    /// The physical tenant that a path addresses.
     pub(super) fn tenant<'p>(&self, path: &'p str) -> &'p str {
-        self.place(path).0
+        self.split_tenant(self.relative(path)).0
     }
 
-    fn matching<'r, 'p>(&'r self, path: &'p str) -> impl Iterator<Item = Found<'p>> + use<'r, 'p> {
-        let (tenant, path, whole) = self.place(path);
+    /// The rows that match a relative path, with any method.
+    pub(super) fn matching<'r, 'p>(
+        &'r self,
+        path: &'p str,
+    ) -> impl Iterator<Item = Found<'p>> + use<'r, 'p> {
+        let (tenant, path) = self.split_tenant(path);
         let rows = self.by_length.get(split(path).count()).map_or(&[][..], Vec::as_slice);
         let default = tenant == DEFAULT_GROUP;
         let rows = rows.iter().filter(move |row| default || row.endpoint.is_per_physical_tenant());
-        rows.filter_map(move |row| {
-            let found = row.matches(path)?;
-            Some(if default { found } else { Found { path: whole, ..found } })
-        })
+        rows.filter_map(move |row| row.matches(path))
     }
 
-    fn with_method<'p>(&self, method: &Method, path: &'p str) -> Option<Found<'p>> {
+    /// The row for a method and a path without the base path.
+    pub(super) fn lookup_relative<'p>(&self, method: &Method, path: &'p str) -> Option<Found<'p>> {
         let wanted = if method == Method::HEAD { &Method::GET } else { method };
         self.matching(path).find(|found| found.endpoint.method == *wanted)
     }
 
-    /// Whether the cluster's own REST API answers such a request.
-    pub(super) fn forwards(&self, method: &Method, path: &str) -> bool {
-        self.with_method(method, path).is_some_and(|found| found.endpoint.is_forwarded())
+    /// The row for a request's method and path.
+    pub(super) fn lookup<'p>(&self, method: &Method, path: &'p str) -> Option<Found<'p>> {
+        self.lookup_relative(method, self.relative(path))
     }
 
-    /// The methods that `path` exists with, sorted.
+    /// The methods that `path` supports, sorted.
     pub(super) fn methods(&self, path: &str) -> Vec<Method> {
-        let mut methods: Vec<Method> =
-            self.matching(path).map(|found| found.endpoint.method.clone()).collect();
+        let rows = self.matching(self.relative(path));
+        let mut methods: Vec<Method> = rows.map(|found| found.endpoint.method.clone()).collect();
         methods.sort_by(|a, b| a.as_str().cmp(b.as_str()));
         methods.dedup();
         methods
     }
 
-    /// The endpoint for a request, when its body and the wanted answer are of the right kind too.
-    pub(super) fn find<'p>(
+    /// Checks the result of [`Self::lookup`] against the request's `Content-Type` and `Accept`.
+    pub(super) fn negotiate<'p>(
         &self,
-        method: &Method,
-        path: &'p str,
+        found: Option<Found<'p>>,
+        path: &str,
         headers: &HeaderMap,
     ) -> Result<Found<'p>, Miss> {
-        let Some(found) = self.with_method(method, path) else {
+        let Some(found) = found else {
             let allowed = self.methods(path);
             return Err(if allowed.is_empty() { Miss::NotFound } else { Miss::Method { allowed } });
         };
@@ -157,9 +157,7 @@ impl Router {
         }
         Ok(found)
     }
-}
 
-impl Router {
     /// Whether the body is of a type that the endpoint takes; mostly it is exactly `usual`.
     fn takes(&self, endpoint: &Endpoint, usual: &str, headers: &HeaderMap) -> bool {
         if headers.get(CONTENT_TYPE).is_some_and(|given| given.as_bytes() == usual.as_bytes()) {
@@ -198,7 +196,7 @@ impl Row {
                 _ => return None,
             }
         }
-        Some(Found { index: self.index, endpoint: self.endpoint, variables, path })
+        Some(Found { index: self.index, endpoint: self.endpoint, variables })
     }
 }
 
@@ -206,6 +204,17 @@ impl Row {
 mod tests {
     use super::super::v2::ENDPOINTS;
     use super::*;
+
+    impl Router {
+        fn find<'p>(
+            &self,
+            method: &Method,
+            path: &'p str,
+            headers: &HeaderMap,
+        ) -> Result<Found<'p>, Miss> {
+            self.negotiate(self.lookup(method, path), path, headers)
+        }
+    }
 
     fn find(method: Method, path: &str) -> Result<&'static str, Miss> {
         let mut headers = HeaderMap::new();

@@ -137,8 +137,8 @@ const KEY_STORE: &str = "key stores (PKCS#12, JKS) are not read, only PEM files.
                          -nodes -out key.pem (JKS first with keytool -importkeystore \
                          -deststoretype PKCS12), and name these files; see docs/tls.md";
 
-const DOCUMENTS: &str = "documents are kept in memory or in files: set documents.store and \
-                         documents.directory, or documents.store = none, instead";
+const DOCUMENTS: &str = "beegate has no such store: set rest.reads_from to use the cluster's, or \
+                         documents.store for memory, files or none";
 
 /// JVM names, in the notation of its files, that ask for something this version does not do and must
 /// not pretend to do: the values that ask for what is done anyway, and why others are refused.

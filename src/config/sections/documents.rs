@@ -17,14 +17,16 @@ pub struct Documents {
     pub max_total_size: usize,
 }
 
-/// Where documents are kept.
+/// Where documents are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DocumentStore {
-    /// In memory, until the process ends.
+    /// In the cluster's store if `rest.reads_from` names a cluster, otherwise in memory.
+    Auto,
+    /// In memory, until the process exits.
     InMemory,
     /// As files in a directory.
     File,
-    /// Nowhere.
+    /// Nowhere: documents are rejected.
     None,
 }

@@ -28,6 +28,7 @@ pub struct Rest {
     #[serde(with = "value::duration")]
     pub reads_timeout: Duration,
     pub reads_ca_file: String,
+    pub forward_paths: Vec<BasePath>,
     /// Whether `reads_from` is the embedded broker.
     #[serde(skip)]
     pub reads_embedded: bool,
@@ -41,23 +42,23 @@ pub struct Rest {
     pub tls: ServerTls,
 }
 
-/// How keys stand in answers to clients that do not say it.
+/// The JSON type of keys in responses, for clients that do not choose one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Keys {
-    /// As the brokers' own gateway writes them.
+    /// The type that the brokers' release uses.
     Auto,
-    /// As numbers.
+    /// Numbers.
     Number,
-    /// As strings.
+    /// Strings.
     String,
 }
 
-/// How keys of entities stand in JSON.
+/// The JSON type of entity keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyForm {
-    /// As numbers: 8.6.
+    /// Numbers, as in 8.6.
     Number,
-    /// As strings of digits: 8.7 and later.
+    /// Strings of digits, as in 8.7 and later.
     String,
 }

@@ -3,6 +3,7 @@
 pub(crate) mod encoding;
 mod jvm;
 pub(crate) mod layers;
+pub(crate) mod loader;
 pub(crate) mod merge;
 pub(crate) mod non_empty;
 mod otel;

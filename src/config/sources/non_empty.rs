@@ -96,6 +96,7 @@ mod tests {
         "proxies.trusted",
         "rest.allowed_origins",
         "rest.base_path",
+        "rest.forward_paths",
         "rest.host",
         "rest.keys",
         "rest.proxy_protocol",

@@ -5,41 +5,59 @@ use http::Uri;
 use crate::config::Config;
 
 impl Config {
-    pub(super) fn validate_origins(&self, wrong: &mut Vec<String>) {
-        let is_origin = |text: &str| {
-            let authority = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
+    pub(super) fn validate_origins(&self, errors: &mut Vec<String>) {
+        let is_origin = |origin: &str| {
+            let authority =
+                origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"));
             authority.is_some_and(|rest| !rest.is_empty() && !rest.contains(['/', '@', '*', ' ']))
         };
         for origin in self.rest.allowed_origins.iter().filter(|origin| !is_origin(origin)) {
-            wrong.push(format!(
+            errors.push(format!(
                 "`rest.allowed_origins` has `{origin}`, which is not an origin like \
                  https://ops.example.com"
             ));
         }
     }
 
-    pub(super) fn validate_reads(&self, wrong: &mut Vec<String>) {
+    pub(super) fn validate_reads(&self, errors: &mut Vec<String>) {
         let rest = &self.rest;
         for address in rest.reads_from.iter().filter(|address| !is_base(address)) {
-            wrong.push(format!(
+            errors.push(format!(
                 "`rest.reads_from` has `{address}`, which is not an address like \
                  http://orchestration-0:8080"
             ));
         }
         if !rest.reads_from.is_empty() && self.compatibility.exact {
-            wrong.push(
+            errors.push(
                 "`rest.reads_from` is set, but with `compatibility.exact` there are no searches and \
                  lookups, as in 8.6"
                     .to_owned(),
             );
         }
+        for prefix in rest.forward_paths.iter().map(AsRef::as_ref).filter(|it| !is_extra_prefix(it))
+        {
+            errors.push(format!(
+                "`rest.forward_paths` has `{prefix}/`: expected a prefix like /operate, outside \
+                 /v2, /cluster, /mcp and /physical-tenants, which have their own rules"
+            ));
+        }
+        if !rest.forward_paths.is_empty() && rest.reads_from.is_empty() {
+            errors.push("`rest.forward_paths` is set, but `rest.reads_from` is empty".to_owned());
+        }
         if rest.reads_timeout.is_zero() {
-            wrong.push("`rest.reads_timeout` must be greater than 0".to_owned());
+            errors.push("`rest.reads_timeout` must be greater than 0".to_owned());
         }
     }
 }
 
-/// Whether paths can be put behind it. The caller's credentials are sent along, so it has none itself.
+fn is_extra_prefix(prefix: &str) -> bool {
+    let first = prefix.split('/').nth(1).unwrap_or_default();
+    !["", "v2", "cluster", "mcp", "physical-tenants"].contains(&first)
+        && !prefix.split('/').any(|segment| matches!(segment, "." | ".."))
+}
+
+/// Whether paths can be appended to the address. It must not contain credentials, because the
+/// caller's are forwarded.
 fn is_base(address: &str) -> bool {
     address.parse::<Uri>().is_ok_and(|uri| {
         let web = matches!(uri.scheme_str(), Some("http" | "https"));
@@ -57,29 +75,43 @@ mod tests {
         let mut config = Config::defaults();
         config.rest.allowed_origins = vec!["https://a.example:8443".to_owned()];
         assert_eq!(config.validate(), Ok(()));
-        for wrong in ["*", "a.example", "https://a.example/", "https://", "https://*.example"] {
-            config.rest.allowed_origins = vec![wrong.to_owned()];
-            assert!(config.validate().expect_err(wrong)[0].contains(wrong));
+        for invalid in ["*", "a.example", "https://a.example/", "https://", "https://*.example"] {
+            config.rest.allowed_origins = vec![invalid.to_owned()];
+            assert!(config.validate().expect_err(invalid)[0].contains(invalid));
         }
     }
 
     #[test]
-    fn addresses_are_those_of_servers() {
+    fn upstreams_are_base_urls() {
         let mut config = Config::defaults();
         let fine = ["http://a:8080", "https://a.example/zeebe/", "http://[::1]:8080"];
         config.rest.reads_from = fine.map(str::to_owned).into();
         assert_eq!(config.validate(), Ok(()));
-        for wrong in
+        for invalid in
             ["a:8080", "ftp://a", "http://", "http://me:secret@a", "http://a?x", "http://a/#b", ""]
         {
-            config.rest.reads_from = vec![wrong.to_owned()];
-            let told = config.validate().expect_err(wrong);
-            assert!(told[0].starts_with("`rest.reads_from` has `"), "{told:?}");
+            config.rest.reads_from = vec![invalid.to_owned()];
+            let errors = config.validate().expect_err(invalid);
+            assert!(errors[0].starts_with("`rest.reads_from` has `"), "{errors:?}");
         }
     }
 
     #[test]
-    fn exactly_as_8_6_there_are_no_reads() {
+    fn forward_paths_need_an_upstream_and_cannot_cover_the_api() {
+        let mut config = Config::defaults();
+        let prefix = |path: &str| vec![path.to_owned().try_into().expect("a path")];
+        config.rest.forward_paths = prefix("/operate/");
+        assert!(config.validate().expect_err("no upstream")[0].contains("`rest.reads_from`"));
+        config.rest.reads_from = vec!["http://a:8080".to_owned()];
+        assert_eq!(config.validate(), Ok(()));
+        for invalid in ["/", "/v2/users", "/cluster", "/physical-tenants/a", "/a/../v2"] {
+            config.rest.forward_paths = prefix(invalid);
+            assert!(config.validate().expect_err(invalid)[0].contains("expected a prefix"));
+        }
+    }
+
+    #[test]
+    fn exact_compatibility_excludes_forwarding() {
         let mut config = Config::defaults();
         config.rest.reads_from = vec!["http://a:8080".to_owned()];
         config.compatibility.exact = true;

@@ -24,6 +24,7 @@ use actix_web::http::{ConnectionType, StatusCode};
 use actix_web::web::{Bytes, Payload, Query};
 use actix_web::{HttpRequest, HttpResponse};
 use futures::{Stream, stream};
+use percent_encoding::percent_decode_str;
 use tokio::io::AsyncReadExt;
 
 use super::body::BodyError;
@@ -396,21 +397,14 @@ fn problem_of(error: StoreError) -> Problem {
     Problem::new(status, title, detail)
 }
 
-/// The text that a segment of a path stands for.
+/// Percent-decodes a path segment. Like the JVM gateway, it rejects an incomplete escape.
 pub(super) fn decoded(segment: &str) -> Result<String, Problem> {
-    let wrong = || Problem::bad_request("Failed to read request");
-    let mut bytes = Vec::with_capacity(segment.len());
-    let mut rest = segment.bytes();
-    while let Some(byte) = rest.next() {
-        if byte != b'%' {
-            bytes.push(byte);
-            continue;
-        }
-        let mut digit = || char::from(rest.next()?).to_digit(16);
-        let (Some(high), Some(low)) = (digit(), digit()) else { return Err(wrong()) };
-        bytes.push((high * 16 + low) as u8);
+    let is_escape =
+        |rest: &str| rest.get(..2).is_some_and(|it| it.bytes().all(|b| b.is_ascii_hexdigit()));
+    match percent_decode_str(segment).decode_utf8() {
+        Ok(decoded) if segment.split('%').skip(1).all(is_escape) => Ok(decoded.into_owned()),
+        _ => Err(Problem::bad_request("Failed to read request")),
     }
-    String::from_utf8(bytes).map_err(|_| wrong())
 }
 
 /// A file in pieces, `size` bytes of it.

@@ -47,7 +47,7 @@ impl Store {
         let clock = Clock::system();
         let space = Arc::new(Space::new(config.max_total_size as u64));
         let kind = match config.store {
-            DocumentStore::InMemory => Kind::Memory(Memory::default()),
+            DocumentStore::Auto | DocumentStore::InMemory => Kind::Memory(Memory::default()),
             DocumentStore::File => {
                 let files = Files::open(Path::new(&config.directory))?;
                 files.close();

@@ -1,5 +1,6 @@
-//! The paths that the cluster's own REST API answers: one line each. Everything else of `/v2` is in
-//! [`v2::ENDPOINTS`](super::super::v2::ENDPOINTS).
+//! The forwarded operations that this version knows by name. They get their own metrics labels, a
+//! helpful error without `rest.reads_from`, and retries if they only read. The embedded broker is
+//! sent only these.
 
 use actix_web::http::Method;
 
@@ -10,7 +11,7 @@ const fn read(method: Method, path: &'static str) -> Endpoint {
     endpoint(method, path, false)
 }
 
-/// A change that begins with a search, or that only the cluster's gateway can prepare: it hashes passwords.
+/// A change that starts with a search, or that only the cluster can prepare, such as a password hash.
 const fn change(method: Method, path: &'static str) -> Endpoint {
     endpoint(method, path, true)
 }
@@ -19,7 +20,6 @@ const fn endpoint(method: Method, path: &'static str, changes: bool) -> Endpoint
     Endpoint { method, path, body: Body::Any, action: Action::Forward { changes }, newer: true }
 }
 
-/// All of them.
 #[rustfmt::skip]
 pub(in crate::http) static ENDPOINTS: &[Endpoint] = &[
     read(Method::GET, "/v2/incidents/{incidentKey}"),
@@ -145,13 +145,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_brokers_do_is_not_passed_on() {
+    fn served_endpoints_are_not_in_the_table() {
         let named = |all: &'static [Endpoint]| -> BTreeSet<(&str, &str)> {
             all.iter().map(|endpoint| (endpoint.method.as_str(), endpoint.path)).collect()
         };
         let here = named(ENDPOINTS);
-        assert_eq!(here.len(), ENDPOINTS.len(), "one is there twice");
-        // 8.6 refuses it in words of its own.
+        assert_eq!(here.len(), ENDPOINTS.len(), "a row is duplicated");
+        // With `compatibility.exact`, the served row rejects it as 8.6 does.
         let both: Vec<_> = named(v2::ENDPOINTS).intersection(&here).copied().collect();
         assert_eq!(both, [("POST", "/v2/users")]);
     }

@@ -1,10 +1,17 @@
-//! Answers as tables for a terminal, and as JSON.
+//! Terminal output: tables and JSON.
 
 use serde::Serialize;
 
-use super::client::printable;
+/// Replaces control and bidirectional characters, so that a server cannot manipulate the terminal.
+pub(super) fn printable(string: &str) -> String {
+    let is_unsafe = |c: char| {
+        let bidi = matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        c.is_control() || bidi || matches!(c, '\u{2028}' | '\u{2029}')
+    };
+    string.chars().map(|c| if is_unsafe(c) { '?' } else { c }).collect()
+}
 
-/// Numbers in one cell.
+/// Joins numbers with commas.
 pub(super) fn listed(ids: &[i32]) -> String {
     if ids.is_empty() {
         return "-".to_owned();
@@ -36,8 +43,8 @@ pub(super) fn table<const N: usize>(
     }
 }
 
-/// As JSON, a line for each value.
+/// Pretty-printed JSON.
 pub(super) fn json(value: &impl Serialize) -> String {
-    let text = serde_json::to_string_pretty(value).expect("plain data is JSON");
-    text.lines().flat_map(|line| [printable(line), "\n".to_owned()]).collect()
+    let json = serde_json::to_string_pretty(value).expect("plain data is JSON");
+    json.lines().flat_map(|line| [printable(line), "\n".to_owned()]).collect()
 }

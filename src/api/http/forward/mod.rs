@@ -1,0 +1,337 @@
+//! The reverse proxy to the cluster's REST API (`rest.reads_from`), or to the embedded broker's
+//! search API.
+//!
+//! `route` decides what is forwarded, `upstreams` where to, and `request` and `response` translate
+//! the two directions.
+//!
+//! Invariants: responses and uploads are streamed; redirects are not followed; a request that may
+//! change something is retried only if it reached no server.
+
+mod hop;
+mod path;
+mod pipe;
+mod request;
+mod response;
+mod route;
+mod table;
+mod upstreams;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_web::http::header::TRANSFER_ENCODING;
+use actix_web::http::{Method, StatusCode, Version};
+use actix_web::web::Payload;
+use actix_web::{HttpRequest, HttpResponse};
+use bytes::Bytes;
+use http::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_LENGTH};
+use http::{HeaderMap, Request, Response};
+use hyper::body::Incoming;
+use tokio::sync::Semaphore;
+
+use super::body::{BodyError, announced_length};
+use super::problem::Problem;
+use crate::call::Caller;
+use crate::lifecycle::Lifecycle;
+use crate::proxies::Proxies;
+use beegate_actors::gateway::OpenCall;
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_model::TENANTS_HEADER;
+use request::{Outgoing, PublicAddress, UploadError};
+use response::{Relay, Rewriter};
+use route::{RESOURCE_METADATA, Routes};
+use upstreams::{Upstream, Upstreams, causes};
+
+pub(super) use route::{Access, Target, metric_rows};
+pub(super) use table::ENDPOINTS;
+
+/// Forwards requests. Shared by all threads.
+#[derive(Debug)]
+pub(super) struct Forwarder {
+    pub(super) routes: Routes,
+    upstreams: Upstreams,
+    permits: Arc<Semaphore>,
+    capacity: usize,
+    /// `rest.reads_timeout`.
+    timeout: Duration,
+    body_timeout: Duration,
+    buffer_max: u64,
+    base_path: String,
+    tls: bool,
+    proxies: Proxies,
+    lifecycle: Lifecycle,
+    /// Unlike a cluster, the embedded broker does not know which tenants a caller may read.
+    embedded: bool,
+}
+
+/// A client's request that is to be forwarded.
+pub(super) struct Forwarded<'a> {
+    pub(super) request: &'a HttpRequest,
+    pub(super) target: &'a Target,
+    pub(super) caller: &'a Caller,
+    pub(super) peer: Option<SocketAddr>,
+    pub(super) body: RequestBody,
+    /// Counts the request against its caller's quota until the response has been sent.
+    pub(super) open: OpenCall,
+}
+
+/// The body of a [`Forwarded`] request; see [`Forwarder::buffers`].
+pub(super) enum RequestBody {
+    Buffered(Bytes),
+    Streamed(Payload),
+}
+
+/// Why a request got no response from the cluster.
+#[derive(Debug)]
+pub(super) enum ForwardError {
+    Problem(Problem),
+    /// The client's upload failed.
+    Body(BodyError),
+}
+
+impl From<Problem> for ForwardError {
+    fn from(problem: Problem) -> Self {
+        Self::Problem(problem)
+    }
+}
+
+/// The upstream request, for any upstream.
+struct Prepared {
+    method: http::Method,
+    path_and_query: String,
+    headers: HeaderMap,
+    body: Outgoing,
+    /// Whether it may be sent again after an upstream may have received it.
+    repeatable: bool,
+}
+
+/// The upstream whose response is awaited. Clients often give up before `rest.reads_timeout`, which
+/// would hide an upstream that hangs, so dropping this probes the upstream.
+#[derive(Default)]
+struct Pending(Option<Arc<Upstream>>);
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        if let Some(upstream) = &self.0 {
+            upstream.probe_in_background();
+        }
+    }
+}
+
+/// The error for a search or lookup when there is no upstream.
+pub(super) fn not_configured() -> Problem {
+    let detail = "This needs the cluster's secondary storage, but `rest.reads_from` is empty: set it \
+                  to the addresses of the cluster's REST API";
+    Problem::new(StatusCode::FORBIDDEN, "FORBIDDEN", detail)
+}
+
+impl Forwarder {
+    /// Returns `None` if `rest.reads_from` is empty.
+    ///
+    /// # Errors
+    /// TLS cannot be set up.
+    pub(super) fn new(config: &Config, lifecycle: Lifecycle) -> io::Result<Option<Self>> {
+        let rest = &config.rest;
+        if rest.reads_from.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Self {
+            routes: Routes::new(config),
+            upstreams: Upstreams::new(rest)?,
+            permits: Arc::new(Semaphore::new(config.limits.reads.min(Semaphore::MAX_PERMITS))),
+            capacity: config.limits.reads,
+            timeout: rest.reads_timeout,
+            body_timeout: config.abuse.body_timeout,
+            buffer_max: rest.max_body_size as u64,
+            base_path: rest.base_path.clone().into(),
+            tls: rest.tls.enabled,
+            proxies: Proxies::new(config, rest.proxy_protocol),
+            lifecycle,
+            embedded: rest.reads_embedded,
+        }))
+    }
+
+    /// Whether the cluster is known to reject API requests without credentials. Only then may it
+    /// stand in for the gateway's own authentication.
+    pub(super) async fn cluster_authenticates(&self) -> bool {
+        !self.embedded && self.upstreams.require_credentials().await
+    }
+
+    /// Whether the body must be read first. Searches are buffered so that they can be retried;
+    /// other bodies are streamed, and only the cluster limits their size.
+    pub(super) fn buffers(&self, request: &HttpRequest, target: &Target) -> bool {
+        let length = announced_length(request.headers());
+        let unframed = request.version() < Version::HTTP_2
+            && !request.headers().contains_key(TRANSFER_ENCODING);
+        let empty = length.map_or(unframed, |length| length == 0);
+        self.embedded
+            || empty
+            || (target.safe && length.is_none_or(|length| length <= self.buffer_max))
+    }
+
+    /// Sends the request upstream and starts to relay the response.
+    ///
+    /// # Errors
+    /// Too many requests are open, no upstream responds, or the client's upload fails.
+    pub(super) async fn forward(
+        &self,
+        forwarded: Forwarded<'_>,
+    ) -> Result<HttpResponse, ForwardError> {
+        let Forwarded { request, target, caller, peer, body, open } = forwarded;
+        let permit = Arc::clone(&self.permits).try_acquire_owned().map_err(|_full| {
+            let detail = format!("{} forwarded requests are open", self.capacity);
+            Problem::from(GatewayError::Overloaded { limit: "limits.reads", detail })
+        })?;
+        let (body, upload) = match body {
+            RequestBody::Buffered(bytes) => (Outgoing::Buffered(bytes), None),
+            RequestBody::Streamed(payload) => {
+                let (sender, chunks) = pipe::pipe();
+                // A task of its own, because the response may begin before the upload ends.
+                let upload = request::upload(payload, sender, self.body_timeout, self.timeout);
+                (Outgoing::Streamed(chunks), Some(actix_web::rt::spawn(upload)))
+            }
+        };
+        let public = PublicAddress::new(request, peer, &self.proxies, self.tls);
+        let prepared = self.prepare(request, target, caller, &public, body);
+        let prepared = prepared.map_err(|_| Problem::bad_request("Failed to read request"))?;
+        // The timeout starts when the upload is complete.
+        let deadline = async {
+            if let Some(upload) = upload {
+                upload.await.unwrap_or(Err(UploadError::Client(BodyError::Broken)))?;
+            }
+            tokio::time::sleep(self.timeout).await;
+            Ok(())
+        };
+        let mut pending = Pending::default();
+        let (upstream, response) = tokio::select! {
+            biased;
+            expired = deadline => return Err(self.expired(expired, pending.0.take(), target)),
+            sent = self.send(&prepared, &mut pending) => sent?,
+        };
+        let public = public.origin().map(|origin| origin + &self.base_path);
+        let rewriter = Rewriter { routes: &self.routes, upstream: &upstream.base, public };
+        let mut head = response::head(&response, &rewriter);
+        if request.method() == Method::GET && target.path.contains(RESOURCE_METADATA) {
+            let body = response::resource_metadata(response.into_body(), &rewriter, self.timeout);
+            return Ok(head.body(body.await?));
+        }
+        let (timeout, lifecycle) = (self.timeout, self.lifecycle.clone());
+        Ok(Relay { timeout, lifecycle, permits: (permit, open) }.start(head, response))
+    }
+
+    fn prepare(
+        &self,
+        request: &HttpRequest,
+        target: &Target,
+        caller: &Caller,
+        public: &PublicAddress,
+        body: Outgoing,
+    ) -> http::Result<Prepared> {
+        let mut headers = request::headers(request, public)?;
+        if let Some(tenants) = caller.restriction().filter(|_| self.embedded) {
+            headers.insert(TENANTS_HEADER, tenants.try_into()?);
+        }
+        let streamed = matches!(body, Outgoing::Streamed(_));
+        if let Some(length) = announced_length(request.headers()).filter(|_| streamed) {
+            headers.insert(CONTENT_LENGTH, length.into());
+        }
+        // The gateway edits these two kinds of response, so they must not be compressed.
+        let accept = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        if accept.contains("text/event-stream") || target.path.contains(RESOURCE_METADATA) {
+            headers.remove(ACCEPT_ENCODING);
+        }
+        let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+        Ok(Prepared {
+            method: request.method().as_str().parse()?,
+            path_and_query: format!("{}{query}", target.path),
+            headers,
+            body,
+            repeatable: target.safe && !streamed,
+        })
+    }
+
+    /// Tries the upstreams in rotation and returns the first usable response.
+    async fn send(
+        &self,
+        prepared: &Prepared,
+        pending: &mut Pending,
+    ) -> Result<(&Upstream, Response<Incoming>), Problem> {
+        let (mut unavailable, mut cause) = (Vec::<(&Upstream, _)>::new(), String::new());
+        for upstream in self.upstreams.rotation() {
+            pending.0 = Some(Arc::clone(upstream));
+            let result = attempt(upstream, prepared).await;
+            pending.0 = None;
+            match result? {
+                Ok(response) if response.status() != 503 => {
+                    upstream.succeeded();
+                    // Only now is it clear that a 503 was not the state of the whole cluster.
+                    unavailable.iter().for_each(|(other, _)| other.failed("status 503"));
+                    return Ok((upstream, response));
+                }
+                Ok(response) if prepared.repeatable => unavailable.push((upstream, response)),
+                // The request may have been executed in part.
+                Ok(response) => return Ok((upstream, response)),
+                Err(error) => {
+                    cause = causes(&error);
+                    upstream.failed(&cause);
+                    if !error.is_connect() && !prepared.repeatable {
+                        let detail = format!(
+                            "The connection to the cluster's REST API was lost: {cause}; the request \
+                             may have been executed"
+                        );
+                        return Err(Problem::new(StatusCode::BAD_GATEWAY, "ABORTED", detail));
+                    }
+                }
+            }
+        }
+        unavailable.pop().ok_or_else(|| {
+            let detail = format!("No address of `rest.reads_from` responds; last error: {cause}");
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", detail)
+        })
+    }
+
+    /// The error for a request whose upload failed or whose upstream timed out.
+    fn expired(
+        &self,
+        upload: Result<(), UploadError>,
+        upstream: Option<Arc<Upstream>>,
+        target: &Target,
+    ) -> ForwardError {
+        if let Err(UploadError::Client(error)) = upload {
+            return ForwardError::Body(error);
+        }
+        if let Some(upstream) = upstream {
+            upstream.failed("no response within rest.reads_timeout");
+        }
+        let detail = format!(
+            "The cluster's REST API did not respond within `rest.reads_timeout`, {} ms{}",
+            self.timeout.as_millis(),
+            if target.safe { "" } else { "; the request may have been executed" }
+        );
+        Problem::new(StatusCode::GATEWAY_TIMEOUT, "DEADLINE_EXCEEDED", detail).into()
+    }
+}
+
+/// Sends the request to one upstream.
+async fn attempt(
+    upstream: &Upstream,
+    prepared: &Prepared,
+) -> Result<Result<Response<Incoming>, hyper_util::client::legacy::Error>, Problem> {
+    let uri = format!("{}{}", upstream.base, prepared.path_and_query).parse::<http::Uri>();
+    let uri = uri.map_err(|_| Problem::bad_request("Failed to read request"))?;
+    let send = || {
+        let mut request = Request::new(prepared.body.to_body());
+        *request.method_mut() = prepared.method.clone();
+        *request.uri_mut() = uri.clone();
+        *request.headers_mut() = prepared.headers.clone();
+        upstream.client.request(request)
+    };
+    Ok(match send().await {
+        // The server may just have closed a pooled connection.
+        Err(error) if prepared.repeatable && !error.is_connect() => send().await,
+        result => result,
+    })
+}

@@ -1,0 +1,157 @@
+//! Builds the upstream request: its headers, and its buffered or streamed body.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use actix_web::HttpRequest;
+use actix_web::http::header::{CONNECTION, COOKIE, HOST, HeaderValue};
+use actix_web::web::Payload;
+use bytes::Bytes;
+use futures::{StreamExt as _, TryStreamExt as _};
+use http::uri::Authority;
+use http_body::Frame;
+use http_body_util::{BodyExt as _, Full, StreamBody};
+use tokio::time::timeout;
+
+use super::super::body::BodyError;
+use super::hop::HopByHop;
+use super::pipe::{Chunks, Sender};
+use super::upstreams::Body;
+use crate::proxies::Proxies;
+use beegate_model::TENANTS_HEADER;
+
+/// Headers that the gateway has evaluated or sets itself, besides `x-forwarded-*`.
+const REPLACED: [&str; 5] = ["origin", "forwarded", "x-real-ip", "cookie", TENANTS_HEADER];
+
+/// The gateway as the client addressed it. The cluster needs it to build redirects and metadata.
+#[derive(Debug)]
+pub(super) struct PublicAddress {
+    https: bool,
+    authority: Option<Authority>,
+    client: Option<IpAddr>,
+}
+
+impl PublicAddress {
+    /// Reads it from the request. `X-Forwarded-*` headers count only if `peer` is a trusted proxy.
+    pub(super) fn new(
+        request: &HttpRequest,
+        peer: Option<SocketAddr>,
+        proxies: &Proxies,
+        tls: bool,
+    ) -> Self {
+        let headers = request.headers();
+        let trusted = peer.is_some_and(|peer| proxies.trusts(peer.ip()));
+        let forwarded = |name: &str| {
+            let line = headers.get(name).filter(|_| trusted)?.to_str().ok()?;
+            line.split(',').next().map(str::trim)
+        };
+        let host = forwarded("x-forwarded-host").or_else(|| headers.get(HOST)?.to_str().ok());
+        let host = host.or_else(|| request.uri().authority().map(|authority| authority.as_str()));
+        let lines = |name| headers.get_all(name).map(HeaderValue::as_bytes).collect();
+        Self {
+            https: forwarded("x-forwarded-proto").map_or(tls, |scheme| scheme == "https"),
+            authority: host.and_then(|host| host.parse().ok()),
+            client: proxies.client_of(peer, lines).or(peer.map(|peer| peer.ip().to_canonical())),
+        }
+    }
+
+    fn scheme(&self) -> &'static str {
+        if self.https { "https" } else { "http" }
+    }
+
+    /// Scheme, host and port.
+    pub(super) fn origin(&self) -> Option<String> {
+        Some(format!("{}://{}", self.scheme(), self.authority.as_ref()?))
+    }
+}
+
+/// The end-to-end headers of the client's request, plus `X-Forwarded-*`.
+pub(super) fn headers(
+    request: &HttpRequest,
+    public: &PublicAddress,
+) -> http::Result<http::HeaderMap> {
+    let given = request.headers();
+    let hop = HopByHop::new(given.get_all(CONNECTION).map(HeaderValue::as_bytes));
+    let mut built = http::Request::builder();
+    for (name, value) in given {
+        let name = name.as_str();
+        if !REPLACED.contains(&name) && !name.starts_with("x-forwarded-") && !hop.contains(name) {
+            built = built.header(name, value.as_bytes());
+        }
+    }
+    // HTTP/2 may split cookies over several fields; HTTP/1.1 allows only one (RFC 9113, 8.2.3).
+    let cookies: Vec<_> = given.get_all(COOKIE).map(HeaderValue::as_bytes).collect();
+    if !cookies.is_empty() {
+        built = built.header("cookie", cookies.join(&b"; "[..]));
+    }
+    built = built.header("x-forwarded-proto", public.scheme());
+    if let Some(authority) = &public.authority {
+        // Tomcat ignores the port in `X-Forwarded-Host`.
+        let port = authority.port_u16().unwrap_or(if public.https { 443 } else { 80 });
+        built =
+            built.header("x-forwarded-host", authority.as_str()).header("x-forwarded-port", port);
+    }
+    if let Some(client) = public.client {
+        built = built.header("x-forwarded-for", client.to_string());
+    }
+    Ok(built.body(())?.into_parts().0.headers)
+}
+
+/// A request body that is ready to be sent.
+#[derive(Debug)]
+pub(super) enum Outgoing {
+    /// Can be sent any number of times.
+    Buffered(Bytes),
+    /// Can be read only once.
+    Streamed(Chunks),
+}
+
+impl Outgoing {
+    pub(super) fn to_body(&self) -> Body {
+        match self {
+            Self::Buffered(bytes) => {
+                Full::new(bytes.clone()).map_err(|never| match never {}).boxed_unsync()
+            }
+            Self::Streamed(chunks) => {
+                StreamBody::new(chunks.clone().map_ok(Frame::data)).boxed_unsync()
+            }
+        }
+    }
+}
+
+/// Why an upload did not finish.
+#[derive(Debug)]
+pub(super) enum UploadError {
+    /// The client broke it off or was too slow.
+    Client(BodyError),
+    /// The upstream stopped reading.
+    Stalled,
+}
+
+/// Copies the client's body into the pipe, as fast as the upstream reads it.
+pub(super) async fn upload(
+    mut payload: Payload,
+    sender: Sender,
+    body_timeout: Duration,
+    stall_timeout: Duration,
+) -> Result<(), UploadError> {
+    let copy = async {
+        loop {
+            let chunk = payload.next().await.transpose();
+            let chunk = chunk.map_err(|_| UploadError::Client(BodyError::Broken))?;
+            let last = chunk.is_none();
+            let sent = timeout(stall_timeout, sender.send(chunk)).await;
+            if sent.map_err(|_| UploadError::Stalled)?.is_err() || last {
+                return Ok(());
+            }
+        }
+    };
+    tokio::select! {
+        copied = copy => copied,
+        // The exchange is over; the upstream needed no more of the body.
+        () = sender.closed() => Ok(()),
+        () = tokio::time::sleep(body_timeout), if !body_timeout.is_zero() => {
+            Err(UploadError::Client(BodyError::TooSlow))
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! Relays an upstream response to the client, as fast as the client reads it.
+
+use std::time::Duration;
+
+use actix_web::body::{BodyStream, SizedStream};
+use actix_web::http::StatusCode;
+use actix_web::{HttpResponse, HttpResponseBuilder};
+use bytes::Bytes;
+use http::Response;
+use http::header::{CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::{Body as _, Incoming};
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::super::problem::Problem;
+use super::hop::HopByHop;
+use super::pipe::{Sender, pipe};
+use super::route::Routes;
+use crate::lifecycle::Lifecycle;
+
+/// How long an event stream may be silent before the client gets a comment line. Writing is the
+/// only way to notice a client that has gone, and it keeps load balancers from closing the stream.
+const HEARTBEAT: Duration = Duration::from_secs(15);
+/// The largest resource metadata document, in bytes.
+const METADATA_MAX: usize = 64 * 1024;
+
+/// Maps URLs that name the upstream to the gateway's address. A cluster that honours
+/// `X-Forwarded-Host` emits none of them.
+pub(super) struct Rewriter<'a> {
+    pub(super) routes: &'a Routes,
+    pub(super) upstream: &'a str,
+    pub(super) public: Option<String>,
+}
+
+impl Rewriter<'_> {
+    /// `None` for other URLs. An identity provider may share the upstream's host, so only paths that
+    /// the gateway forwards are mapped.
+    fn url(&self, url: &str) -> Option<String> {
+        let rest = url.strip_prefix(self.upstream)?;
+        let path = rest.split(['?', '#', '"']).next().unwrap_or_default();
+        let ours = matches!(path, "" | "/") || self.routes.prefix(path).is_some();
+        Some(format!("{}{rest}", self.public.as_ref().filter(|_| ours)?))
+    }
+
+    fn header(&self, name: &str, value: &http::HeaderValue) -> Option<String> {
+        match name {
+            "location" => self.url(value.to_str().ok()?),
+            "www-authenticate" => {
+                let (before, url) = value.to_str().ok()?.split_once("resource_metadata=\"")?;
+                Some(format!("{before}resource_metadata=\"{}", self.url(url)?))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The status and end-to-end headers of the response.
+pub(super) fn head(response: &Response<Incoming>, rewriter: &Rewriter<'_>) -> HttpResponseBuilder {
+    let status = StatusCode::from_u16(response.status().as_u16());
+    let mut head = HttpResponse::build(status.unwrap_or(StatusCode::BAD_GATEWAY));
+    let connection = response.headers().get_all(CONNECTION).iter();
+    let hop = HopByHop::new(connection.map(http::HeaderValue::as_bytes));
+    for (name, value) in response.headers() {
+        let name = name.as_str();
+        // CORS is the gateway's decision.
+        if !hop.contains(name) && !name.starts_with("access-control-") {
+            let rewritten = rewriter.header(name, value);
+            head.append_header((
+                name,
+                rewritten.as_ref().map_or(value.as_bytes(), String::as_bytes),
+            ));
+        }
+    }
+    head
+}
+
+/// The body of a resource metadata document. Clients reject it unless its `resource` is the URL
+/// that they called (RFC 9728, 3.3).
+///
+/// # Errors
+/// The document is too large or does not arrive in time.
+pub(super) async fn resource_metadata(
+    body: Incoming,
+    rewriter: &Rewriter<'_>,
+    read_timeout: Duration,
+) -> Result<Bytes, Problem> {
+    let Ok(Ok(body)) = timeout(read_timeout, Limited::new(body, METADATA_MAX).collect()).await
+    else {
+        let detail = "The cluster's resource metadata is incomplete or too large";
+        return Err(Problem::new(StatusCode::BAD_GATEWAY, "UNAVAILABLE", detail));
+    };
+    let body = body.to_bytes();
+    let rewritten = serde_json::from_slice::<Value>(&body).ok().and_then(|mut document| {
+        let resource = document.get_mut("resource")?;
+        *resource = rewriter.url(resource.as_str()?)?.into();
+        Some(document.to_string().into())
+    });
+    Ok(rewritten.unwrap_or(body))
+}
+
+/// Copies a response body to the client.
+pub(super) struct Relay<P> {
+    /// How long either side may stall. An event stream may be silent for any time.
+    pub(super) timeout: Duration,
+    pub(super) lifecycle: Lifecycle,
+    /// Released when the body has been sent or the client has gone.
+    pub(super) permits: P,
+}
+
+impl<P: 'static> Relay<P> {
+    pub(super) fn start(
+        self,
+        mut head: HttpResponseBuilder,
+        response: Response<Incoming>,
+    ) -> HttpResponse {
+        let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
+        let length: Option<u64> = header(CONTENT_LENGTH).and_then(|value| value.parse().ok());
+        let events = header(CONTENT_TYPE).is_some_and(|kind| kind.starts_with("text/event-stream"))
+            && header(CONTENT_ENCODING).is_none()
+            && length.is_none();
+        let body = response.into_body();
+        // A response to HEAD has a length but no body.
+        if body.is_end_stream() && length.unwrap_or(0) == 0 {
+            return head.finish();
+        }
+        let (sender, chunks) = pipe();
+        actix_web::rt::spawn(async move {
+            if let Err(cause) = self.copy(body, &sender, events).await {
+                log::debug!("event=read_cut_off cause=\"{cause}\"");
+            }
+            drop(self.permits);
+        });
+        match length {
+            Some(length) => head.body(SizedStream::new(length, chunks)),
+            None => head.body(BodyStream::new(chunks)),
+        }
+    }
+
+    async fn copy(&self, mut body: Incoming, sender: &Sender, events: bool) -> Result<(), String> {
+        let mut at_line_start = true;
+        loop {
+            let may_idle = events && at_line_start;
+            let frame = tokio::select! {
+                () = sender.closed() => return Ok(()),
+                // An event stream never ends by itself; its client reconnects to another gateway.
+                () = self.lifecycle.drains(), if may_idle => Ok(None),
+                frame = timeout(if may_idle { HEARTBEAT } else { self.timeout }, body.frame()) => frame,
+            };
+            let chunk = match frame {
+                Ok(None) => None,
+                Ok(Some(Ok(frame))) => match frame.into_data() {
+                    Ok(chunk) => Some(chunk),
+                    Err(_trailers) => continue,
+                },
+                Ok(Some(Err(error))) => return Err(error.to_string()),
+                Err(_elapsed) if may_idle => Some(Bytes::from_static(b":\n")),
+                Err(_elapsed) => return Err("the upstream stalled".to_owned()),
+            };
+            let last = chunk.is_none();
+            at_line_start =
+                chunk.as_ref().is_some_and(|chunk| matches!(chunk.last(), Some(b'\n' | b'\r')));
+            let sent = timeout(self.timeout, sender.send(chunk)).await;
+            if sent.map_err(|_| "the client stalled")?.is_err() || last {
+                return Ok(());
+            }
+        }
+    }
+}

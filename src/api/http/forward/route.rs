@@ -1,0 +1,222 @@
+//! Decides which requests are forwarded, and who authenticates them.
+
+use actix_web::HttpRequest;
+use actix_web::http::header::{AUTHORIZATION, COOKIE};
+use actix_web::http::{Method, StatusCode};
+
+use super::super::endpoint::Action;
+use super::super::problem::Problem;
+use super::super::router::{Found, Router};
+use super::super::v2;
+use super::path::{is_under, normalise};
+use super::table;
+use crate::call::CallKind;
+use crate::physical_tenant;
+use beegate_config::{BasePath, Config, DocumentStore};
+use beegate_model::{DEFAULT_GROUP, Key};
+use beegate_request_log::Operation;
+
+/// OAuth protected resource metadata (RFC 9728), by which MCP clients find the identity provider.
+pub(super) const RESOURCE_METADATA: &str = "/.well-known/oauth-protected-resource";
+
+/// The prefixes that are always forwarded. The first match counts.
+const PREFIXES: [(&str, &str, Access); 6] = [
+    ("/v2/setup/user", "/v2/**", Access::Cluster),
+    ("/v2", "/v2/**", Access::Gateway),
+    // Cluster administrators have separate credentials, which only the cluster can check.
+    ("/cluster/v2", "/cluster/v2/**", Access::Cluster),
+    // MCP clients need the cluster's own 401, which points them to the resource metadata.
+    ("/mcp", "/mcp/**", Access::Cluster),
+    (RESOURCE_METADATA, "/.well-known/**", Access::Open),
+    ("/.well-known/camunda-auth", "/.well-known/**", Access::Open),
+];
+
+/// Prefixes that a cluster with an unprotected API leaves open, unlike its web applications.
+const LEGACY_APIS: [&str; 2] = ["/v1", "/api"];
+
+/// The `uri` labels of requests that match no table row. The last is for `rest.forward_paths`.
+const LABELS: [&str; 5] = ["/v2/**", "/cluster/v2/**", "/mcp/**", "/.well-known/**", "/**"];
+
+/// The methods that are forwarded. TRACE and CONNECT are not among them.
+const METHODS: [&str; 7] = ["GET", "HEAD", "OPTIONS", "POST", "PUT", "PATCH", "DELETE"];
+
+/// The cluster's session cookie. Those of physical tenants have a suffix.
+const SESSION_COOKIE: &str = "camunda-session";
+
+/// Who authenticates a forwarded request. The cluster always sees the credentials as well.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::http) enum Access {
+    /// The gateway's authentication must accept the request.
+    Gateway,
+    /// The gateway's authentication must accept it, unless the cluster requires credentials itself.
+    Cluster,
+    /// The gateway does not authenticate it: login pages, public metadata, browser sessions.
+    Open,
+}
+
+/// Where and how one request is forwarded.
+#[derive(Debug)]
+pub(in crate::http) struct Target {
+    /// The normalised path, without `rest.base_path`.
+    pub(super) path: String,
+    pub(in crate::http) access: Access,
+    /// Whether the request changes nothing and may therefore be sent twice.
+    pub(super) safe: bool,
+    /// The row of the HTTP metrics.
+    pub(in crate::http) index: usize,
+    pub(in crate::http) operation: Operation,
+    /// The key in the path, for the request log.
+    pub(in crate::http) key: Option<Key>,
+}
+
+/// Method and `uri` label of the metrics rows that follow those of [`v2::ENDPOINTS`].
+pub(in crate::http) fn metric_rows() -> Vec<(&'static str, &'static str)> {
+    let known = table::ENDPOINTS.iter().map(|row| (row.method.as_str(), row.path));
+    let others = LABELS.iter().flat_map(|label| METHODS.map(|method| (method, *label)));
+    known.chain(others).collect()
+}
+
+/// The forwarding rules of a configuration.
+#[derive(Debug)]
+pub(in crate::http) struct Routes {
+    base: BasePath,
+    extra_prefixes: Vec<BasePath>,
+    /// The embedded broker implements the table's rows and nothing else.
+    table_only: bool,
+    /// Whether documents go to the cluster's store.
+    documents: bool,
+}
+
+impl Routes {
+    pub(super) fn new(config: &Config) -> Self {
+        Self {
+            base: config.rest.base_path.clone(),
+            extra_prefixes: config.rest.forward_paths.clone(),
+            table_only: config.rest.reads_embedded,
+            documents: config.documents.store == DocumentStore::Auto && !config.rest.reads_embedded,
+        }
+    }
+
+    /// Whether the request comes from a browser that logged in to a forwarded web application. Only
+    /// the cluster can check its cookie and CSRF token.
+    pub(in crate::http) fn is_browser_session(&self, request: &HttpRequest) -> bool {
+        let headers = request.headers();
+        if self.extra_prefixes.is_empty() || headers.contains_key(AUTHORIZATION) {
+            return false;
+        }
+        let mut cookies =
+            headers.get_all(COOKIE).flat_map(|line| line.as_bytes().split(|b| *b == b';'));
+        cookies.any(|cookie| cookie.trim_ascii_start().starts_with(SESSION_COOKIE.as_bytes()))
+    }
+
+    /// The target of a request, or `None` if the gateway responds itself. `found` is the row that the
+    /// path matches as it was sent. For a browser `session`, served endpoints are forwarded too.
+    ///
+    /// # Errors
+    /// The path cannot be normalised, or looks like a table row but leads elsewhere.
+    pub(in crate::http) fn resolve(
+        &self,
+        router: &Router,
+        request: &HttpRequest,
+        found: Option<&Found<'_>>,
+        session: bool,
+    ) -> Result<Option<Target>, Problem> {
+        let in_table = found.is_some_and(|found| found.endpoint.is_forwarded());
+        let served = !session && found.is_some_and(|found| self.is_served(found));
+        let path = self.base.within(request.path());
+        let Some(path) = path.filter(|_| !served && (in_table || !self.table_only)) else {
+            return Ok(None);
+        };
+        let path = normalise(path).ok_or_else(|| {
+            Problem::bad_request("The path has a control character or a misplaced dot segment")
+        })?;
+        match self.target(router, request.method(), &path, session) {
+            None if in_table => {
+                Err(Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", "No such path"))
+            }
+            target => Ok(target),
+        }
+    }
+
+    fn target(
+        &self,
+        router: &Router,
+        method: &Method,
+        path: &str,
+        session: bool,
+    ) -> Option<Target> {
+        let method_index = METHODS.iter().position(|name| *name == method.as_str())?;
+        let (label, access) = self.prefix(path)?;
+        // Another spelling of a served path must not bypass the gateway's tenant checks.
+        let trimmed = path.trim_end_matches('/');
+        let row = router.lookup_relative(method, trimmed);
+        let served = match &row {
+            Some(row) => self.is_served(row),
+            None => method == Method::OPTIONS && router.matching(trimmed).next().is_some(),
+        };
+        if served && !session {
+            return None;
+        }
+        let safe = match row.map(|row| row.endpoint.action) {
+            Some(Action::Forward { changes }) => !changes,
+            _ if self.table_only => return None,
+            _ => method.is_safe() || (method == Method::POST && path.ends_with("/search")),
+        };
+        let (index, name) = match &row {
+            Some(row) => (row.index, row.endpoint.path),
+            None => {
+                let label_index = LABELS.iter().position(|known| *known == label)?;
+                let first = v2::ENDPOINTS.len() + table::ENDPOINTS.len();
+                (first + label_index * METHODS.len() + method_index, label)
+            }
+        };
+        let path = match physical_tenant::split(path) {
+            // Clusters before 8.10 do not know the prefix. A session's cookie is bound to it.
+            (DEFAULT_GROUP, rest) if !session => rest,
+            _ => path,
+        };
+        Some(Target {
+            path: path.to_owned(),
+            access: if session { Access::Open } else { access },
+            safe,
+            index,
+            operation: CallKind::Forwarded { changes: !safe }
+                .operation(METHODS[method_index], name),
+            key: row.and_then(|row| keys(&row).last()?.parse().ok().map(Key)),
+        })
+    }
+
+    /// Whether the gateway implements this row itself.
+    fn is_served(&self, found: &Found<'_>) -> bool {
+        match found.endpoint.action {
+            Action::Forward { .. } | Action::Refuse(_) => false,
+            Action::Documents(_) => !self.documents,
+            // A word in place of a key is an operation that this version does not know.
+            _ => !keys(found).any(|key| key.starts_with(|c: char| c.is_ascii_alphabetic())),
+        }
+    }
+
+    /// The metrics label and access rule of the forwarded prefix that a normalised path is under.
+    pub(super) fn prefix(&self, path: &str) -> Option<(&'static str, Access)> {
+        let path = physical_tenant::strip_prefix(path);
+        if let Some((_, label, access)) = PREFIXES.iter().find(|row| is_under(path, row.0)) {
+            return Some((label, *access));
+        }
+        let extra = self.extra_prefixes.iter().any(|prefix| is_under(path, prefix.as_ref()));
+        let is_api = LEGACY_APIS.iter().any(|prefix| is_under(path, prefix));
+        extra.then_some(("/**", if is_api { Access::Cluster } else { Access::Open }))
+    }
+
+    /// The methods that are forwarded for a request's path, for CORS preflights.
+    pub(in crate::http) fn methods(&self, path: &str) -> Option<Vec<Method>> {
+        let path = normalise(self.base.within(path).filter(|_| !self.table_only)?)?;
+        self.prefix(&path)?;
+        METHODS.iter().map(|name| name.parse().ok()).collect()
+    }
+}
+
+/// The values of the path's key variables.
+fn keys<'a>(found: &Found<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
+    let variables = found.variables.into_iter().flatten();
+    variables.filter(|(name, _)| name.ends_with("Key")).map(|(_, value)| value)
+}

@@ -1,0 +1,271 @@
+//! The addresses of `rest.reads_from`: round-robin rotation, health and probes.
+//!
+//! An upstream that fails leaves the rotation. After a back-off it is probed in the background. If it
+//! responds, it gets one trial request, and returns to the rotation when that succeeds.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use http::{Request, StatusCode};
+use http_body_util::combinators::UnsyncBoxBody;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+
+use beegate_config::Rest;
+use beegate_runtime::clock::instant;
+
+/// How long connecting may take before the next upstream is tried.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long an idle connection is pooled: shorter than servers keep it open.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Cheap, present in every version, and behind the cluster's authentication if it has one.
+const PROBE_PATH: &str = "/v2/topology";
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+const BACKOFF_MIN: Duration = Duration::from_secs(5);
+const BACKOFF_MAX: Duration = Duration::from_secs(60);
+/// How long the result of [`Upstreams::require_credentials`] is cached.
+const PROTECTION_TTL: Duration = Duration::from_secs(5);
+
+pub(super) type Body = UnsyncBoxBody<Bytes, io::Error>;
+
+/// All upstreams.
+#[derive(Debug)]
+pub(super) struct Upstreams {
+    all: Vec<Arc<Upstream>>,
+    next: AtomicUsize,
+    /// When the upstreams were last probed without credentials, and whether they refused.
+    protection: tokio::sync::Mutex<Option<(Instant, bool)>>,
+}
+
+/// One address of the cluster's REST API.
+#[derive(Debug)]
+pub(super) struct Upstream {
+    /// The URL without a trailing slash.
+    pub(super) base: String,
+    pub(super) client: Client<HttpsConnector<HttpConnector>, Body>,
+    probe_timeout: Duration,
+    probing: AtomicBool,
+    health: Mutex<Health>,
+}
+
+impl Upstreams {
+    /// # Errors
+    /// TLS cannot be set up.
+    pub(super) fn new(rest: &Rest) -> io::Result<Self> {
+        let tls = beegate_tls::client("rest.reads_ca_file", &rest.reads_ca_file);
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        let connector =
+            HttpsConnectorBuilder::new().with_tls_config(tls.map_err(io::Error::other)?);
+        let client = Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .build(connector.https_or_http().enable_http1().wrap_connector(tcp));
+        let upstream = |address: &String| {
+            Arc::new(Upstream {
+                base: address.trim_end_matches('/').to_owned(),
+                client: client.clone(),
+                probe_timeout: rest.reads_timeout.min(PROBE_TIMEOUT),
+                probing: AtomicBool::new(false),
+                health: Mutex::default(),
+            })
+        };
+        let all = rest.reads_from.iter().map(upstream).collect();
+        Ok(Self { all, next: AtomicUsize::new(0), protection: tokio::sync::Mutex::default() })
+    }
+
+    /// The order in which one request tries the upstreams. Failed ones come last, as a last resort.
+    pub(super) fn rotation(&self) -> Vec<&Arc<Upstream>> {
+        let now = instant();
+        let mut ranked = Vec::with_capacity(self.all.len());
+        for upstream in &self.all {
+            let rank = upstream.health().rank(now);
+            if rank == Rank::ProbeDue {
+                upstream.probe_in_background();
+            }
+            ranked.push((rank, upstream));
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        // Rotate among the best only, so that the share of a failed upstream is spread evenly.
+        let best = ranked.iter().take_while(|(rank, _)| *rank == ranked[0].0).count();
+        ranked[..best].rotate_left(self.next.fetch_add(1, Relaxed) % best.max(1));
+        ranked.into_iter().map(|(_, upstream)| upstream).collect()
+    }
+
+    /// Whether the cluster rejects API requests without credentials; `false` if that is unknown.
+    pub(super) async fn require_credentials(&self) -> bool {
+        // Holding the lock makes concurrent requests share one round of probes.
+        let mut cached = self.protection.lock().await;
+        if let Some((_, required)) = cached.filter(|(at, _)| instant() < *at + PROTECTION_TTL) {
+            return required;
+        }
+        let mut probed: Vec<_> = self.all.iter().filter(|one| one.health().failures == 0).collect();
+        if probed.is_empty() {
+            probed.extend(&self.all);
+        }
+        let statuses = join_all(probed.iter().map(|upstream| upstream.probe())).await;
+        let mut statuses = statuses.into_iter().flatten().peekable();
+        let required =
+            statuses.peek().is_some() && statuses.all(|status| status == StatusCode::UNAUTHORIZED);
+        *cached = Some((instant(), required));
+        required
+    }
+}
+
+impl Upstream {
+    /// Records that a client's request got a response.
+    pub(super) fn succeeded(&self) {
+        if std::mem::take(&mut *self.health()).failures > 0 {
+            log::info!("event=reads_address_recovered address={}", self.base);
+        }
+    }
+
+    /// Takes the upstream out of the rotation.
+    pub(super) fn failed(&self, cause: impl fmt::Display) {
+        if self.health().fail(instant()) {
+            log::warn!("event=reads_address_failed address={} cause=\"{cause}\"", self.base);
+        }
+    }
+
+    /// Starts a probe, unless one is running.
+    pub(super) fn probe_in_background(self: &Arc<Self>) {
+        // There is no runtime while the gateway shuts down.
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        if !self.probing.swap(true, Relaxed) {
+            let upstream = Arc::clone(self);
+            runtime.spawn(async move {
+                upstream.probe().await;
+                upstream.probing.store(false, Relaxed);
+            });
+        }
+    }
+
+    /// Sends a request without credentials and updates the health. Returns the status if the
+    /// upstream works.
+    async fn probe(&self) -> Option<StatusCode> {
+        let request =
+            Request::get(format!("{}{PROBE_PATH}", self.base)).body(Body::default()).ok()?;
+        let cause =
+            match tokio::time::timeout(self.probe_timeout, self.client.request(request)).await {
+                Ok(Ok(response)) if !matches!(response.status().as_u16(), 502..=504) => {
+                    self.health().probe_succeeded(instant());
+                    return Some(response.status());
+                }
+                Ok(Ok(response)) => format!("status {}", response.status().as_u16()),
+                Ok(Err(error)) => causes(&error),
+                Err(_elapsed) => "a probe timed out".to_owned(),
+            };
+        self.failed(cause);
+        None
+    }
+
+    fn health(&self) -> MutexGuard<'_, Health> {
+        self.health.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// An error followed by its sources, which hold the useful detail.
+pub(super) fn causes(error: &(dyn std::error::Error + 'static)) -> String {
+    let chain = std::iter::successors(Some(error), |error| error.source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
+
+/// The circuit breaker of one upstream.
+#[derive(Debug, Default)]
+struct Health {
+    /// Back-off periods since the last successful request.
+    failures: u32,
+    /// The end of the current back-off.
+    retry_at: Option<Instant>,
+}
+
+/// Preference among upstreams, best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Trial,
+    Healthy,
+    BackingOff { failures: u32 },
+    ProbeDue,
+}
+
+impl Health {
+    /// The rank for one request. A trial is granted once: it starts the next back-off.
+    fn rank(&mut self, now: Instant) -> Rank {
+        match self.retry_at {
+            None if self.failures == 0 => Rank::Healthy,
+            None => {
+                self.fail(now);
+                Rank::Trial
+            }
+            Some(at) if now < at => Rank::BackingOff { failures: self.failures },
+            Some(_) => Rank::ProbeDue,
+        }
+    }
+
+    /// Starts a back-off unless one is running. Returns whether the upstream was healthy before.
+    fn fail(&mut self, now: Instant) -> bool {
+        if self.retry_at.is_some_and(|at| now < at) {
+            return false;
+        }
+        let backoff = BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(self.failures));
+        self.retry_at = Some(now + backoff.min(BACKOFF_MAX));
+        self.failures = self.failures.saturating_add(1);
+        self.failures == 1
+    }
+
+    fn probe_succeeded(&mut self, now: Instant) {
+        self.retry_at = self.retry_at.filter(|at| now < *at);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_upstream_returns_through_a_probe_and_one_trial() {
+        let start = instant();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut health = Health::default();
+        assert_eq!(health.rank(at(0)), Rank::Healthy);
+        assert!(health.fail(at(0)));
+        assert!(!health.fail(at(1)), "concurrent failures count once");
+        health.probe_succeeded(at(2));
+        assert_eq!(health.rank(at(4)), Rank::BackingOff { failures: 1 });
+        assert_eq!(health.rank(at(5)), Rank::ProbeDue);
+        assert_eq!(health.rank(at(500)), Rank::ProbeDue, "time alone does not bring it back");
+        health.probe_succeeded(at(500));
+        assert_eq!(health.rank(at(500)), Rank::Trial);
+        assert_eq!(health.rank(at(509)), Rank::BackingOff { failures: 2 });
+        assert_eq!(health.rank(at(510)), Rank::ProbeDue);
+    }
+
+    #[test]
+    fn the_back_off_is_capped() {
+        let now = instant();
+        let mut health = Health { failures: u32::MAX, retry_at: None };
+        health.fail(now);
+        assert_eq!(health.retry_at, Some(now + BACKOFF_MAX));
+    }
+
+    #[test]
+    fn healthy_upstreams_share_the_requests_evenly() {
+        let mut rest = beegate_config::Config::defaults().rest;
+        rest.reads_from = ["a/", "b", "c"].map(str::to_owned).into();
+        let upstreams = Upstreams::new(&rest).expect("a client");
+        let order = || upstreams.rotation().iter().map(|one| one.base.as_str()).collect::<String>();
+        assert_eq!([order(), order(), order()], ["abc", "bca", "cab"]);
+        upstreams.all[1].failed("refused");
+        assert_eq!([order(), order(), order()], ["cab", "acb", "cab"]);
+        upstreams.all[1].succeeded();
+        assert_eq!(order(), "abc");
+    }
+}

@@ -1,0 +1,86 @@
+//! Reads the configuration's sources from the file system and the environment.
+
+use std::path::{Path, PathBuf};
+
+use super::encoding;
+use super::layers::{Layers, Loaded};
+use crate::error::ConfigError;
+use crate::jvm;
+
+/// The file that is read, if it exists, when none is named.
+const DEFAULT_FILE: &str = "config.toml";
+
+/// Loads the configuration, at startup and on each reload.
+#[derive(Clone, Debug, Default)]
+pub struct Loader {
+    /// The file named on the command line.
+    pub file: Option<PathBuf>,
+    /// Keys and values from the command line.
+    pub overrides: Vec<(String, String)>,
+}
+
+impl Loader {
+    /// Reads the files and the environment, and merges them with the overrides.
+    ///
+    /// # Errors
+    /// A [`ConfigError`]. Rules that involve several keys are not checked here.
+    pub fn load(&self) -> Result<Loaded, ConfigError> {
+        let environment: Vec<_> = std::env::vars_os()
+            .filter_map(|(name, value)| Some((name.into_string().ok()?, value)))
+            .map(|(name, value)| (name, value.to_string_lossy().into_owned()))
+            .collect();
+        let jvm_files = jvm_files(&environment)?;
+        let (file, unreadable) = match read(&self.path(), self.file.is_none()) {
+            // The user may not know that the working directory has such a file.
+            Err(error) if self.file.is_none() => (None, Some(error)),
+            file => (file?, None),
+        };
+        let layers = Layers { jvm_files, file, environment, command_line: self.overrides.clone() };
+        let mut loaded = layers.load()?;
+        if let Some(error) = unreadable {
+            let warning = "the file is skipped because it was not named with --config";
+            loaded.warnings.insert(0, format!("{error}: {warning}"));
+        }
+        Ok(loaded)
+    }
+
+    /// The path of the configuration file, which need not exist.
+    #[must_use]
+    pub fn path(&self) -> PathBuf {
+        self.file.clone().unwrap_or_else(|| PathBuf::from(DEFAULT_FILE))
+    }
+}
+
+/// The files that a JVM gateway in this environment would read.
+fn jvm_files(environment: &[(String, String)]) -> Result<Vec<(String, String)>, ConfigError> {
+    let locations = jvm::files::locations(environment)?;
+    let read =
+        |location: &jvm::files::Location| read(&location.path, location.optional).transpose();
+    locations.iter().filter_map(read).collect()
+}
+
+/// The name and content of a file.
+fn read(path: &Path, optional: bool) -> Result<Option<(String, String)>, ConfigError> {
+    let name = path.display().to_string();
+    match encoding::read(path) {
+        Ok(content) => Ok(Some((name, content))),
+        Err(e) if optional && e.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        Err(e) => Err(ConfigError::Unreadable { name, cause: e.to_string() }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_named_file_that_is_unreadable_is_an_error() {
+        let folder = tempfile::tempdir().expect("a directory");
+        let named = folder.path().join("gate.toml");
+        std::fs::create_dir(&named).expect("a directory in place of the file");
+        let loader = Loader { file: Some(named.clone()), overrides: Vec::new() };
+        let error = loader.load().expect_err("unreadable").to_string();
+        assert!(error.contains("gate.toml"), "{error}");
+        assert!(matches!(read(&named, true), Err(ConfigError::Unreadable { .. })));
+    }
+}

@@ -1,0 +1,108 @@
+//! The results of checks, and their output as lines or JSON.
+
+use std::io::Write as _;
+
+use serde::Serialize;
+
+use crate::output::{json, printable};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Verdict {
+    Pass,
+    /// It works, but probably not as intended. The exit code is unaffected.
+    Warn,
+    Fail,
+    Skip,
+}
+
+/// The result of one check.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Finding {
+    pub(super) status: Verdict,
+    /// What was observed. For a warning or failure, the cause.
+    pub(super) detail: String,
+    pub(super) cure: Option<String>,
+}
+
+/// A finding either way: `Err` lets a check return early with `?`.
+pub(super) type Outcome = Result<Finding, Finding>;
+
+pub(super) fn pass(detail: impl Into<String>) -> Finding {
+    Finding { status: Verdict::Pass, detail: detail.into(), cure: None }
+}
+
+pub(super) fn skip(reason: impl Into<String>) -> Finding {
+    Finding { status: Verdict::Skip, detail: reason.into(), cure: None }
+}
+
+pub(super) fn warn(cause: impl Into<String>, cure: impl Into<String>) -> Finding {
+    Finding { status: Verdict::Warn, detail: cause.into(), cure: Some(cure.into()) }
+}
+
+pub(super) fn fail(cause: impl Into<String>, cure: impl Into<String>) -> Finding {
+    Finding { status: Verdict::Fail, detail: cause.into(), cure: Some(cure.into()) }
+}
+
+#[derive(Debug, Serialize)]
+struct Check {
+    name: &'static str,
+    #[serde(flatten)]
+    finding: Finding,
+}
+
+/// Collects findings. Without `--json` it prints each one immediately.
+#[derive(Debug, Serialize)]
+pub(super) struct Report {
+    /// Whether no check has failed.
+    pub(super) ok: bool,
+    checks: Vec<Check>,
+    #[serde(skip)]
+    json: bool,
+}
+
+impl Report {
+    pub(super) fn new(json: bool) -> Self {
+        Self { ok: true, checks: Vec::new(), json }
+    }
+
+    /// Records a check. Returns whether checks that depend on it can run.
+    pub(super) fn record(&mut self, name: &'static str, outcome: Outcome) -> bool {
+        let (Ok(finding) | Err(finding)) = outcome;
+        let status = finding.status;
+        if !self.json {
+            let label = format!("{status:?}").to_uppercase();
+            let cure = finding.cure.as_ref().map(|cure| format!(" -> {cure}")).unwrap_or_default();
+            let line = format!("{label}  {name:<14}  {}{cure}", finding.detail);
+            print(&(printable(&line.replace('\n', " ")) + "\n"));
+        }
+        self.ok &= status != Verdict::Fail;
+        self.checks.push(Check { name, finding });
+        matches!(status, Verdict::Pass | Verdict::Warn)
+    }
+
+    /// Records those of `names` that have not run as skipped.
+    pub(super) fn skip_remaining(&mut self, names: &[&'static str]) {
+        for name in names {
+            if self.checks.iter().all(|check| check.name != *name) {
+                self.record(name, Ok(skip("depends on a check that failed")));
+            }
+        }
+    }
+
+    /// Prints the JSON document or the summary line.
+    pub(super) fn finish(&self) {
+        if self.json {
+            return print(&json(self));
+        }
+        let count = |status| self.checks.iter().filter(|one| one.finding.status == status).count();
+        let [passed, warned, failed, skipped] =
+            [Verdict::Pass, Verdict::Warn, Verdict::Fail, Verdict::Skip].map(count);
+        print(&format!("\n{passed} passed, {warned} warned, {failed} failed, {skipped} skipped\n"));
+    }
+}
+
+fn print(output: &str) {
+    // A closed pipe must not stop the run before it has cleaned up.
+    let _closed = std::io::stdout().write_all(output.as_bytes());
+}

@@ -1,0 +1,150 @@
+//! Forwarding through a gateway that has its own authentication.
+
+use beegate::config::{AuthenticationMode, Config, User};
+
+use super::{Cluster, FOUND, forwarding_to, prefixes, request, run, search, send, with_gateway};
+
+const DEMO: &str = "Basic ZGVtbzpkZW1v";
+/// The hash of `demo`, with few rounds.
+const DEMO_HASH: &str =
+    "$pbkdf2-sha256$i=10000$Zm9yd2FyZGluZyB0ZXN0cw$qWjmY8hT5ELA46ySY0e+GehXI6TnfHQASWZPLg3osGM";
+const SESSION: &str = "theme=dark; camunda-session=1";
+
+fn guarded(cluster: &Cluster) -> Config {
+    let mut config = forwarding_to(&[cluster.base()]);
+    config.rest.forward_paths = prefixes(["/login", "/operate", "/v1"]);
+    config.authentication.mode = AuthenticationMode::Basic;
+    let password_hash = DEMO_HASH.to_owned().try_into().expect("a hash");
+    let tenants = Vec::new();
+    config.authentication.users = vec![User { name: "demo".to_owned(), password_hash, tenants }];
+    config
+}
+
+/// Accepts any credentials or session, and rejects requests that have neither.
+async fn protected_cluster() -> Cluster {
+    const CHALLENGE: &str = "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Bearer realm=cluster\r\n\
+                             Connection: close\r\nContent-Length: 0\r\n\r\n";
+    Cluster::with(|request| {
+        let known = request.contains("authorization:") || request.contains("camunda-session");
+        Some(if known { FOUND } else { CHALLENGE }.to_owned())
+    })
+    .await
+}
+
+#[test]
+fn an_unprotected_api_stays_behind_the_gateways_authentication() {
+    run(async {
+        let cluster = Cluster::start(FOUND).await;
+        with_gateway(guarded(&cluster), async |to| {
+            let lines = [
+                "POST /v2/process-instances/search",
+                "POST /v2/backups/runtime",
+                "GET /v2/documents/a",
+                "POST /v2/setup/user",
+                "POST /cluster/v2/restore",
+                "POST /mcp/cluster",
+                "POST /physical-tenants/a/mcp/cluster",
+                "POST /v1/tasks/search",
+                "GET /login/../v2/users/demo",
+            ];
+            for line in lines {
+                assert_eq!(request(line).send(to).await.status, 401, "{line}");
+                let forged = request(line).header("Cookie", SESSION);
+                assert_eq!(forged.send(to).await.status, 401, "{line}");
+            }
+            assert_eq!(cluster.count(), 0);
+            for line in lines {
+                let known = request(line).header("Authorization", DEMO);
+                assert_eq!(known.send(to).await.status, 200, "{line}");
+            }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn login_pages_and_resource_metadata_need_no_credentials() {
+    run(async {
+        let cluster = Cluster::start(FOUND).await;
+        with_gateway(guarded(&cluster), async |to| {
+            for line in [
+                "POST /login",
+                "GET /operate/assets/index.js",
+                "GET /physical-tenants/a/operate",
+                "GET /.well-known/oauth-protected-resource/mcp/cluster",
+            ] {
+                let response = request(line).send(to).await;
+                assert_eq!(
+                    (response.status, response.header("set-cookie")),
+                    (200, Some("a=b")),
+                    "{line}"
+                );
+                assert_eq!(
+                    response.header("cache-control"),
+                    None,
+                    "the cluster decides on caching"
+                );
+            }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_protected_cluster_judges_what_the_gateway_cannot() {
+    run(async {
+        let cluster = protected_cluster().await;
+        with_gateway(guarded(&cluster), async |to| {
+            let challenge = request("POST /mcp/cluster").send(to).await;
+            assert_eq!(challenge.header("www-authenticate"), Some("Bearer realm=cluster"));
+            let admin = |line| request(line).header("Authorization", "Bearer cluster-admin");
+            assert_eq!(admin("GET /cluster/v2/topology").send(to).await.status, 200);
+            assert_eq!(admin("GET /v2/users/demo").send(to).await.status, 401);
+            assert_eq!(cluster.count(), 2);
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_browser_session_is_forwarded_even_for_commands() {
+    run(async {
+        let cluster = protected_cluster().await;
+        let browser = |line| request(line).header("Cookie", SESSION).header("X-CSRF-TOKEN", "t");
+        let mut config = guarded(&cluster);
+        with_gateway(config.clone(), async |to| {
+            for line in ["GET /v2/authentication/me", "POST /v2/user-tasks/1/completion"] {
+                assert_eq!(browser(line).send(to).await.status, 200, "{line}");
+                let received = cluster.last();
+                assert!(
+                    received.starts_with(&line.to_lowercase())
+                        && received.contains("x-csrf-token: t")
+                );
+            }
+            let client = browser("GET /v2/topology").header("Authorization", DEMO);
+            assert!(client.send(to).await.json()["brokers"].is_array(), "served by the gateway");
+        })
+        .await;
+        config.rest.forward_paths.clear();
+        assert_eq!(send(config, browser("GET /v2/users/demo")).await.status, 401);
+        assert_eq!(cluster.count(), 2);
+    });
+}
+
+#[test]
+fn only_the_embedded_broker_is_sent_the_callers_tenants() {
+    run(async {
+        let cluster = Cluster::start(FOUND).await;
+        let mut config = guarded(&cluster);
+        config.multi_tenancy.enabled = true;
+        config.authentication.users[0].tenants = vec!["t1".to_owned(), "t2".to_owned()];
+        for (embedded, expected) in [(true, Some("beegate-tenants: t1,t2")), (false, None)] {
+            config.rest.reads_embedded = embedded;
+            let forged =
+                search().header("Authorization", DEMO).header("Beegate-Tenants", "<default>,t3");
+            assert_eq!(send(config.clone(), forged).await.status, 200);
+            let received = cluster.last();
+            assert_eq!(received.lines().find(|line| line.starts_with("beegate-tenants")), expected);
+        }
+    });
+}

@@ -1,0 +1,100 @@
+//! Several upstreams, some of which fail.
+
+use std::time::Duration;
+
+use harness::{Retry, eventually};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
+
+use super::{Cluster, FOUND, forwarding_to, listen, request, run, search, send, with_gateway};
+
+const BUSY: &str =
+    "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 4\r\n\r\nbusy";
+
+/// An address that refuses connections.
+async fn closed() -> String {
+    format!("http://{}", listen().await.1)
+}
+
+#[test]
+fn a_request_moves_to_the_next_upstream_unless_it_may_have_changed_something() {
+    run(async {
+        let (busy, found) = (Cluster::start(BUSY).await, Cluster::start(FOUND).await);
+        let addresses = [closed().await, busy.base(), found.base()];
+        assert_eq!(send(forwarding_to(&addresses), search()).await.status, 200);
+        assert_eq!((busy.count(), found.count()), (1, 1));
+
+        let response = send(forwarding_to(&addresses[..2]), search()).await;
+        assert_eq!((response.status, response.body.as_str()), (503, "busy"));
+        let response = send(forwarding_to(&addresses[..1]), search()).await;
+        assert_eq!(
+            (response.status, response.json()["title"].as_str()),
+            (503, Some("UNAVAILABLE"))
+        );
+
+        let create = || request("POST /v2/users").json(r#"{"username":"demo"}"#);
+        assert_eq!(send(forwarding_to(&addresses), create()).await.status, 503);
+        assert!(
+            busy.last().ends_with(r#"{"username":"demo"}"#),
+            "the body survives a refused connect"
+        );
+        assert_eq!(found.count(), 1, "a change is not sent again");
+
+        let dropping = Cluster::start("").await;
+        let addresses = [dropping.base(), found.base()];
+        let response = send(forwarding_to(&addresses), create()).await;
+        assert_eq!((response.status, response.json()["title"].as_str()), (502, Some("ABORTED")));
+        assert_eq!((dropping.count(), found.count()), (1, 1));
+        assert_eq!(send(forwarding_to(&addresses), search()).await.status, 200);
+        assert_eq!(found.count(), 2);
+    });
+}
+
+#[test]
+fn an_upstream_that_hangs_leaves_the_rotation_and_returns_when_it_recovers() {
+    run(async {
+        let hangs = std::rc::Rc::new(std::cell::Cell::new(true));
+        let state = hangs.clone();
+        let flaky = Cluster::with(move |_| (!state.get()).then(|| FOUND.to_owned())).await;
+        let healthy = Cluster::start(FOUND).await;
+        let mut config = forwarding_to(&[flaky.base(), healthy.base()]);
+        config.rest.reads_timeout = Duration::from_secs(3);
+        with_gateway(config, async |to| {
+            assert_eq!(search().send(to).await.status, 504);
+            for _ in 0..10 {
+                assert_eq!(search().send(to).await.status, 200);
+            }
+            assert_eq!((flaky.count(), healthy.count()), (1, 10));
+            hangs.set(false);
+            let mut retry = Retry::default();
+            while flaky.count() < 3 {
+                assert_eq!(search().send(to).await.status, 200);
+                retry.pause("the upstream does not return to the rotation").await;
+            }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn an_upstream_is_probed_when_a_client_gives_up_on_it() {
+    run(async {
+        let probed = std::rc::Rc::new(std::cell::Cell::new(false));
+        let seen = probed.clone();
+        let hanging = Cluster::with(move |request| {
+            seen.set(seen.get() || request.starts_with("get /v2/topology "));
+            None
+        })
+        .await;
+        let mut config = forwarding_to(&[hanging.base()]);
+        config.rest.reads_timeout = Duration::from_secs(3600);
+        with_gateway(config, async |to| {
+            let mut client = TcpStream::connect(to).await.expect("connects");
+            client.write_all(&search().bytes()).await.expect("writes");
+            eventually("the search arrives", || hanging.count() == 1).await;
+            drop(client);
+            eventually("the upstream is probed", || probed.get()).await;
+        })
+        .await;
+    });
+}

@@ -1,0 +1,128 @@
+//! Bodies in both directions: size, incremental delivery, server-sent events and stalls.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use harness::{Retry, soon};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+
+use super::{
+    Cluster, FOUND, SEARCH, forwarding_to, listen, read_until, request, run, search, with_gateway,
+};
+
+const CHUNKED: &str = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n";
+const UPLOAD: &str =
+    "POST /mcp/cluster HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
+
+async fn write(stream: &mut TcpStream, data: &str) {
+    stream.write_all(data.as_bytes()).await.expect("writes");
+}
+
+/// Sends the start of a request through the gateway. Returns the client's and the upstream's socket
+/// once the upstream has received `until`.
+async fn open(
+    to: SocketAddr,
+    listener: &TcpListener,
+    start: &str,
+    until: &str,
+) -> (TcpStream, TcpStream) {
+    let mut client = TcpStream::connect(to).await.expect("connects");
+    write(&mut client, start).await;
+    let (mut upstream, _) = soon(listener.accept()).await.expect("a connection");
+    read_until(&mut upstream, until).await;
+    (client, upstream)
+}
+
+/// What is left to read on a connection that is closed or reset.
+async fn rest_of(mut stream: TcpStream) -> String {
+    let mut rest = Vec::new();
+    let _reset = soon(stream.read_to_end(&mut rest)).await;
+    String::from_utf8(rest).expect("UTF-8")
+}
+
+#[test]
+fn bodies_of_ten_megabytes_pass_with_the_default_limits() {
+    run(async {
+        let cluster = Cluster::start(FOUND).await;
+        let body = "0123456789".repeat(1 << 20);
+        with_gateway(forwarding_to(&[cluster.base()]), async |to| {
+            for path in ["/v2/documents", SEARCH] {
+                let response = request(&format!("POST {path}")).json(&body).send(to).await;
+                assert_eq!(response.status, 200, "{path}");
+                assert!(cluster.last().split_once("\r\n\r\n").expect("a body").1 == body);
+            }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn both_directions_are_streamed_at_the_same_time() {
+    run(async {
+        let (listener, address) = listen().await;
+        with_gateway(forwarding_to(&[format!("http://{address}")]), async |to| {
+            let start = format!("{UPLOAD}3\r\none\r\n");
+            let (mut client, mut upstream) = open(to, &listener, &start, "one").await;
+            write(&mut upstream, &format!("{CHUNKED}\r\n3\r\ntwo\r\n")).await;
+            read_until(&mut client, "two").await;
+            write(&mut client, "5\r\nthree\r\n0\r\n\r\n").await;
+            assert!(read_until(&mut upstream, "0\r\n\r\n").await.contains("three"));
+            write(&mut upstream, "4\r\nfour\r\n0\r\n\r\n").await;
+            assert!(read_until(&mut client, "0\r\n\r\n").await.contains("four"));
+        })
+        .await;
+    });
+}
+
+#[test]
+fn an_unfinished_upload_never_looks_complete() {
+    run(async {
+        let (listener, address) = listen().await;
+        let mut config = forwarding_to(&[format!("http://{address}")]);
+        config.abuse.body_timeout = Duration::from_secs(2);
+        with_gateway(config, async |to| {
+            let start = format!("{UPLOAD}3\r\none\r\n");
+            let (mut client, upstream) = open(to, &listener, &start, "one").await;
+            assert!(read_until(&mut client, "\r\n").await.starts_with("HTTP/1.1 408"));
+            assert!(!rest_of(upstream).await.contains("0\r\n"));
+        })
+        .await;
+    });
+}
+
+#[test]
+fn an_event_stream_outlives_the_timeout_that_cuts_other_responses_off() {
+    run(async {
+        let (listener, address) = listen().await;
+        let mut config = forwarding_to(&[format!("http://{address}")]);
+        config.rest.reads_timeout = Duration::from_secs(2);
+        config.limits.reads = 2;
+        with_gateway(config, async |to| {
+            let get = "GET /mcp/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
+            let (mut listening, mut events) = open(to, &listener, get, "\r\n\r\n").await;
+            let head = format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n");
+            write(&mut events, &format!("{head}9\r\ndata: 1\n\n\r\n")).await;
+            read_until(&mut listening, "data: 1\n\n").await;
+
+            let (mut reading, mut stalling) = open(to, &listener, get, "\r\n\r\n").await;
+            write(&mut stalling, &format!("{CHUNKED}\r\n3\r\n<a>\r\n")).await;
+            read_until(&mut reading, "<a>").await;
+            let full = search().send(to).await;
+            assert_eq!((full.status, full.header("retry-after")), (503, Some("1")));
+            assert!(full.body.contains("limits.reads"), "{full:?}");
+            assert!(!rest_of(reading).await.contains("0\r\n"), "a cut response looks complete");
+
+            write(&mut events, "9\r\ndata: 2\n\n\r\n").await;
+            read_until(&mut listening, "data: 2\n\n").await;
+            // The heartbeat, which also reveals that the client has gone.
+            read_until(&mut listening, "\r\n:\n").await;
+            drop(listening);
+            let mut retry = Retry::default();
+            while events.write_all(b"1\r\n\n\r\n").await.is_ok() {
+                retry.pause("the upstream connection stays open").await;
+            }
+        })
+        .await;
+    });
+}

@@ -1,0 +1,329 @@
+//! `beegate verify` against healthy, secured and misconfigured gateways.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpListener;
+use std::process::{Child, Stdio};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use harness::Retry;
+use serde_json::{Value, json};
+
+use crate::process::{Process, address, beegate, run};
+
+#[allow(dead_code, reason = "the TLS tests use the rest")]
+#[path = "../support/certificates.rs"]
+mod certificates;
+#[allow(dead_code, reason = "the authentication tests use the rest")]
+#[path = "../support/tokens.rs"]
+mod tokens;
+
+/// The hash of the password `right`, with few rounds.
+const RIGHT_HASH: &str =
+    "$pbkdf2-sha256$i=10000$Zm9yd2FyZGluZyB0ZXN0cw$rVhBYZIXMJmWXsiHuL+Bi0ZXs3zhVgZ9KX19T3oy5Mk";
+
+/// The exit code and the JSON output of one run.
+struct Verified(i32, Value);
+
+impl Verified {
+    fn check(&self, name: &str) -> &Value {
+        let mut checks = self.1["checks"].as_array().expect("checks").iter();
+        checks
+            .find(|check| check["name"] == name)
+            .unwrap_or_else(|| panic!("no {name}: {}", self.1))
+    }
+
+    #[track_caller]
+    fn has(&self, name: &str, status: &str, detail: &str, cure: &str) -> &Self {
+        let check = self.check(name);
+        let contains = |field: &str, part| check[field].as_str().unwrap_or_default().contains(part);
+        let matches =
+            check["status"] == status && contains("detail", detail) && contains("cure", cure);
+        assert!(matches, "{name}: {:#}", self.1);
+        self
+    }
+
+    #[track_caller]
+    fn exits(&self, code: i32) -> &Self {
+        assert_eq!((self.0, &self.1["ok"]), (code, &json!(code == 0)), "{:#}", self.1);
+        self
+    }
+}
+
+/// Runs `beegate verify` with space-separated arguments. Both secret variables are `secret`.
+fn verify(arguments: &str, secret: &str) -> Verified {
+    let mut command = beegate();
+    command
+        .args(["verify", "--json", "--timeout", "60s", "--wait", "60s"])
+        .args(arguments.split(' '));
+    command.env("CAMUNDA_BASIC_AUTH_PASSWORD", secret).env("CAMUNDA_CLIENT_SECRET", secret);
+    let (code, out, err) = run(&mut command);
+    Verified(code, serde_json::from_str(&out).unwrap_or_else(|_| panic!("not JSON: {out}{err}")))
+}
+
+fn target(gateway: &Process) -> String {
+    format!("--address {} --rest-address {}", address(&gateway.grpc), gateway.rest)
+}
+
+/// Starts an HTTP server that maps the text of a request to a status and a body. Returns its URL.
+fn mock(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}", listener.local_addr().expect("bound"));
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let (mut stream, mut request) =
+                (BufReader::new(stream.expect("a client")), String::new());
+            while stream.read_line(&mut request).is_ok_and(|length| length > 2) {}
+            let length = request.lines().find_map(|line| line.strip_prefix("content-length: "));
+            let length = length.map_or(0, |length| length.parse().expect("a number"));
+            stream.by_ref().take(length).read_to_string(&mut request).expect("a body");
+            let (status, body) = respond(&request);
+            let head = format!("Connection: close\r\nContent-Length: {}", body.len());
+            let _gone = write!(stream.get_mut(), "HTTP/1.1 {status} X\r\n{head}\r\n\r\n{body}");
+        }
+    });
+    url
+}
+
+/// A gateway with its embedded broker that [`Process`] cannot probe, killed when it is dropped.
+struct Secured {
+    child: Child,
+    grpc: String,
+    rest: String,
+}
+
+impl Secured {
+    fn start(folder: &tempfile::TempDir, config: &str) -> Self {
+        let file = folder.path().join("config.toml");
+        std::fs::write(&file, config).expect("writes");
+        let mut command = beegate();
+        command.arg("--config").arg(file).stderr(Stdio::piped());
+        for table in ["grpc", "rest", "monitoring", "admin", "cluster"] {
+            command.args([
+                "--set",
+                &format!("{table}.host=127.0.0.1"),
+                "--set",
+                &format!("{table}.port=0"),
+            ]);
+        }
+        command.args(["--set", "broker.command_port=0", "--set", "broker.internal_port=0"]);
+        command.args(["--set", "authentication.timeout=60s", "--set", "limits.max_queue_time=0s"]);
+        let mut child = command.spawn().expect("starts");
+        let log = BufReader::new(child.stderr.take().expect("a pipe")).lines();
+        let mut log = log.map_while(Result::ok).inspect(|line| eprintln!("{line}"));
+        let started = log.find(|line| line.contains("event=started")).expect("it starts");
+        std::thread::spawn(move || log.count());
+        let [grpc, rest] = ["grpc=", "rest="].map(|name| {
+            let found = started.split_whitespace().find_map(|part| part.strip_prefix(name));
+            found.expect("an address").to_owned()
+        });
+        Self { child, grpc, rest }
+    }
+
+    /// Waits until all partitions have a leader. Returns the arguments that reach the gateway.
+    async fn ready(&self, arguments: &str) -> String {
+        let target = format!("--address {} --rest-address {} {arguments}", self.grpc, self.rest);
+        let mut retry = Retry::default();
+        loop {
+            let verified = verify(&target, "right");
+            if verified.check("topology")["status"] == "pass" {
+                return target;
+            }
+            retry.pause(&verified.1.to_string()).await;
+        }
+    }
+}
+
+impl Drop for Secured {
+    fn drop(&mut self) {
+        drop(self.child.kill());
+        drop(self.child.wait());
+    }
+}
+
+async fn search(gateway: &Process, what: &str) -> Vec<Value> {
+    let request = reqwest::Client::new().post(format!("{}/v2/{what}/search", gateway.rest));
+    let found: Value =
+        request.json(&json!({})).send().await.expect("a response").json().await.expect("JSON");
+    found["items"].as_array().expect("items").clone()
+}
+
+/// Asserts that the run's process can no longer be started.
+fn assert_deleted(gateway: &Process, verified: &Verified) {
+    let detail = verified.check("deployment")["detail"].as_str().expect("a detail");
+    let id =
+        detail.split([' ', ',']).find(|word| word.starts_with("beegate-verify-")).expect("an id");
+    let (_, _, err) =
+        run(beegate().args(["start", id, "--timeout", "60s", "--address", address(&gateway.grpc)]));
+    assert!(err.contains("NotFound"), "{err}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_healthy_gateway_passes_and_nothing_is_left_behind() {
+    let gateway = Process::embedded("").await;
+    let target = target(&gateway);
+    let (code, out, err) =
+        run(beegate().args(["verify", "--timeout", "60s"]).args(target.split(' ')));
+    assert_eq!((code, err.as_str()), (0, ""), "{out}");
+    assert!(out.contains("\nPASS  topology        1 of 1 brokers, 3 partitions"), "{out}");
+    assert!(out.contains("accepted over gRPC and REST -> unless that is intended"), "{out}");
+    assert!(out.ends_with("\n6 passed, 1 warned, 0 failed, 0 skipped\n"), "{out}");
+    assert_eq!(search(&gateway, "process-definitions").await, [] as [Value; 0], "read-only");
+
+    let verified = verify(&format!("{target} --run-process"), "");
+    verified.exits(0).has("creation", "pass", "on all 3 partitions", "");
+    for name in
+        ["deployment", "polling", "message", "job-push", "completion", "cleanup", "document"]
+    {
+        verified.has(name, "pass", "", "");
+    }
+    assert_deleted(&gateway, &verified);
+    assert!(
+        search(&gateway, "process-instances").await.iter().all(|one| one["state"] == "COMPLETED")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_addresses_and_ignored_credentials_fail_with_a_cure() {
+    let gateway = Process::embedded("").await;
+    let closed = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a port");
+    verify(&format!("--address {closed} --run-process"), "")
+        .exits(2)
+        .has("connection", "fail", "cannot connect", "--address")
+        .has("cleanup", "skip", "", "");
+    verify(&format!("--address {}", address(&gateway.rest)), "").exits(2).has(
+        "connection",
+        "fail",
+        "speaks HTTP, not gRPC",
+        "gRPC port",
+    );
+    verify(&format!("--address {} --rest-address {closed}", address(&gateway.grpc)), "")
+        .exits(1)
+        .has("rest", "fail", "cannot connect", "--rest-address")
+        .has("reads", "skip", "", "");
+    verify(&format!("{} --user demo", target(&gateway)), "any")
+        .exits(1)
+        .has("authentication", "fail", "accepted over gRPC and REST", "authentication.mode")
+        .has("identity", "fail", "the caller is anonymous", "authentication.mode");
+    verify(&format!("{} --run-process --tenant sales", target(&gateway)), "")
+        .exits(1)
+        .has("deployment", "fail", "sales", "--tenant")
+        .has("cleanup", "skip", "nothing was deployed", "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broken_cluster_api_fails_reads_and_documents() {
+    let cluster = mock(|request| match request.split(' ').next() {
+        _ if request.contains("/search") => {
+            (503, r#"{"detail":"no secondary storage"}"#.to_owned())
+        }
+        Some("POST") => (201, r#"{"documentId":"d","storeId":"aws"}"#.to_owned()),
+        _ => (200, "another pod's document".to_owned()),
+    });
+    let gateway =
+        Process::start(&[&format!("rest.reads_from={cluster}"), "authentication.mode=none"]).await;
+    verify(&format!("{} --run-process", target(&gateway)), "")
+        .exits(1)
+        .has("reads", "fail", "503: no secondary storage", "rest.reads_from")
+        .has("document", "fail", "store `aws` did not return document d", "all replicas share")
+        .has("completion", "pass", "", "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_step_is_reported_and_its_instances_are_cancelled() {
+    let gateway = Process::embedded("[limits]\njob_streams = 1\nmax_queue_time = \"0s\"\n").await;
+    let request = beegate::api::grpc::proto::StreamActivatedJobsRequest {
+        r#type: "other".to_owned(),
+        worker: "other".to_owned(),
+        timeout: 1000,
+        ..Default::default()
+    };
+    let _only_stream =
+        gateway.client().await.stream_activated_jobs(request).await.expect("a stream");
+    let verified = verify(&format!("{} --run-process", target(&gateway)), "");
+    verified
+        .exits(1)
+        .has("message", "pass", "", "")
+        .has("job-push", "fail", "limits.job_streams", "run again later")
+        .has("completion", "skip", "", "")
+        .has("cleanup", "pass", "deleted", "");
+    assert_deleted(&gateway, &verified);
+    assert!(
+        search(&gateway, "process-instances").await.iter().all(|one| one["state"] == "TERMINATED")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn basic_credentials_work_over_tls() {
+    let folder = tempfile::tempdir().expect("a directory");
+    let authority = certificates::Authority::new("test");
+    let issued = authority.issue("gateway");
+    let [ca, chain, key] =
+        [("ca", authority.certificate), ("chain", issued.chain), ("key", issued.key)].map(
+            |(name, pem)| {
+                std::fs::write(folder.path().join(name), pem).expect("writes");
+                folder.path().join(name).display().to_string()
+            },
+        );
+    let tls = format!(
+        "{{ enabled = true, certificate_chain_file = '{chain}', private_key_file = '{key}' }}"
+    );
+    let hash = RIGHT_HASH;
+    let users = format!("[{{ name = 'demo', password_hash = '{hash}' }}]");
+    let config = format!(
+        "grpc.tls = {tls}\nrest.tls = {tls}\n[authentication]\nmode = 'basic'\nusers = {users}"
+    );
+    let gateway = Secured::start(&folder, &config);
+    let target = gateway.ready(&format!("--tls --ca-file {ca} --user demo")).await;
+    verify(&format!("{target} --run-process"), "right")
+        .exits(0)
+        .has("authentication", "pass", "rejected", "")
+        .has("identity", "pass", "demo", "")
+        .has("document", "pass", "", "");
+    verify(&target, "wrong").exits(1).has("topology", "fail", "Unauthenticated", "--user");
+    let address = format!("--address {}", gateway.grpc);
+    verify(&format!("{address} --tls"), "").exits(2).has(
+        "connection",
+        "fail",
+        "certificate",
+        "--ca-file",
+    );
+    verify(&address, "").exits(2).has("connection", "fail", "", "--tls");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
+    let signer = tokens::Signer::rsa("k1", tokens::RSA_1, "RS256");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
+    let claims =
+        json!({"iss": "https://id.test", "aud": "zeebe-api", "sub": "worker", "exp": now + 3600});
+    let (token, keys) = (signer.token(&claims), tokens::jwks(&[&signer]));
+    let granted = json!({"access_token": token}).to_string();
+    let provider = mock(move |request| {
+        match request.split_once("\r\n\r\n").map(|(_, form)| form) {
+            _ if request.starts_with("GET /keys") => (200, keys.clone()),
+            Some(
+                "grant_type=client_credentials&client_id=worker&client_secret=right&audience=zeebe-api",
+            ) => (200, granted.clone()),
+            _ => (401, r#"{"error":"invalid_client"}"#.to_owned()),
+        }
+    });
+    let folder = tempfile::tempdir().expect("a directory");
+    let config = format!(
+        "[authentication]\nmode = 'oidc'\nissuer = 'https://id.test'\njwks_url = '{provider}/keys'"
+    );
+    let gateway = Secured::start(&folder, &config);
+    let oauth = format!("--client-id worker --audience zeebe-api --token-url {provider}/token");
+    let target = gateway.ready(&oauth).await;
+    verify(&target, "right").exits(0).has("identity", "pass", "worker", "");
+    verify(&target, "wrong").exits(2).has(
+        "credentials",
+        "fail",
+        "401: invalid_client",
+        "--client-id",
+    );
+
+    let file = folder.path().join("token");
+    std::fs::write(&file, token + "\n").expect("writes");
+    let target = target.replace(&oauth, &format!("--token-file {}", file.display()));
+    verify(&target, "").exits(0).has("identity", "pass", "worker", "");
+}
