@@ -1,22 +1,22 @@
-//! Physical tenants of 8.10: partition groups of their own within one cluster. Which one a call is for, it
-//! says itself; one that says nothing is for the default one.
+//! Physical tenants (8.10): separate partition groups within one cluster. A call names its physical
+//! tenant, or goes to the default one.
 //!
-//! Invariant: a call for a tenant that there is not goes nowhere.
+//! Invariant: a call for an unknown physical tenant reaches no broker.
 
 use std::sync::Arc;
 
 use beegate_actors::gateway::Gateway;
 use beegate_model::DEFAULT_GROUP;
 
-/// The gRPC metadata that names one.
+/// The gRPC metadata key that names a physical tenant.
 pub const HEADER: &str = "camunda-physical-tenant";
-/// What REST paths begin with that name one.
+/// The REST path prefix that names a physical tenant.
 const PATH: &str = "/physical-tenants/";
 
-/// The way to the tenant that a call names; `None` for the default one, to which `gateway` leads.
+/// The gateway of the named physical tenant; `None` for the default one, which `gateway` serves.
 ///
 /// # Errors
-/// The text for the caller when there is none of this name.
+/// The message for the caller if it does not exist.
 pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, String> {
     let Some(name) = named.filter(|name| *name != DEFAULT_GROUP.as_bytes()) else {
         return Ok(None);
@@ -26,15 +26,15 @@ pub fn find(gateway: &Gateway, named: Option<&[u8]>) -> Result<Option<Gateway>, 
     found.map(Some).ok_or_else(unknown)
 }
 
-/// Those of a caller's tenants that are of this physical tenant. Others may have tenants of the same names, so
-/// they are granted as `billing/orders`.
+/// The caller's tenants within this physical tenant. Tenant names are not unique across physical
+/// tenants, so they are granted as `billing/orders`.
 #[must_use]
 pub fn granted(physical_tenant: &str, tenants: &[String]) -> Arc<[String]> {
     let there = tenants.iter().filter_map(|tenant| tenant.strip_prefix(physical_tenant));
     there.filter_map(|rest| rest.strip_prefix('/')).map(str::to_owned).collect()
 }
 
-/// The tenant that a path names, the default one where it names none, and the rest of the path.
+/// Splits a `/v2` path into its physical tenant, which may be the default one, and the rest.
 #[must_use]
 pub fn split(path: &str) -> (&str, &str) {
     let named = path.strip_prefix(PATH).and_then(|rest| {
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_granted_for_one_holds_for_no_other() {
+    fn a_grant_applies_to_one_physical_tenant() {
         let tenants = ["orders", "<default>", "billing/sales", "billing/<default>", "billings/x"];
         let tenants = tenants.map(str::to_owned);
         assert_eq!(*granted("billing", &tenants), ["sales", "<default>"]);

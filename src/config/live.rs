@@ -1,4 +1,4 @@
-//! The configuration in force, shared by whoever reloads it and whoever shows it.
+//! The effective configuration, shared between the reloader and the admin API.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,17 +13,17 @@ use crate::sources::encoding;
 use crate::sources::layers::Loaded;
 use crate::sources::loader::Loader;
 
-/// What a secret looks like from outside.
+/// The replacement for a secret.
 const MASK: &str = "******";
 
-/// How the last attempt to read the configuration again ended.
+/// The result of a reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reloaded {
-    /// It says what is in force already, but for what waits for a restart.
+    /// No reloadable key has changed.
     Unchanged,
     /// These keys have new values.
     Changed(Vec<String>),
-    /// It cannot be used; what was in force still is. A line per mistake.
+    /// The configuration is invalid and the previous one stays in effect. One entry per error.
     Refused(Vec<String>),
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for Reloaded {
         match self {
             Self::Unchanged => f.write_str("unchanged"),
             Self::Changed(keys) => write!(f, "changed {}", keys.join(", ")),
-            Self::Refused(mistakes) => write!(f, "refused: {}", mistakes.join("; ")),
+            Self::Refused(errors) => write!(f, "refused: {}", errors.join("; ")),
         }
     }
 }
@@ -40,17 +40,17 @@ impl fmt::Display for Reloaded {
 #[derive(Clone, Debug)]
 struct State {
     loaded: Loaded,
-    /// When it was last read again, in milliseconds since 1970, why, and what came of it.
+    /// The last reload: its time in Unix milliseconds, its cause and its result.
     last: Option<(i64, &'static str, Reloaded)>,
     waiting: Vec<(String, &'static str)>,
     reloads: u64,
 }
 
-/// The configuration in force. Clones are the same one.
+/// The effective configuration. Clones share it.
 #[derive(Clone)]
 pub struct LiveConfig {
     state: Arc<ArcSwap<State>>,
-    /// Where it is read from again; none where it came from no command line.
+    /// Reloads it; `None` if it did not come from a command line.
     loader: Option<Arc<Loader>>,
 }
 
@@ -60,19 +60,19 @@ impl fmt::Debug for LiveConfig {
     }
 }
 
-/// How reloading goes, in numbers.
+/// Reload statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReloadStats {
-    /// Times that the configuration was read again.
+    /// The number of reloads.
     pub reloads: u64,
-    /// Whether the last of them was refused.
+    /// Whether the last reload was rejected.
     pub refused: bool,
-    /// Keys that wait for a restart.
+    /// The number of changed keys that need a restart.
     pub waiting: usize,
 }
 
 impl LiveConfig {
-    /// What was loaded at the start, and the arguments by which it can be loaded again.
+    /// Wraps the configuration loaded at startup, with the loader for reloads.
     #[must_use]
     pub fn new(loaded: Loaded, loader: Option<Loader>) -> Self {
         let state = State { loaded, last: None, waiting: Vec::new(), reloads: 0 };
@@ -80,20 +80,20 @@ impl LiveConfig {
         Self { state, loader: loader.map(Arc::new) }
     }
 
-    /// These values, of which it is not known where they are from.
+    /// Wraps a configuration whose sources are unknown.
     #[must_use]
     pub fn of(config: Config) -> Self {
         let (sources, warnings) = Default::default();
         Self::new(Loaded { config, sources, warnings }, None)
     }
 
-    /// The values.
+    /// The current values.
     #[must_use]
     pub fn config(&self) -> Config {
         self.state.load().loaded.config.clone()
     }
 
-    /// How reloading goes.
+    /// The reload statistics.
     #[must_use]
     pub fn stats(&self) -> ReloadStats {
         let state = self.state.load();
@@ -101,26 +101,26 @@ impl LiveConfig {
         ReloadStats { reloads: state.reloads, refused, waiting: state.waiting.len() }
     }
 
-    /// The text of the file it is read from, to see whether that changed. Blocks.
+    /// The content of the configuration file, for change detection. Blocks.
     #[must_use]
     pub fn file_text(&self) -> Option<String> {
         encoding::read(&self.loader.as_ref()?.path()).ok()
     }
 
-    /// Where that file is.
+    /// The path of the configuration file.
     #[must_use]
     pub fn file_path(&self) -> Option<std::path::PathBuf> {
         Some(self.loader.as_ref()?.path())
     }
 
-    /// Reads the configuration again, because of `cause`, and logs what came of it. Blocks.
+    /// Reloads the configuration and logs the result with `cause`. Blocks.
     pub fn reload(&self, cause: &'static str, now_ms: i64) -> Reloaded {
         let Some(loader) = &self.loader else { return Reloaded::Unchanged };
         let read = loader.load().map_err(|error| vec![error.to_string()]);
-        self.take(read, cause, now_ms)
+        self.apply(read, cause, now_ms)
     }
 
-    fn take(
+    fn apply(
         &self,
         read: Result<Loaded, Vec<String>>,
         cause: &'static str,
@@ -137,49 +137,48 @@ impl LiveConfig {
                     false => Reloaded::Changed(adopted.changed),
                 }
             }
-            Err(mistakes) => Reloaded::Refused(mistakes),
+            Err(errors) => Reloaded::Refused(errors),
         };
         state.last = Some((now_ms, cause, outcome.clone()));
         let state = Arc::new(state);
-        // Whoever reads the log finds what it says.
+        // Stored first, so that the state is visible by the time the log mentions it.
         self.state.store(Arc::clone(&state));
-        tell(&outcome, &state, cause);
+        log_outcome(&outcome, &state, cause);
         outcome
     }
 
-    /// Every key with its value and where that is from, and how the last reload ended. Secrets are
-    /// masked.
+    /// Every key with its value and source, and the result of the last reload. Secrets are masked.
     #[must_use]
     pub fn snapshot(&self) -> Value {
         let state = self.state.load();
         let sources = &state.loaded.sources;
         let key = |(key, value): (String, toml::Value)| {
             let source = sources.get(&key).unwrap_or(&Source::Default).to_string();
-            let mut shown = Map::new();
-            shown.insert("value".to_owned(), masked(&key, value));
-            shown.insert("source".to_owned(), source.into());
-            shown.insert("variable".to_owned(), Config::variable(&key).into());
+            let mut entry = Map::new();
+            entry.insert("value".to_owned(), masked(&key, value));
+            entry.insert("source".to_owned(), source.into());
+            entry.insert("variable".to_owned(), Config::variable(&key).into());
             match reload::is_reloadable(&key) {
-                true => shown.insert("reloadable".to_owned(), true.into()),
+                true => entry.insert("reloadable".to_owned(), true.into()),
                 false => {
                     let why = reload::restart_reason(&key);
-                    shown.insert("needs_restart_because".to_owned(), why.into())
+                    entry.insert("needs_restart_because".to_owned(), why.into())
                 }
             };
-            (key, Value::Object(shown))
+            (key, Value::Object(entry))
         };
         let keys: Map<String, Value> =
             reload::values(&state.loaded.config).into_iter().map(key).collect();
         let waiting: Vec<Value> =
             state.waiting.iter().map(|(key, why)| json!({ "key": key, "because": why })).collect();
         let last = state.last.as_ref().map(|(at, cause, outcome)| {
-            let (result, keys, mistakes) = match outcome {
+            let (result, keys, errors) = match outcome {
                 Reloaded::Unchanged => ("unchanged", None, None),
                 Reloaded::Changed(keys) => ("changed", Some(keys), None),
-                Reloaded::Refused(mistakes) => ("refused", None, Some(mistakes)),
+                Reloaded::Refused(errors) => ("refused", None, Some(errors)),
             };
             json!({
-                "at_ms": at, "cause": cause, "result": result, "changed": keys, "errors": mistakes,
+                "at_ms": at, "cause": cause, "result": result, "changed": keys, "errors": errors,
             })
         });
         json!({
@@ -192,17 +191,15 @@ impl LiveConfig {
     }
 }
 
-fn tell(outcome: &Reloaded, state: &State, cause: &str) {
+fn log_outcome(outcome: &Reloaded, state: &State, cause: &str) {
     match outcome {
         Reloaded::Unchanged => log::info!("event=configuration_unchanged cause={cause}"),
         Reloaded::Changed(keys) => {
             log::info!("event=configuration_reloaded cause={cause} keys=\"{}\"", keys.join(","));
         }
-        Reloaded::Refused(mistakes) => {
-            let mistakes = mistakes.join("; ");
-            log::error!(
-                "event=configuration_refused cause={cause} kept=old mistakes=\"{mistakes}\""
-            );
+        Reloaded::Refused(errors) => {
+            let errors = errors.join("; ");
+            log::error!("event=configuration_refused cause={cause} kept=old mistakes=\"{errors}\"");
             return;
         }
     }
@@ -213,10 +210,10 @@ fn tell(outcome: &Reloaded, state: &State, cause: &str) {
     }
 }
 
-/// Whether a key's value must not be shown (monitoring §5.8).
+/// Whether a key's value must be masked (monitoring §5.8).
 pub(super) fn is_secret(key: &str) -> bool {
     let name = key.rsplit_once('.').map_or(key, |(_, name)| name).to_ascii_lowercase();
-    // Paths of files are no secrets.
+    // File paths are not secret.
     let is_place = ["file", "path", "url", "cache", "claim"].iter().any(|end| name.ends_with(end));
     let words = [
         "pass",
@@ -231,7 +228,7 @@ pub(super) fn is_secret(key: &str) -> bool {
     !is_place && words.iter().any(|word| name.replace(['_', '-'], "").contains(word))
 }
 
-/// An address without the user and password that may stand in it.
+/// An address without its user and password.
 pub(super) fn without_user(text: String) -> String {
     let Some((scheme, rest)) = text.split_once("://") else { return text };
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
@@ -241,14 +238,14 @@ pub(super) fn without_user(text: String) -> String {
     }
 }
 
-/// The value as it may be shown. Of tables in a list each key is looked at by itself.
+/// The value with secrets masked. In a list of tables, each key is checked separately.
 pub(super) fn masked(key: &str, value: toml::Value) -> Value {
     if let toml::Value::Table(table) = value {
-        let shown = |(name, value): (String, _)| {
+        let entry = |(name, value): (String, _)| {
             let value = masked(&format!("{key}.{name}"), value);
             (name, value)
         };
-        return table.into_iter().map(shown).collect::<serde_json::Map<_, _>>().into();
+        return table.into_iter().map(entry).collect::<serde_json::Map<_, _>>().into();
     }
     let tables = |value: &toml::Value| {
         value.as_array().is_some_and(|items| items.iter().all(toml::Value::is_table))
@@ -280,26 +277,26 @@ mod tests {
     }
 
     #[test]
-    fn a_reload_is_taken_shown_and_an_invalid_one_keeps_the_old() {
+    fn a_valid_reload_is_applied_and_an_invalid_one_is_not() {
         let force = LiveConfig::new(loaded("[limits]\nin_flight = 10\n").expect("loads"), None);
         assert_eq!(force.snapshot()["last_reload"], Value::Null);
         let new = loaded("[limits]\nin_flight = 11\n[rest]\nport = 1\n");
         let changed = Reloaded::Changed(vec!["limits.in_flight".to_owned()]);
-        assert_eq!(force.take(new, "SIGHUP", 5), changed);
-        let refused = force.take(loaded("[limits]\nin_fligth = 12\n"), "file", 6);
+        assert_eq!(force.apply(new, "SIGHUP", 5), changed);
+        let refused = force.apply(loaded("[limits]\nin_fligth = 12\n"), "file", 6);
         assert!(matches!(&refused, Reloaded::Refused(m) if m[0].contains("did you mean")));
         assert_eq!(force.config().limits.in_flight, 11);
-        let shown = force.snapshot();
-        assert_eq!(shown["keys"]["limits.in_flight"]["value"], 11);
-        assert_eq!(shown["keys"]["limits.in_flight"]["source"], "gate.toml:2");
-        assert_eq!(shown["keys"]["limits.in_flight"]["reloadable"], true);
-        assert_eq!(shown["keys"]["rest.port"]["value"], 8080);
-        assert_eq!(shown["waiting_for_restart"][0]["key"], "rest.port");
-        assert_eq!(shown["last_reload"]["result"], "refused");
-        assert_eq!((&shown["last_reload"]["at_ms"], &shown["reloads"]), (&6.into(), &2.into()));
+        let entry = force.snapshot();
+        assert_eq!(entry["keys"]["limits.in_flight"]["value"], 11);
+        assert_eq!(entry["keys"]["limits.in_flight"]["source"], "gate.toml:2");
+        assert_eq!(entry["keys"]["limits.in_flight"]["reloadable"], true);
+        assert_eq!(entry["keys"]["rest.port"]["value"], 8080);
+        assert_eq!(entry["waiting_for_restart"][0]["key"], "rest.port");
+        assert_eq!(entry["last_reload"]["result"], "refused");
+        assert_eq!((&entry["last_reload"]["at_ms"], &entry["reloads"]), (&6.into(), &2.into()));
         assert_eq!(force.stats(), ReloadStats { reloads: 2, refused: true, waiting: 1 });
         let new = loaded("[limits]\nin_flight = 11\n");
-        assert_eq!(force.take(new, "file", 7), Reloaded::Unchanged);
+        assert_eq!(force.apply(new, "file", 7), Reloaded::Unchanged);
         assert_eq!(force.snapshot()["waiting_for_restart"], json!([]));
     }
 
@@ -311,8 +308,8 @@ mod tests {
         assert_eq!(masked("admin.token", "".into()), "", "that there is none is no secret");
         let users = "u = [{name = \"demo\", password_hash = \"$pbkdf2\", tenants = [\"t1\"]}]";
         let users = users.parse::<toml::Table>().expect("TOML")["u"].clone();
-        let shown = json!([{"name": "demo", "password_hash": MASK, "tenants": ["t1"]}]);
-        assert_eq!(masked("authentication.users", users), shown);
+        let entry = json!([{"name": "demo", "password_hash": MASK, "tenants": ["t1"]}]);
+        assert_eq!(masked("authentication.users", users), entry);
         assert_eq!(masked("authentication.users", toml::Value::Array(vec![])), json!([]));
         for open in
             ["authentication.token_cache", "tls.password_file", "authentication.tenants_claim"]

@@ -1,5 +1,6 @@
-//! Both HTTP frontends below a path, as behind an ingress that leads several applications: answers as
-//! the JVM gateway 8.6.0 gave them with `SERVER_SERVLET_CONTEXTPATH` and `MANAGEMENT_SERVER_BASEPATH`.
+//! Both HTTP frontends below a base path, as behind an ingress that routes by path. The expected
+//! responses are those of the JVM gateway 8.6.0 with `SERVER_SERVLET_CONTEXTPATH` and
+//! `MANAGEMENT_SERVER_BASEPATH`.
 
 use std::net::SocketAddr;
 
@@ -9,12 +10,12 @@ use beegate::config::BasePath;
 use crate::http::{Request, Response};
 use crate::rest::{config, without_brokers};
 
-async fn ask(to: SocketAddr, method: &str, path: &str) -> Response {
+async fn send(to: SocketAddr, method: &str, path: &str) -> Response {
     Request::new(method, path).send(to).await
 }
 
 #[test]
-fn everything_is_below_it_and_nothing_beside_it() {
+fn all_paths_are_below_the_base_path() {
     let mut config = config();
     let base = BasePath::try_from("/zeebe".to_owned()).expect("a path");
     (config.rest.base_path, config.monitoring.base_path) = (base.clone(), base);
@@ -24,26 +25,26 @@ fn everything_is_below_it_and_nothing_beside_it() {
         let served = serve_monitoring(&config, gateway, lifecycle).expect("monitoring listens");
         let (monitoring, handle) = (served.addresses[0], served.server.handle());
         actix_rt::spawn(served.server);
-        assert_eq!(ask(rest, "GET", "/zeebe/v2/topology").await.status, 200);
-        let described = ask(rest, "GET", "/zeebe/v2/openapi.json").await.json();
+        assert_eq!(send(rest, "GET", "/zeebe/v2/topology").await.status, 200);
+        let described = send(rest, "GET", "/zeebe/v2/openapi.json").await.json();
         assert_eq!(described["servers"][0]["url"], "/zeebe");
-        let wrong = ask(rest, "POST", "/zeebe/v2/jobs/x/completion").await;
+        let wrong = send(rest, "POST", "/zeebe/v2/jobs/x/completion").await;
         let expected = r#"{"type":"about:blank","title":"Bad Request","status":400,"detail":"Failed to convert 'jobKey' with value: 'x'","instance":"/zeebe/v2/jobs/x/completion"}"#;
         assert_eq!((wrong.status, wrong.body.as_str()), (400, expected));
         for path in ["/v2/topology", "/zeebex/v2/topology", "/", "/zeebe/v2/nothing"] {
-            let missing = ask(rest, "GET", path).await;
+            let missing = send(rest, "GET", path).await;
             assert_eq!((missing.status, &missing.json()["path"]), (404, &path.into()));
         }
 
-        let ready = ask(monitoring, "GET", "/zeebe/actuator/health/readiness").await;
+        let ready = send(monitoring, "GET", "/zeebe/actuator/health/readiness").await;
         assert_eq!(ready.status, 200);
-        let links = ask(monitoring, "GET", "/zeebe/actuator").await.json();
+        let links = send(monitoring, "GET", "/zeebe/actuator").await.json();
         let prometheus = "http://localhost/zeebe/actuator/prometheus";
         assert_eq!(links["_links"]["prometheus"]["href"], prometheus);
         for path in ["info", "prometheus", "loggers", "clock", "configprops", "jobstreams"] {
-            let there = ask(monitoring, "GET", &format!("/zeebe/actuator/{path}")).await;
+            let there = send(monitoring, "GET", &format!("/zeebe/actuator/{path}")).await;
             assert_eq!(there.status, 200, "{path}");
-            let elsewhere = ask(monitoring, "GET", &format!("/actuator/{path}")).await;
+            let elsewhere = send(monitoring, "GET", &format!("/actuator/{path}")).await;
             assert_eq!(elsewhere.status, 404, "{path}");
         }
         handle.stop(false).await;

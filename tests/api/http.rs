@@ -1,4 +1,5 @@
-//! A raw HTTP/1.1 client: it sends exactly what a test says, and shows exactly what came back.
+//! A raw HTTP/1.1 client that sends exactly what a test specifies and returns exactly what it
+//! receives.
 
 use std::net::SocketAddr;
 
@@ -15,7 +16,7 @@ pub struct Request {
     pub body: Option<Vec<u8>>,
 }
 
-/// What came back; header names are in lower case.
+/// A response. Header names are in lower case.
 #[derive(Clone, Debug)]
 pub struct Response {
     pub status: u16,
@@ -38,7 +39,7 @@ impl Request {
         self.header("Content-Type", "application/json")
     }
 
-    /// The request as it goes over the wire. One request per connection.
+    /// The request's bytes. It closes the connection.
     pub fn bytes(&self) -> Vec<u8> {
         let Self { method, path, .. } = self;
         let mut text =
@@ -55,7 +56,7 @@ impl Request {
         bytes
     }
 
-    /// Sends it and reads the whole answer.
+    /// Sends the request and reads the whole response.
     pub async fn send(&self, to: SocketAddr) -> Response {
         exchange(to, &self.bytes()).await
     }
@@ -66,20 +67,20 @@ pub async fn exchange(to: SocketAddr, request: &[u8]) -> Response {
     let exchange = async {
         let mut stream = TcpStream::connect(to).await.expect("connects");
         let (mut read, mut write) = stream.split();
-        let mut answer = Vec::new();
-        // The server may answer, and close, before it took all of a body that is too large.
-        let (_, received) = tokio::join!(write.write_all(request), read.read_to_end(&mut answer));
-        if answer.is_empty() {
-            received.expect("an answer");
+        let mut response = Vec::new();
+        // The server may respond and close before it has read all of an oversized body.
+        let (_, received) = tokio::join!(write.write_all(request), read.read_to_end(&mut response));
+        if response.is_empty() {
+            received.expect("a response");
         }
-        answer
+        response
     };
-    let answer = tokio::time::timeout(PATIENCE, exchange).await.expect("answers in time");
-    parse(&answer)
+    let response = tokio::time::timeout(PATIENCE, exchange).await.expect("responds in time");
+    parse(&response)
 }
 
-fn parse(answer: &[u8]) -> Response {
-    let text = String::from_utf8(answer.to_vec()).expect("text");
+fn parse(response: &[u8]) -> Response {
+    let text = String::from_utf8(response.to_vec()).expect("text");
     let (head, body) = text.split_once("\r\n\r\n").expect("a head");
     let mut lines = head.lines();
     let status = lines.next().and_then(|line| line.split(' ').nth(1)).expect("a status line");

@@ -1,4 +1,4 @@
-//! Calls that name a physical tenant, over both frontends: each reaches its tenant or nobody.
+//! Calls that name a physical tenant, over both frontends: each reaches that tenant or no broker.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -30,9 +30,9 @@ struct Stage {
     client: GatewayClient<Channel>,
 }
 
-/// Runs `test` against a gateway in front of two tenants: the default one with three partitions, the other
-/// with two.
-fn before_two<F: Future<Output = Stage>>(
+/// Runs `test` against a gateway in front of two physical tenants: the default one with three
+/// partitions, and another with two.
+fn with_two_tenants<F: Future<Output = Stage>>(
     change: impl FnOnce(&mut Config),
     test: impl FnOnce(Stage) -> F,
 ) {
@@ -74,8 +74,8 @@ fn key(counter: i64) -> i64 {
 }
 
 #[test]
-fn grpc_calls_name_it_in_their_metadata() {
-    before_two(
+fn grpc_calls_name_the_physical_tenant_in_their_metadata() {
+    with_two_tenants(
         |_| (),
         |mut stage| async move {
             let client = &mut stage.client;
@@ -89,7 +89,7 @@ fn grpc_calls_name_it_in_their_metadata() {
                 let refused = client.fail_job(to(unknown, failure(key(4)))).await;
                 assert_eq!(refused.expect_err("unknown").code(), Code::NotFound, "{unknown:?}");
             }
-            // Of two names the last counts.
+            // The last of two values counts.
             let mut both = to("default", failure(key(5)));
             both.metadata_mut().append("camunda-physical-tenant", "sales".parse().expect("ASCII"));
             let refused = client.fail_job(both).await;
@@ -109,8 +109,8 @@ fn grpc_calls_name_it_in_their_metadata() {
 }
 
 #[test]
-fn rest_requests_name_it_in_their_path() {
-    before_two(
+fn rest_requests_name_the_physical_tenant_in_their_path() {
+    with_two_tenants(
         |_| (),
         |stage| async move {
             let send = async |method: &str, path: &str, body: &Value| {
@@ -138,13 +138,13 @@ fn rest_requests_name_it_in_their_path() {
                 ("/physical-tenants/sales/v2/topology", 404, Value::Null),
                 ("/physical-tenants/default/v2/status", 204, Value::Null),
                 ("/physical-tenants/billing/v2/status", 404, Value::Null),
-                // Nobody but the cluster has these, and it is not asked.
+                // Only the cluster serves these, and no upstream is configured.
                 ("/physical-tenants/sales/v2/users/me", 404, Value::Null),
             ] {
-                let answer = send("GET", path, &Value::Null).await;
-                assert_eq!(answer.status, status, "{path}: {answer:?}");
+                let response = send("GET", path, &Value::Null).await;
+                assert_eq!(response.status, status, "{path}: {response:?}");
                 if status == 200 {
-                    assert_eq!(answer.json()["partitionsCount"], partitions, "{path}");
+                    assert_eq!(response.json()["partitionsCount"], partitions, "{path}");
                 }
             }
 
@@ -153,9 +153,9 @@ fn rest_requests_name_it_in_their_path() {
             stage.default.state().add_job(1, &nothing);
             let poll = json!({ "type": "t", "timeout": 60_000, "maxJobsToActivate": 5 });
             for (before, tenant) in [("/physical-tenants/billing", TENANT), ("", "default")] {
-                let answer = send("POST", &format!("{before}/v2/jobs/activation"), &poll).await;
-                let jobs = answer.json()["jobs"].as_array().cloned().unwrap_or_default();
-                assert_eq!(jobs.len(), 1, "{answer:?}");
+                let response = send("POST", &format!("{before}/v2/jobs/activation"), &poll).await;
+                let jobs = response.json()["jobs"].as_array().cloned().unwrap_or_default();
+                assert_eq!(jobs.len(), 1, "{response:?}");
                 assert_eq!(jobs[0]["physicalTenantId"], tenant);
             }
             stage
@@ -164,8 +164,8 @@ fn rest_requests_name_it_in_their_path() {
 }
 
 #[test]
-fn an_unknown_one_is_not_found_before_it_is_asked_who_calls() {
-    before_two(
+fn an_unknown_physical_tenant_is_reported_before_authentication() {
+    with_two_tenants(
         |config| config.authentication.mode = AuthenticationMode::Basic,
         |mut stage| async move {
             let status = async |tenant: &str| {
@@ -183,7 +183,7 @@ fn an_unknown_one_is_not_found_before_it_is_asked_who_calls() {
 }
 
 #[test]
-fn tenants_within_one_are_granted_for_it_alone() {
+fn tenants_are_granted_per_physical_tenant() {
     let rights = |config: &mut Config| {
         config.multi_tenancy.enabled = true;
         config.authentication.mode = AuthenticationMode::Basic;
@@ -193,7 +193,7 @@ fn tenants_within_one_are_granted_for_it_alone() {
         config.authentication.users =
             vec![User { name: "demo".to_owned(), password_hash, tenants }];
     };
-    before_two(rights, |mut stage| async move {
+    with_two_tenants(rights, |mut stage| async move {
         let publish = |to_tenant: &str, tenant: &str| {
             let message = pb::PublishMessageRequest {
                 name: "m".to_owned(),
@@ -211,9 +211,9 @@ fn tenants_within_one_are_granted_for_it_alone() {
             (TENANT, "orders", false),
             (TENANT, "sales", true),
         ] {
-            let answer = stage.client.publish_message(publish(there, tenant)).await;
-            // The brokers of this test know no messages.
-            let denied = answer.expect_err("no answer").code() == Code::PermissionDenied;
+            let response = stage.client.publish_message(publish(there, tenant)).await;
+            // This test's brokers do not support messages.
+            let denied = response.expect_err("no response").code() == Code::PermissionDenied;
             assert_eq!(denied, !may, "{tenant} of {there}");
         }
         stage
@@ -221,8 +221,8 @@ fn tenants_within_one_are_granted_for_it_alone() {
 }
 
 #[test]
-fn metrics_tell_them_apart() {
-    before_two(
+fn metrics_distinguish_physical_tenants() {
+    with_two_tenants(
         |_| (),
         |mut stage| async move {
             let client = &mut stage.client;

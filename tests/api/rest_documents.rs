@@ -1,4 +1,4 @@
-//! Documents over HTTP, and what newer clients ask for besides.
+//! Documents over HTTP, and other features that newer clients use.
 
 use std::net::SocketAddr;
 
@@ -82,12 +82,12 @@ fn documents_are_stored_read_and_deleted() {
             assert_eq!(right.status, 200);
             assert_eq!(get(to, "/v2/documents/a%2Fb?contentHash=00").await.status, 400);
 
-            // The one library that fails on members it does not know.
+            // The only client that fails on unknown fields.
             let old = upload("/v2/documents", &[file("file", "a", "x")])
                 .header("User-Agent", "zeebe-client-java/8.6.0");
-            let members = old.send(to).await.json();
-            let members: Vec<_> = members.as_object().expect("an object").keys().cloned().collect();
-            assert_eq!(members, ["documentId", "documentType", "metadata", "storeId"]);
+            let fields = old.send(to).await.json();
+            let fields: Vec<_> = fields.as_object().expect("an object").keys().cloned().collect();
+            assert_eq!(fields, ["documentId", "documentType", "metadata", "storeId"]);
 
             let again = request.send(to).await;
             assert_eq!((again.status, &again.json()["status"]), (409, &json!(409)));
@@ -125,7 +125,7 @@ fn documents_over_a_limit_are_refused() {
 }
 
 #[test]
-fn batches_tell_what_could_not_be_stored() {
+fn batches_report_failed_documents() {
     with_stores(
         |to| async move {
             let list = r#"[{"fileName":"first"},{},{"contentType":"text/y"}]"#;
@@ -136,24 +136,24 @@ fn batches_tell_what_could_not_be_stored() {
                 file("files", "3", "three"),
                 metadata("metadataList", list),
             ];
-            let answer = upload("/v2/documents/batch", &parts).send(to).await;
-            assert_eq!(answer.status, 207, "{answer:?}");
-            let answer = answer.json();
-            let created = answer["createdDocuments"].as_array().expect("documents");
+            let response = upload("/v2/documents/batch", &parts).send(to).await;
+            assert_eq!(response.status, 207, "{response:?}");
+            let response = response.json();
+            let created = response["createdDocuments"].as_array().expect("documents");
             assert_eq!(created.len(), 2);
             assert_eq!(created[0]["metadata"]["fileName"], "first");
             assert_eq!(created[1]["metadata"]["contentType"], "text/y");
             let id = created[1]["documentId"].as_str().expect("an id");
             assert_eq!(get(to, &format!("/v2/documents/{id}")).await.body, "three");
-            let failed = &answer["failedDocuments"][0];
+            let failed = &response["failedDocuments"][0];
             assert_eq!((&failed["fileName"], &failed["status"]), (&json!("2"), &json!(413)));
 
             // 8.7 sends metadata in a header of the part.
             let part = "name=\"files\"; filename=\"a\"\r\nX-Document-Metadata: \
                         {\"fileName\":\"b\"}\r\n\r\nx";
-            let answer = upload("/v2/documents/batch", &[part.to_owned()]).send(to).await;
-            assert_eq!(answer.status, 201, "{answer:?}");
-            assert_eq!(answer.json()["createdDocuments"][0]["metadata"]["fileName"], "b");
+            let response = upload("/v2/documents/batch", &[part.to_owned()]).send(to).await;
+            assert_eq!(response.status, 201, "{response:?}");
+            assert_eq!(response.json()["createdDocuments"][0]["metadata"]["fileName"], "b");
             let uneven = [file("files", "1", "one"), metadata("metadataList", "[]")];
             assert_eq!(upload("/v2/documents/batch", &uneven).send(to).await.status, 400);
             assert_eq!(upload("/v2/documents/batch", &[]).send(to).await.status, 400);
@@ -174,7 +174,7 @@ fn without_a_store_documents_are_refused() {
 }
 
 #[test]
-fn members_of_newer_versions_are_refused_by_name() {
+fn fields_of_newer_versions_are_refused_by_name() {
     let cases = [
         ("POST", "/v2/jobs/1/completion", r#"{"result":{"denied":true}}"#, "result"),
         (
@@ -213,52 +213,55 @@ fn members_of_newer_versions_are_refused_by_name() {
     ];
     without_brokers(config(), |to, gateway| async move {
         gateway.publish(crate::rest_broker::view(1, "127.0.0.1:1"));
-        for (method, path, body, member) in cases {
-            let answer = Request::new(method, path).json(body).send(to).await;
-            assert_eq!(answer.status, 400, "{path} {body}: {answer:?}");
-            let detail = answer.json()["detail"].to_string();
-            assert!(detail.contains(member), "{path}: {detail}");
+        for (method, path, body, field) in cases {
+            let response = Request::new(method, path).json(body).send(to).await;
+            assert_eq!(response.status, 400, "{path} {body}: {response:?}");
+            let detail = response.json()["detail"].to_string();
+            assert!(detail.contains(field), "{path}: {detail}");
         }
-        // What says nothing changes nothing: clients send it.
+        // Clients send empty values, which must be accepted.
         let empty = r#"{"result":{},"variables":{}}"#;
-        let answer = Request::new("POST", "/v2/jobs/1/completion").json(empty).send(to).await;
-        assert_ne!(answer.status, 400, "{answer:?}");
-        // A command that these brokers do not know.
-        let answer = Request::new("DELETE", "/v2/groups/a%40b/users/demo").send(to).await;
-        assert_eq!(answer.status, 501, "{answer:?}");
-        assert!(answer.body.contains("only brokers from 8.8 know it"), "{answer:?}");
-        let answer = Request::new("POST", "/v2/roles").json(r#"{"roleId":"r"}"#).send(to).await;
-        assert_eq!((answer.status, &answer.json()["detail"]), (400, &"No name provided.".into()));
+        let response = Request::new("POST", "/v2/jobs/1/completion").json(empty).send(to).await;
+        assert_ne!(response.status, 400, "{response:?}");
+        // A command that these brokers do not support.
+        let response = Request::new("DELETE", "/v2/groups/a%40b/users/demo").send(to).await;
+        assert_eq!(response.status, 501, "{response:?}");
+        assert!(response.body.contains("only brokers from 8.8 know it"), "{response:?}");
+        let response = Request::new("POST", "/v2/roles").json(r#"{"roleId":"r"}"#).send(to).await;
+        assert_eq!(
+            (response.status, &response.json()["detail"]),
+            (400, &"No name provided.".into())
+        );
     });
     let mut exactly = config();
     exactly.compatibility.exact = true;
     without_brokers(exactly, |to, _| async move {
-        for (method, path, body, member) in cases {
-            // 8.6 wants an element instance, and does not know the other way.
-            if member == "terminateInstructions.elementId" {
+        for (method, path, body, field) in cases {
+            // 8.6 requires an element instance and does not support the alternative.
+            if field == "terminateInstructions.elementId" {
                 continue;
             }
             if path == "/v2/jobs/activation" {
                 continue;
             }
-            let answer = Request::new(method, path).json(body).send(to).await;
-            assert_ne!(answer.status, 400, "{path} {body}: {answer:?}");
+            let response = Request::new(method, path).json(body).send(to).await;
+            assert_ne!(response.status, 400, "{path} {body}: {response:?}");
         }
     });
 }
 
 #[test]
-fn keys_are_strings_for_those_who_ask() {
+fn keys_are_strings_on_request() {
     const STRINGS: &str = "application/vnd.camunda.api.keys.string+json";
     without_brokers(config(), |to, _| async move {
         let request = Request::new("GET", "/v2/topology").header("Accept", STRINGS);
-        let answer = request.send(to).await;
-        assert_eq!((answer.status, answer.header("content-type")), (200, Some(STRINGS)));
+        let response = request.send(to).await;
+        assert_eq!((response.status, response.header("content-type")), (200, Some(STRINGS)));
         let mut request = Request::new("POST", "/v2/process-instances");
         request.body = Some(br#"{"processDefinitionKey":"5","variables":[]}"#.to_vec());
-        let answer = request.header("Content-Type", STRINGS).send(to).await;
+        let response = request.header("Content-Type", STRINGS).send(to).await;
         assert_eq!(
-            (answer.status, answer.header("content-type")),
+            (response.status, response.header("content-type")),
             (400, Some("application/problem+json"))
         );
         let me = get(to, "/v2/authentication/me").await;
@@ -268,28 +271,28 @@ fn keys_are_strings_for_those_who_ask() {
     });
 }
 
-/// Sends requests on one connection, one after the other, none of which asks to close it. Says how
-/// many were answered before the server closed it.
-async fn answered(to: SocketAddr, requests: &[Request]) -> usize {
+/// Sends keep-alive requests one after another on one connection. Returns how many got a response
+/// before the server closed it.
+async fn count_responses(to: SocketAddr, requests: &[Request]) -> usize {
     let mut stream = tokio::net::TcpStream::connect(to).await.expect("connects");
     for (sent, request) in requests.iter().enumerate() {
         let text = String::from_utf8(request.bytes()).expect("text");
         let text = text.replace("Connection: close\r\n", "");
-        let mut answer = Vec::new();
+        let mut response = Vec::new();
         let exchange = async {
             if stream.write_all(text.as_bytes()).await.is_err() {
                 return false;
             }
-            // Every body here is an object without objects in it.
-            while answer.last() != Some(&b'}') {
+            // Every body here is an object without nested objects.
+            while response.last() != Some(&b'}') {
                 match stream.read_u8().await {
-                    Ok(byte) => answer.push(byte),
+                    Ok(byte) => response.push(byte),
                     Err(_) => return false,
                 }
             }
             true
         };
-        if !tokio::time::timeout(PATIENCE, exchange).await.expect("an answer or an end") {
+        if !tokio::time::timeout(PATIENCE, exchange).await.expect("a response or a close") {
             return sent;
         }
     }
@@ -297,24 +300,24 @@ async fn answered(to: SocketAddr, requests: &[Request]) -> usize {
 }
 
 #[test]
-fn errors_close_the_connection_only_exactly_as_in_8_6() {
+fn errors_close_the_connection_only_with_exact_compatibility() {
     let requests = || {
         let wrong = Request::new("POST", "/v2/process-instances").json("{");
         [Request::new("GET", "/v2/nope"), wrong, Request::new("GET", "/v2/license")]
     };
     without_brokers(config(), |to, _| async move {
-        assert_eq!(answered(to, &requests()).await, 3);
+        assert_eq!(count_responses(to, &requests()).await, 3);
     });
     let mut exactly = config();
     exactly.compatibility.exact = true;
     without_brokers(exactly, |to, _| async move {
-        assert_eq!(answered(to, &requests()).await, 2);
+        assert_eq!(count_responses(to, &requests()).await, 2);
     });
 }
 
 #[test]
-fn an_offer_to_speak_http_2_costs_no_connection() {
-    // As Java's client makes it with each request.
+fn an_h2c_upgrade_offer_keeps_the_connection_open() {
+    // Java's HTTP client sends this offer with each request.
     let request = || {
         Request::new("GET", "/v2/license")
             .header("Connection", "Upgrade, HTTP2-Settings")
@@ -322,55 +325,56 @@ fn an_offer_to_speak_http_2_costs_no_connection() {
             .header("Upgrade", "h2c")
     };
     without_brokers(config(), |to, _| async move {
-        assert_eq!(answered(to, &[request(), request(), request()]).await, 3);
+        assert_eq!(count_responses(to, &[request(), request(), request()]).await, 3);
     });
 }
 
 #[test]
-fn who_closes_its_half_gets_its_answer() {
+fn a_half_closed_connection_gets_its_response() {
     without_brokers(config(), |to, gateway| async move {
         gateway.publish(crate::rest_broker::view(1, "127.0.0.1:1"));
         let body = r#"{"type":"a","timeout":1,"maxJobsToActivate":1,"requestTimeout":300}"#;
         let poll = Request::new("POST", "/v2/jobs/activation").json(body);
         for (request, expected) in [
             (Request::new("GET", "/v2/license"), "licenseType"),
-            // It is asked whether it is there, and answered when there is something to say.
+            // The client is probed first, and gets the response when it is ready.
             (poll, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 "),
         ] {
             let mut stream = tokio::net::TcpStream::connect(to).await.expect("connects");
             stream.write_all(&request.bytes()).await.expect("writes");
             stream.shutdown().await.expect("closes its half");
-            let mut answer = String::new();
-            let read = stream.read_to_string(&mut answer);
+            let mut response = String::new();
+            let read = stream.read_to_string(&mut response);
             tokio::time::timeout(PATIENCE, read).await.expect("in time").expect("reads");
-            assert!(answer.contains(expected), "{answer}");
+            assert!(response.contains(expected), "{response}");
         }
     });
 }
 
 #[test]
-fn http_2_is_spoken_with_those_who_know_it_beforehand() {
+fn http_2_works_with_prior_knowledge() {
     without_brokers(config(), |to, _| async move {
         let client = reqwest::Client::builder().http2_prior_knowledge().build().expect("a client");
         let url = |path: &str| format!("http://{to}{path}");
-        let answers = (0..20).map(|_| client.get(url("/v2/topology")).send());
-        for answer in futures::future::join_all(answers).await {
-            let answer = answer.expect("an answer");
+        let responses = (0..20).map(|_| client.get(url("/v2/topology")).send());
+        for response in futures::future::join_all(responses).await {
+            let response = response.expect("a response");
             assert_eq!(
-                (answer.version(), answer.status().as_u16()),
+                (response.version(), response.status().as_u16()),
                 (reqwest::Version::HTTP_2, 200)
             );
         }
         let part = reqwest::multipart::Part::bytes(vec![b'x'; 1_000_000]).file_name("a");
         let form = reqwest::multipart::Form::new().part("file", part);
         let stored = client.post(url("/v2/documents")).multipart(form).send().await;
-        let stored = stored.expect("an answer");
+        let stored = stored.expect("a response");
         assert_eq!(stored.status().as_u16(), 201);
         let id = stored.json::<serde_json::Value>().await.expect("JSON")["documentId"].clone();
         let id = id.as_str().expect("an id");
-        let read = client.get(url(&format!("/v2/documents/{id}"))).send().await.expect("an answer");
+        let read =
+            client.get(url(&format!("/v2/documents/{id}"))).send().await.expect("a response");
         assert_eq!(read.bytes().await.expect("a body").len(), 1_000_000);
         let wrong = client.post(url("/v2/process-instances")).json(&json!([])).send().await;
-        assert_eq!(wrong.expect("an answer").status().as_u16(), 400);
+        assert_eq!(wrong.expect("a response").status().as_u16(), 400);
     });
 }

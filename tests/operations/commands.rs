@@ -14,7 +14,7 @@ fn file(text: &str) -> tempfile::NamedTempFile {
 }
 
 #[test]
-fn check_tells_what_is_wrong_and_has_exit_codes() {
+fn check_reports_errors_and_has_exit_codes() {
     let good = file("[grpc]\nport = 1\n");
     let (code, out, err) = run(beegate().arg("check").arg("--config").arg(good.path()));
     assert_eq!((code, out.as_str(), err.as_str()), (0, "configuration is valid\n", ""));
@@ -67,7 +67,7 @@ fn convert_reads_files_and_standard_input() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_shows_a_cluster_and_says_whether_it_is_healthy() {
+async fn status_shows_a_cluster_and_its_health() {
     let gateway = Process::embedded("").await;
     let (code, out, err) = run(beegate().args(["status", "--address", address(&gateway.grpc)]));
     assert_eq!(code, 0, "{out}{err}");
@@ -87,7 +87,7 @@ async fn status_shows_a_cluster_and_says_whether_it_is_healthy() {
 }
 
 #[tokio::test]
-async fn a_process_goes_through_from_a_shell() {
+async fn a_process_runs_from_a_shell() {
     let gateway = Process::embedded("").await;
     let call = |arguments: &[&str]| {
         let (code, out, err) = run(beegate().args(arguments).args([

@@ -1,4 +1,4 @@
-//! Does what the endpoint of a request says: translate, execute, answer.
+//! Runs an endpoint's action: translates the request, executes it and writes the response.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -18,7 +18,7 @@ use super::input::Input;
 use super::jobs_body::JobsBody;
 use super::json::{Object, Style, object};
 use super::library;
-use super::media::{self, Answered};
+use super::media::{self, ResponseFormat};
 use super::multipart::Part;
 use super::plain::Plain;
 use super::problem::Problem;
@@ -36,10 +36,10 @@ static IDEMPOTENCY_KEYS: [HeaderName; 2] = {
     [HeaderName::from_static(standard), HeaderName::from_static(older)]
 };
 
-/// What a path names: variables and their texts.
+/// The names and values of a path's variables.
 pub(super) type Names = Vec<(&'static str, String)>;
 
-/// A request whose body was read.
+/// A request whose body has been read.
 pub(super) struct Call<'a> {
     pub(super) request: &'a HttpRequest,
     pub(super) frontend: &'a Frontend,
@@ -50,7 +50,7 @@ pub(super) struct Call<'a> {
     pub(super) named: Names,
     pub(super) body: Bytes,
     pub(super) parts: Vec<Part>,
-    pub(super) answered: Answered,
+    pub(super) response_format: ResponseFormat,
 }
 
 /// The connection's session, for calls of this caller to this physical tenant.
@@ -70,12 +70,12 @@ pub(super) fn session(
 }
 
 impl Call<'_> {
-    /// The way to its physical tenant.
+    /// The gateway of the request's physical tenant.
     fn gateway(&self) -> &Gateway {
         self.physical_tenant.as_ref().unwrap_or(&self.frontend.gateway)
     }
 
-    /// Reads the request.
+    /// Translates the request.
     fn read<T>(&self, kind: CommandKind, translate: impl FnOnce(&Input<'_>) -> T) -> T {
         translate(&Input {
             kind,
@@ -91,18 +91,18 @@ impl Call<'_> {
     }
 
     fn style(&self) -> Style {
-        let members = library::members(self.request.headers(), self.frontend.exact);
-        Style { keys: self.answered.keys, members }
+        let fields = library::fields(self.request.headers(), self.frontend.exact);
+        Style { keys: self.response_format.keys, members: fields }
     }
 
-    /// An answer in JSON.
+    /// A JSON response.
     fn json(
         &self,
-        members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
+        fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<HttpResponse, Problem> {
         let mut body = String::with_capacity(256);
-        object(&mut body, self.style(), members)?;
-        Ok(HttpResponse::Ok().content_type(self.answered.media_type).body(body))
+        object(&mut body, self.style(), fields)?;
+        Ok(HttpResponse::Ok().content_type(self.response_format.media_type).body(body))
     }
 
     fn session(&self) -> Result<SessionHandle, Problem> {
@@ -111,19 +111,19 @@ impl Call<'_> {
 
     pub(super) async fn run(self) -> Result<HttpResponse, Problem> {
         match self.action {
-            Action::Command { kind, translate, respond: answer } => {
-                self.command(kind, translate, answer).await
+            Action::Command { kind, translate, respond } => {
+                self.command(kind, translate, respond).await
             }
             Action::Create { kind, translate, respond } => {
                 let mut response = self.command(kind, translate, Some(respond)).await?;
                 *response.status_mut() = StatusCode::CREATED;
                 Ok(response)
             }
-            Action::CommandOf89 { kind, translate, respond: answer } => {
-                let newer = self.answered.keys == KeyForm::String;
+            Action::CommandOf89 { kind, translate, respond } => {
+                let newer = self.response_format.keys == KeyForm::String;
                 let needed = library::needs_content_of_8_9(self.request.headers(), newer);
                 let wanted = needed && !self.frontend.exact;
-                self.command(kind, translate, wanted.then_some(answer)).await
+                self.command(kind, translate, wanted.then_some(respond)).await
             }
             Action::Plain(plain) => self.plain(plain).await,
             Action::Content { binary } => self.content(binary).await,
@@ -136,11 +136,11 @@ impl Call<'_> {
             Action::Topology => {
                 let (peer, cluster) = (self.peer(), self.gateway().view());
                 let view = self.frontend.fleet.topology(model::Frontend::Rest, peer, &cluster);
-                self.json(|members| v2::topology::topology(&view, self.frontend.exact, members))
+                self.json(|fields| v2::topology::topology(&view, self.frontend.exact, fields))
             }
             Action::License => self.json(v2::topology::license),
             Action::CurrentUser => {
-                self.json(|members| v2::authentication::current_user(members, self.caller))
+                self.json(|fields| v2::authentication::current_user(fields, self.caller))
             }
             Action::Fleet => self.fleet(),
             Action::OpenApi => {
@@ -165,10 +165,10 @@ impl Call<'_> {
     }
 
     fn fleet(&self) -> Result<HttpResponse, Problem> {
-        let question = FleetQuery::parse(self.request.query_string());
-        let question = question.map_err(Problem::bad_request)?.from(self.peer());
+        let query = FleetQuery::parse(self.request.query_string());
+        let query = query.map_err(Problem::bad_request)?.from(self.peer());
         let fleet = &self.frontend.fleet;
-        let plain = match question.format.as_str() {
+        let plain = match query.format.as_str() {
             "plain" => true,
             "json" => false,
             _ => media::prefers_plain(self.request.headers()),
@@ -176,8 +176,8 @@ impl Call<'_> {
         let mut response = HttpResponse::Ok();
         response.insert_header((CACHE_CONTROL, "no-store"));
         Ok(match plain {
-            true => response.content_type(media::PLAIN).body(fleet.plain(&question)),
-            false => response.json(fleet.respond(&question)),
+            true => response.content_type(media::PLAIN).body(fleet.plain(&query)),
+            false => response.json(fleet.respond(&query)),
         })
     }
 
@@ -185,13 +185,13 @@ impl Call<'_> {
         &self,
         kind: CommandKind,
         translate: Translate,
-        answer: Option<WriteResponse>,
+        respond: Option<WriteResponse>,
     ) -> Result<HttpResponse, Problem> {
         let command = self.read(kind, translate)?;
         let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
         let reply = execute_as(&self.session()?, command, key.map(HeaderValue::as_bytes)).await?;
-        match answer {
-            Some(answer) => self.json(|members| answer(&reply, members)),
+        match respond {
+            Some(respond) => self.json(|fields| respond(&reply, fields)),
             None => Ok(HttpResponse::NoContent().finish()),
         }
     }
@@ -199,15 +199,15 @@ impl Call<'_> {
     async fn plain(&self, plain: Plain) -> Result<HttpResponse, Problem> {
         let command = self.read(plain.kind, |input| plain.translate(input))?;
         let reply = execute(&self.session()?, command).await?;
-        let Some((status, members)) = plain.response else {
+        let Some((status, fields)) = plain.response else {
             return Ok(HttpResponse::NoContent().finish());
         };
-        let mut response = self.json(|out| Plain::write(members, &reply, out))?;
+        let mut response = self.json(|out| Plain::write(fields, &reply, out))?;
         *response.status_mut() = status;
         Ok(response)
     }
 
-    /// What is in a deployed resource. As JSON there are only scripts of robots (RPA).
+    /// The content of a deployed resource. Only RPA scripts are available as JSON.
     async fn content(&self, binary: bool) -> Result<HttpResponse, Problem> {
         let command = self.read(CommandKind::FetchResource, |input| {
             input.raw(Route::Key(self.key), self.key, v2::resources::fetch(self.key))
@@ -218,14 +218,14 @@ impl Call<'_> {
             (true, _) => OCTETS,
             (false, true) => media::JSON,
             (false, false) => {
-                let detail = format!("The resource '{name}' is no RPA script");
+                let detail = format!("The resource '{name}' is not an RPA script");
                 return Err(Problem::new(StatusCode::NOT_ACCEPTABLE, "Not Acceptable", detail));
             }
         };
         Ok(HttpResponse::Ok().content_type(media_type).body(content))
     }
 
-    /// Has every partition do the same. Exactly as in 8.6 one of them does it.
+    /// Sends the command to every partition; with `compatibility.exact`, to one, as 8.6 does.
     async fn everywhere(&self, command: Command) -> Result<(), Problem> {
         let view = self.gateway().view();
         if self.frontend.exact || view.partitions.is_empty() {
@@ -237,61 +237,61 @@ impl Call<'_> {
             let route = Route::Partition(partition.id);
             execute(&session, Command { route, ..command.clone() })
         });
-        // All are tried, whatever becomes of the others.
+        // Every partition is tried, even if others fail.
         for outcome in join_all(commands).await {
             outcome?;
         }
         Ok(())
     }
 
-    /// Collects the jobs of one poll. The JVM gateway cuts every answer off after 30 s; here a
-    /// poll lasts as long as it asks for, or until the answer has `grpc.max_message_size` of jobs.
-    /// Jobs that come after that are given back.
+    /// Collects the jobs of one poll. The JVM gateway aborts every request after 30 s; here a poll
+    /// lasts until its own timeout, or until the response holds `grpc.max_message_size` of jobs.
+    /// Jobs that arrive later are returned to the broker.
     async fn activate_jobs(self) -> Result<HttpResponse, Problem> {
         let poll = self.read(CommandKind::ActivateJobs, v2::jobs::activation)?;
-        let mut coming = self.session()?.activate_jobs(poll).end_when(self.caller.revoked());
-        let (mut deliveries, mut room) = (Vec::new(), self.frontend.jobs_max);
-        let last_word = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.half_close));
-        let last_word = last_word.unwrap_or_default();
-        let may_wait = last_word.is_supported(self.request.version());
-        while room > 0 {
+        let mut poll_stream = self.session()?.activate_jobs(poll).end_when(self.caller.revoked());
+        let (mut deliveries, mut capacity) = (Vec::new(), self.frontend.jobs_max);
+        let half_close = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.half_close));
+        let half_close = half_close.unwrap_or_default();
+        let may_wait = half_close.is_supported(self.request.version());
+        while capacity > 0 {
             let delivery = tokio::select! {
                 biased;
-                () = last_word.eof(), if !may_wait => break,
-                delivery = coming.next() => delivery,
+                () = half_close.eof(), if !may_wait => break,
+                delivery = poll_stream.next() => delivery,
             };
             let Some(delivery) = delivery else { break };
             match delivery {
                 Ok(mut delivery) => {
                     for job in &delivery.jobs {
-                        room = room.saturating_sub(job.record.variables.as_msgpack().len());
+                        capacity = capacity.saturating_sub(job.record.variables.as_msgpack().len());
                     }
-                    // The answer is written when the poll is complete, which waits for this.
-                    if room > 0 {
+                    // The poll does not complete until the delivery is taken.
+                    if capacity > 0 {
                         delivery.take();
                     }
                     deliveries.push(delivery);
                 }
-                // Jobs that are here already are worth more to the client than the error.
+                // Jobs that have already arrived are more useful to the client than the error.
                 Err(error) if deliveries.is_empty() => return Err(error.into()),
                 Err(error) => log::debug!("event=poll_ended_early error={error:?}"),
             }
         }
-        drop(coming);
-        // Nobody is there any more, or nobody can know it, so no job is risked.
-        if last_word.is_eof() && !may_wait {
+        drop(poll_stream);
+        // The client has gone, or it is impossible to tell, so do not risk losing jobs.
+        if half_close.is_eof() && !may_wait {
             deliveries.clear();
         }
         let tenant = self.gateway().group();
         let mut out = String::new();
-        object(&mut out, self.style(), |members| {
-            members.array("jobs", |jobs| {
+        object(&mut out, self.style(), |fields| {
+            fields.array("jobs", |jobs| {
                 let mut all = deliveries.iter().flat_map(|delivery| &delivery.jobs);
                 all.try_for_each(|job| v2::jobs::activated(jobs, job, tenant))
             })
         })?;
-        let media_type = self.answered.media_type;
-        let body = JobsBody::new(out, deliveries, self.request.version(), last_word).boxed();
+        let media_type = self.response_format.media_type;
+        let body = JobsBody::new(out, deliveries, self.request.version(), half_close).boxed();
         Ok(HttpResponse::Ok().content_type(media_type).body(body))
     }
 }

@@ -1,5 +1,5 @@
-//! Reads request bodies within a limit of size and time, and pays for them from the budget in bytes
-//! before they are in memory: for all of an announced length at once, else piece by piece.
+//! Reads request bodies within size and time limits. Their bytes are reserved from the memory
+//! budget before they are buffered: all at once for an announced length, otherwise per chunk.
 
 use std::time::Duration;
 
@@ -19,10 +19,10 @@ pub(super) enum BodyError {
     TooLarge,
     /// It did not arrive in time.
     TooSlow,
-    /// The client went away, or broke the encoding of the body.
+    /// The client disconnected, or the body's framing is invalid.
     Broken,
-    /// There is no memory for it now.
-    NoRoom(GatewayError),
+    /// The memory budget is exhausted.
+    NoCapacity(GatewayError),
 }
 
 impl BodyError {
@@ -32,7 +32,7 @@ impl BodyError {
             Self::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::TooSlow => StatusCode::REQUEST_TIMEOUT,
             Self::Broken => StatusCode::BAD_REQUEST,
-            Self::NoRoom(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::NoCapacity(_) => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
 }
@@ -43,23 +43,23 @@ pub(super) fn announced_length(headers: &HeaderMap) -> Option<u64> {
     length.filter(|_| !headers.contains_key(header::TRANSFER_ENCODING))
 }
 
-/// The whole body, if it has at most `limit` bytes; they are held in `bytes`.
+/// Reads the whole body, up to `limit` bytes, which are reserved in `bytes`.
 pub(super) async fn read(
     headers: &HeaderMap,
     payload: Payload,
     limit: usize,
-    patience: Duration,
+    timeout: Duration,
     bytes: &RequestBytes,
 ) -> Result<Bytes, BodyError> {
     if let Some(length) = announced_length(headers) {
         let length = usize::try_from(length).ok().filter(|&length| length <= limit);
-        bytes.hold(length.ok_or(BodyError::TooLarge)?).map_err(BodyError::NoRoom)?;
+        bytes.hold(length.ok_or(BodyError::TooLarge)?).map_err(BodyError::NoCapacity)?;
     }
     let collected = collect(payload, limit, bytes);
-    if patience.is_zero() {
+    if timeout.is_zero() {
         return collected.await;
     }
-    tokio::time::timeout(patience, collected).await.unwrap_or_else(|_| {
+    tokio::time::timeout(timeout, collected).await.unwrap_or_else(|_| {
         bytes.record_body_timeout();
         Err(BodyError::TooSlow)
     })
@@ -70,22 +70,22 @@ async fn collect(
     limit: usize,
     bytes: &RequestBytes,
 ) -> Result<Bytes, BodyError> {
-    // Most bodies come in one piece and need no copy.
-    let mut whole = Bytes::new();
-    let mut pieces = BytesMut::new();
-    while let Some(piece) = payload.next().await {
-        let piece = piece.map_err(|_| BodyError::Broken)?;
-        let length = whole.len() + pieces.len() + piece.len();
+    // Most bodies arrive in one chunk and need no copy.
+    let mut first = Bytes::new();
+    let mut joined = BytesMut::new();
+    while let Some(chunk) = payload.next().await {
+        let chunk = chunk.map_err(|_| BodyError::Broken)?;
+        let length = first.len() + joined.len() + chunk.len();
         if length > limit {
             return Err(BodyError::TooLarge);
         }
-        bytes.hold(length).map_err(BodyError::NoRoom)?;
-        if whole.is_empty() && pieces.is_empty() {
-            whole = piece;
+        bytes.hold(length).map_err(BodyError::NoCapacity)?;
+        if first.is_empty() && joined.is_empty() {
+            first = chunk;
             continue;
         }
-        pieces.extend_from_slice(&std::mem::take(&mut whole));
-        pieces.extend_from_slice(&piece);
+        joined.extend_from_slice(&std::mem::take(&mut first));
+        joined.extend_from_slice(&chunk);
     }
-    Ok(if pieces.is_empty() { whole } else { pieces.freeze() })
+    Ok(if joined.is_empty() { first } else { joined.freeze() })
 }

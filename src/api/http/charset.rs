@@ -1,9 +1,10 @@
-//! JSON as people and their tools save it: with a byte order mark, or in UTF-16, which the zeros among
-//! the first bytes tell (RFC 4627).
+//! Decodes JSON that has a byte order mark or is UTF-16, which is detected from the zeros among the
+//! first bytes (RFC 4627).
 
 use bytes::Bytes;
 
-/// The same text in UTF-8 without a mark. What is no text stays as it is, for others to refuse.
+/// Converts the body to UTF-8 without a byte order mark. Invalid input is returned unchanged, for
+/// the parser to reject.
 pub(super) fn to_utf8(body: Bytes) -> Bytes {
     let decoded = match *body {
         [0xef, 0xbb, 0xbf, ..] => return body.slice(3..),
@@ -27,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_is_read_as_it_was_saved() {
+    fn utf_16_and_byte_order_marks_are_decoded() {
         let text = r#"{"ä":"漢😀"}"#;
         let units = || text.encode_utf16();
         let little: Vec<u8> = units().flat_map(u16::to_le_bytes).collect();
@@ -45,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_stays_as_it_is() {
+    fn invalid_input_is_unchanged() {
         for odd in [&b""[..], b"\0", b"{", b"\xff\xfe{", b"{\0\0", b"\xff\xfe\x00\xd8"] {
             assert_eq!(to_utf8(Bytes::copy_from_slice(odd)), odd);
         }

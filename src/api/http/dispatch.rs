@@ -1,4 +1,5 @@
-//! From a request to its response: who calls, which endpoint, what body. Then `action` takes over.
+//! Request dispatch: routing, authentication and reading the body. `action` or `forward` does the
+//! rest.
 
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
@@ -17,7 +18,7 @@ use super::action::{Call, Names, session};
 use super::body::{BodyError, announced_length};
 use super::charset;
 use super::connection::Connection;
-use super::documents;
+use super::documents::handler as documents;
 use super::endpoint::{Action, Body};
 use super::fallback::{filter_issue, options};
 use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Target};
@@ -34,13 +35,13 @@ use beegate_actors::gateway::{Gateway, Purpose, RequestBytes};
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Key};
 use beegate_request_log::{
-    self as request_log, Call as Journaled, Client, Headers, Operation, note,
+    self as request_log, Call as LoggedCall, Client, Headers, Operation, note,
 };
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
 
-/// Answers a request, and leaves an entry of it in the request log.
+/// Handles a request and records it in the request log.
 pub(super) async fn handle(
     request: HttpRequest,
     payload: Payload,
@@ -49,13 +50,13 @@ pub(super) async fn handle(
     let connection = request.conn_data::<Connection>();
     let open = connection.map(|connection| connection.activity.begin());
     let others = open.as_ref().map_or(0, |open| open.others());
-    let room = call::check_connection_capacity(others, frontend.calls_max);
+    let capacity = call::check_connection_capacity(others, frontend.calls_max);
     let mut call = begin(&request, &frontend);
-    let serving = pin!(guarded(&request, payload, &frontend, room));
+    let serving = pin!(guarded(&request, payload, &frontend, capacity));
     let serving = call.during(serving);
     let mut response = match connection.map(|connection| &connection.half_close) {
-        Some(last_word) if last_word.is_supported(request.version()) => {
-            last_word.watch(serving).await
+        Some(half_close) if half_close.is_supported(request.version()) => {
+            half_close.watch(serving).await
         }
         _ => serving.await,
     };
@@ -64,11 +65,11 @@ pub(super) async fn handle(
         call.add_response_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
     call.end(request_log::Status::Http(response.status().as_u16()));
-    // Its client's next request goes over a new connection, and to another gateway.
-    let parting = connection.is_some_and(|connection| connection.close_signal.is_requested());
+    // The client's next request will use a new connection, possibly to another gateway.
+    let closing = connection.is_some_and(|connection| connection.close_signal.is_requested());
     let http1 = request.version() < Version::HTTP_2;
-    // After an offer to speak something else actix-http closes the connection, which has to be said.
-    let closes = parting || frontend.lifecycle.is_leaving() || request.head().upgrade();
+    // actix-http closes the connection after an upgrade offer, so the response must announce that.
+    let closes = closing || frontend.lifecycle.is_leaving() || request.head().upgrade();
     if http1 && closes {
         close_after(&mut response);
     }
@@ -80,12 +81,12 @@ pub(super) async fn handle(
     response
 }
 
-/// Who is at the other end, as the request log knows it.
+/// The connection's peer, for the request log.
 fn client<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> &'a Arc<Client> {
     request.conn_data::<Connection>().map_or(&frontend.nobody, |connection| &connection.client)
 }
 
-fn begin(request: &HttpRequest, frontend: &Frontend) -> Journaled {
+fn begin(request: &HttpRequest, frontend: &Frontend) -> LoggedCall {
     let client = client(request, frontend);
     let header = |name: HeaderName| request.headers().get(name).map(HeaderValue::as_bytes);
     let headers = Headers {
@@ -329,7 +330,7 @@ async fn respond(
     }
     if let Action::Documents(action) = found.endpoint.action {
         let id = found.variables[0].map(|(_, value)| value);
-        return documents::answer(request, payload, frontend, caller, action, id).await;
+        return documents::respond(request, payload, frontend, caller, action, id).await;
     }
     let (key, named) = match named(found.variables) {
         Ok(named) => named,
@@ -362,7 +363,7 @@ async fn respond(
     };
     let action = found.endpoint.action;
     let keys = frontend.keys(&physical_tenant.as_ref().unwrap_or(&frontend.gateway).view());
-    let answered = media::answered(request.headers(), keys);
+    let response_format = media::response_format(request.headers(), keys);
     let call = Call {
         request,
         frontend,
@@ -373,20 +374,20 @@ async fn respond(
         named,
         body,
         parts,
-        answered,
+        response_format,
     };
     call.run().await.unwrap_or_else(|problem| failed(problem, frontend, path))
 }
 
-/// The key that a path names, and all that it names.
+/// The key in a path, and all of its decoded variables.
 fn named(variables: [Option<(&'static str, &str)>; 2]) -> Result<(Key, Names), Problem> {
     let (mut key, mut all) = (Key::NONE, Vec::new());
-    for (name, text) in variables.into_iter().flatten() {
+    for (name, value) in variables.into_iter().flatten() {
         if name.ends_with("Key") {
-            let wrong = || format!("Failed to convert '{name}' with value: '{text}'");
-            key = Key(text.parse().map_err(|_| Problem::bad_request(wrong()))?);
+            let invalid = || format!("Failed to convert '{name}' with value: '{value}'");
+            key = Key(value.parse().map_err(|_| Problem::bad_request(invalid()))?);
         }
-        all.push((name, documents::decoded(text)?));
+        all.push((name, documents::decoded(value)?));
     }
     Ok((key, all))
 }
@@ -403,7 +404,7 @@ fn unreadable(error: BodyError, kind: Body, frontend: &Frontend, path: &str) -> 
         return HttpResponse::PayloadTooLarge().force_close().finish();
     }
     let detail = match error {
-        BodyError::NoRoom(error) => {
+        BodyError::NoCapacity(error) => {
             let mut response = failed(error.into(), frontend, path);
             close_after(&mut response);
             return response;
@@ -420,12 +421,12 @@ fn unreadable(error: BodyError, kind: Body, frontend: &Frontend, path: &str) -> 
     response
 }
 
-/// Whether the JVM's server ends the connection after a response of this status (rest-v2 §1).
+/// Whether the JVM gateway closes the connection after a response with this status (rest-v2 §1).
 fn closes_in_8_6(status: StatusCode) -> bool {
     matches!(status.as_u16(), 400 | 408 | 411 | 413 | 414 | 500 | 501 | 503)
 }
 
-/// The connection ends with this response.
+/// Closes the connection after this response.
 fn close_after(response: &mut HttpResponse) {
     response.head_mut().set_connection_type(ConnectionType::Close);
 }

@@ -1,4 +1,4 @@
-//! Answers to requests that reach no endpoint. They are not problem details (rest-v2 §3.2).
+//! Responses to requests that match no endpoint. They are not problem details (rest-v2 §3.2).
 
 use actix_web::http::header::{self, HeaderValue};
 use actix_web::http::{Method, StatusCode};
@@ -7,24 +7,24 @@ use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder};
 use super::json::{Style, object};
 use super::media::{ErrorForm, error_form};
 
-/// Why no endpoint was reached.
+/// Why no endpoint matched.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Miss {
     /// No such path.
     NotFound,
     /// The path exists, but not with this method.
     Method {
-        /// The methods it exists with, sorted.
+        /// The supported methods, sorted.
         allowed: Vec<Method>,
     },
-    /// The endpoint does not take this kind of body.
+    /// The endpoint does not accept this media type.
     MediaType {
-        /// What it takes.
+        /// The media type that it accepts.
         consumes: &'static str,
     },
     /// The client does not accept what the endpoint produces.
     NotAcceptable {
-        /// What it produces, as a list.
+        /// The media types that it produces, separated by commas.
         produces: String,
     },
 }
@@ -39,7 +39,7 @@ impl Miss {
         }
     }
 
-    /// The response.
+    /// Builds the response.
     pub(crate) fn response(&self, request: &HttpRequest) -> HttpResponse {
         let mut response = HttpResponse::build(self.status());
         match self {
@@ -47,8 +47,8 @@ impl Miss {
             Self::Method { allowed } => {
                 response.insert_header((header::ALLOW, join(allowed, ", ")));
             }
-            Self::MediaType { consumes: takes } => {
-                response.insert_header((header::ACCEPT, *takes));
+            Self::MediaType { consumes } => {
+                response.insert_header((header::ACCEPT, *consumes));
             }
             Self::NotAcceptable { produces } => {
                 response.insert_header((header::ACCEPT, produces.as_str()));
@@ -77,7 +77,7 @@ fn body(
                 o.string("path", path);
                 Ok(())
             });
-            debug_assert_eq!(written, Ok(()), "texts and numbers are always writable");
+            debug_assert_eq!(written, Ok(()), "strings and numbers are always writable");
             response.content_type(media_type).body(body)
         }
         ErrorForm::Xml => response.content_type("application/xml;charset=UTF-8").body(format!(
@@ -94,7 +94,7 @@ fn body(
     }
 }
 
-/// The answer to a multipart body that the JVM's servlet filter cannot read (rest-v2 §3.2).
+/// The response to a multipart body that the JVM's servlet filter cannot parse (rest-v2 §3.2).
 pub(super) fn filter_issue(path: &str) -> HttpResponse {
     let mut body = String::with_capacity(256);
     let written = object(&mut body, Style::PLAIN, |o| {
@@ -106,11 +106,11 @@ pub(super) fn filter_issue(path: &str) -> HttpResponse {
             "Request processing failed: org.springframework.web.multipart.MultipartException: \
              Failed to parse multipart servlet request",
         );
-        // The blank is the JVM's.
+        // The JVM gateway has the leading space too.
         o.string("instance", &format!(" {path}"));
         Ok(())
     });
-    debug_assert_eq!(written, Ok(()), "texts and numbers are always writable");
+    debug_assert_eq!(written, Ok(()), "strings and numbers are always writable");
     HttpResponse::InternalServerError()
         .content_type("application/problem+json;charset=ISO-8859-1")
         .body(body)
@@ -124,8 +124,8 @@ fn join(methods: &[Method], separator: &str) -> String {
     methods.iter().map(Method::as_str).collect::<Vec<_>>().join(separator)
 }
 
-/// The answer to OPTIONS on a path with these methods. Requests from pages of other origins are
-/// refused: the gateway has no CORS configuration.
+/// The response to OPTIONS on a path with these methods. A preflight that gets here is from an
+/// origin that is not allowed, and is rejected.
 pub(super) fn options(request: &HttpRequest, methods: &[Method]) -> HttpResponse {
     let headers = request.headers();
     if headers.contains_key(header::ORIGIN)

@@ -10,7 +10,7 @@ use actix_web::web::Payload;
 use bytes::Bytes;
 
 use super::body::{self, BodyError};
-use super::documents::Store;
+use super::documents::store::Store;
 use super::endpoint::Endpoint;
 use super::forward::{self, Forwarder};
 use super::media;

@@ -1,20 +1,20 @@
-//! Which of Camunda's Java libraries asks, as its user agent says: some of them need answers of
-//! their own. Everybody else is not looked at.
+//! Detects Camunda's Java clients by their user agent, because some of them need special responses.
+//! Other user agents are ignored.
 
 use actix_web::http::header::{self, HeaderMap};
 
 use super::json::Members;
 
-/// What the libraries up to 8.7 call themselves, before their version.
+/// The user agent prefix of clients up to 8.7.
 const ZEEBE: &str = "zeebe-client-java/";
-/// What those from 8.8 on call themselves.
+/// The user agent prefix of clients from 8.8 on.
 const CAMUNDA: &str = "camunda-client-java/";
 
 /// Major, minor and patch number.
 type Version = (u32, u32, u32);
 
-/// From which version to which a library fails on members that it does not know, and which it knows: as
-/// the published ones do, each asked for jobs and a decision with and without every member.
+/// The version ranges of clients that fail on unknown fields, and the fields that they support.
+/// Observed by sending the published clients jobs and a decision with and without each field.
 const STRICT: [(Version, Version, Members); 4] = [
     ((8, 6, 0), (8, 6, 0), Members::Of8_6_0),
     ((8, 6, 1), (8, 6, 15), Members::Of8_6_1),
@@ -22,18 +22,19 @@ const STRICT: [(Version, Version, Members); 4] = [
     ((8, 8, 0), (8, 8, 1), Members::Of8_8),
 ];
 
-/// Which members the client can read.
-pub(super) fn members(headers: &HeaderMap, exact: bool) -> Members {
+/// The fields that the client can parse.
+pub(super) fn fields(headers: &HeaderMap, exact: bool) -> Members {
     if exact {
         return Members::Of8_6_0;
     }
     let Some(version) = version(headers, ZEEBE) else { return Members::All };
     let row = STRICT.iter().find(|(first, last, _)| (*first..=*last).contains(&version));
-    row.map_or(Members::All, |(.., members)| *members)
+    row.map_or(Members::All, |(.., fields)| *fields)
 }
 
-/// Whether the client wants the content that 8.9 added to an answer of 204. Java's libraries from 8.9 on fail
-/// without it (observed with 8.9.0), older ones do not know it; all others get it with whatever else is `newer`.
+/// Whether the client needs the body that 8.9 added to a former 204 response. Java clients from 8.9
+/// on fail without it (observed with 8.9.0) and older ones do not support it. Other clients get it
+/// if they get the `newer` format anyway.
 pub(super) fn needs_content_of_8_9(headers: &HeaderMap, newer: bool) -> bool {
     match version(headers, CAMUNDA).or_else(|| version(headers, ZEEBE)) {
         Some(version) => version >= (8, 9, 0) && self::version(headers, CAMUNDA).is_some(),
@@ -60,8 +61,8 @@ mod tests {
     }
 
     #[test]
-    fn each_library_gets_the_members_that_it_reads() {
-        let of = |agent: &str| members(&with(agent), false);
+    fn each_client_gets_the_fields_that_it_can_parse() {
+        let of = |agent: &str| fields(&with(agent), false);
         assert_eq!(of("zeebe-client-java/8.6.0"), Members::Of8_6_0);
         for strict in ["8.6.1", "8.6.15", "8.7.0", "8.7.15"] {
             assert_eq!(of(&format!("zeebe-client-java/{strict}")), Members::Of8_6_1, "{strict}");
@@ -80,12 +81,12 @@ mod tests {
         ] {
             assert_eq!(of(other), Members::All, "{other}");
         }
-        assert_eq!(members(&HeaderMap::new(), false), Members::All);
-        assert_eq!(members(&HeaderMap::new(), true), Members::Of8_6_0);
+        assert_eq!(fields(&HeaderMap::new(), false), Members::All);
+        assert_eq!(fields(&HeaderMap::new(), true), Members::Of8_6_0);
     }
 
     #[test]
-    fn content_of_8_9_is_for_those_who_need_it() {
+    fn the_body_of_8_9_goes_only_to_clients_that_need_it() {
         for newer in ["8.9.0", "8.9.0-alpha5", "8.10.1", "9.0.0"] {
             let agent = format!("camunda-client-java/{newer}");
             assert!(needs_content_of_8_9(&with(&agent), false), "{newer}");

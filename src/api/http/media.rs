@@ -1,30 +1,30 @@
-//! Content-Type and Accept: what a request may carry and what its sender wants back.
+//! Content negotiation: `Content-Type` and `Accept`.
 
 use actix_web::http::header::{self, HeaderMap, HeaderValue};
 
 use beegate_config::{KeyForm, Keys};
 use beegate_model::{ClusterView, Release};
 
-/// What answers and bodies are by default.
+/// The default media type of requests and responses.
 pub(super) const JSON: &str = "application/json";
-/// What lists without structure are.
+/// The media type of plain lists.
 pub(super) const PLAIN: &str = "text/plain";
-/// What problem details are.
+/// The media type of problem details.
 pub(super) const PROBLEM: &str = "application/problem+json";
 /// JSON with keys as strings.
 pub(super) const STRING_KEYS: &str = "application/vnd.camunda.api.keys.string+json";
 /// JSON with keys as numbers.
 pub(super) const NUMBER_KEYS: &str = "application/vnd.camunda.api.keys.number+json";
 
-/// A media type without its parameters, in lower case; `None` where it is not one.
-fn essence(text: &str) -> Option<String> {
-    let bare = text.split(';').next()?.trim().to_ascii_lowercase();
+/// A media type without its parameters, in lower case; `None` if it is malformed.
+fn essence(value: &str) -> Option<String> {
+    let bare = value.split(';').next()?.trim().to_ascii_lowercase();
     let (kind, subtype) = bare.split_once('/')?;
     let token = |t: &str| !t.is_empty() && t.bytes().all(|b| b.is_ascii_graphic() && b != b'/');
     (token(kind) && token(subtype)).then_some(bare)
 }
 
-/// The media type of the body, if it names a well-formed one.
+/// The media type of the body, if it is present and well-formed.
 pub(super) fn content_type(headers: &HeaderMap) -> Option<String> {
     essence(headers.get(header::CONTENT_TYPE)?.to_str().ok()?)
 }
@@ -46,7 +46,7 @@ fn accepted(headers: &HeaderMap) -> Vec<String> {
             types.extend(essence(range).filter(|_| weight > 0).map(|essence| (essence, weight)));
         }
     }
-    // Stable: among equals the client's order counts.
+    // The sort is stable, so the client's order breaks ties.
     types.sort_by_key(|(_, weight)| std::cmp::Reverse(*weight));
     if given { types.into_iter().map(|(range, _)| range).collect() } else { vec!["*/*".to_owned()] }
 }
@@ -60,28 +60,28 @@ fn weight(range: &str) -> u16 {
     given.map_or(1000, |q| (q.clamp(0.0, 1.0) * 1000.0) as u16)
 }
 
-/// Whether a JSON body of this type is read.
+/// Whether a body of this type is parsed as JSON.
 pub(super) fn is_json(media_type: &str, exact: bool) -> bool {
     media_type == JSON || (!exact && keys_of(media_type).is_some())
 }
 
-/// The form of keys that a vendor type names (rest-v2 §2).
-fn keys_of(media_type: &str) -> Option<Answered> {
+/// The format that a vendor media type selects (rest-v2 §2).
+fn keys_of(media_type: &str) -> Option<ResponseFormat> {
     match media_type {
-        STRING_KEYS => Some(Answered { media_type: STRING_KEYS, keys: KeyForm::String }),
-        NUMBER_KEYS => Some(Answered { media_type: NUMBER_KEYS, keys: KeyForm::Number }),
+        STRING_KEYS => Some(ResponseFormat { media_type: STRING_KEYS, keys: KeyForm::String }),
+        NUMBER_KEYS => Some(ResponseFormat { media_type: NUMBER_KEYS, keys: KeyForm::Number }),
         _ => None,
     }
 }
 
-/// Media type of an answer, and how keys stand in it.
+/// The media type of a response and the JSON type of its keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Answered {
+pub(super) struct ResponseFormat {
     pub(super) media_type: &'static str,
     pub(super) keys: KeyForm,
 }
 
-/// How keys stand in answers to clients that leave it to the gateway.
+/// The type of keys for clients that do not choose one.
 pub(super) fn default_keys(keys: Keys, cluster: &ClusterView) -> KeyForm {
     let oldest = || cluster.oldest_leader().map(|(_, leader)| leader.release());
     match keys {
@@ -91,14 +91,15 @@ pub(super) fn default_keys(keys: Keys, cluster: &ClusterView) -> KeyForm {
     }
 }
 
-/// How to answer a request: as its `Accept` says; where that leaves a choice, as the body came.
-pub(super) fn answered(headers: &HeaderMap, default: KeyForm) -> Answered {
-    let plain = Answered { media_type: JSON, keys: default };
+/// The response format: from `Accept` or, if that leaves a choice, from the request's
+/// `Content-Type`.
+pub(super) fn response_format(headers: &HeaderMap, default: KeyForm) -> ResponseFormat {
+    let plain = ResponseFormat { media_type: JSON, keys: default };
     let of_body = || match headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes) {
         None | Some(b"application/json") => None,
         Some(_) => content_type(headers).as_deref().and_then(keys_of),
     };
-    // The common cases need no list.
+    // The common cases need no parsing.
     match headers.get(header::ACCEPT).map(HeaderValue::as_bytes) {
         None => return of_body().unwrap_or(plain),
         Some(b"application/json" | b"application/json, application/problem+json") => return plain,
@@ -109,8 +110,8 @@ pub(super) fn answered(headers: &HeaderMap, default: KeyForm) -> Answered {
             JSON => return plain,
             "*/*" | "application/*" | "application/*+json" => return of_body().unwrap_or(plain),
             vendor => {
-                if let Some(answered) = keys_of(vendor) {
-                    return answered;
+                if let Some(format) = keys_of(vendor) {
+                    return format;
                 }
             }
         }
@@ -128,7 +129,7 @@ fn includes(range: &str, media_type: &str) -> bool {
     }
 }
 
-/// Whether the client would rather have plain text than JSON.
+/// Whether the client prefers plain text to JSON.
 pub(super) fn prefers_plain(headers: &HeaderMap) -> bool {
     let either = |range: &String| {
         includes(range, PLAIN) || includes(range, JSON) || keys_of(range).is_some()
@@ -137,10 +138,9 @@ pub(super) fn prefers_plain(headers: &HeaderMap) -> bool {
     first.is_some_and(|range| range == PLAIN || range == "text/*")
 }
 
-/// Whether the client accepts one of these types. Unless `exact`, where there is JSON there are the
-/// vendor types, too.
+/// Whether the client accepts one of these types. Unless `exact`, JSON includes the vendor types.
 pub(super) fn accepts(headers: &HeaderMap, produced: &[&str], exact: bool) -> bool {
-    // The common case needs no list.
+    // The common case needs no parsing.
     if !headers.contains_key(header::ACCEPT) {
         return true;
     }
@@ -150,7 +150,7 @@ pub(super) fn accepts(headers: &HeaderMap, produced: &[&str], exact: bool) -> bo
     })
 }
 
-/// In which form a routing error is written for this client (rest-v2 §3.2).
+/// The format of a routing error (rest-v2 §3.2).
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ErrorForm {
     /// JSON, under this media type.
@@ -159,11 +159,11 @@ pub(super) enum ErrorForm {
     Xml,
     /// A page for browsers.
     Html,
-    /// No body: the client accepts nothing that could carry one.
+    /// No body: the client accepts none of the formats.
     Empty,
 }
 
-/// The form the client prefers.
+/// The error format that the client prefers.
 pub(super) fn error_form(headers: &HeaderMap) -> ErrorForm {
     for range in accepted(headers) {
         match range.as_str() {
@@ -218,14 +218,14 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_as_the_client_accepts_or_as_the_body_came() {
+    fn the_format_follows_accept_and_then_content_type() {
         let of = |accept: Option<&'static str>, body: &'static str| {
             let mut given = headers(header::CONTENT_TYPE, body);
             if let Some(accept) = accept {
                 given.insert(header::ACCEPT, HeaderValue::from_static(accept));
             }
-            let answered = answered(&given, KeyForm::Number);
-            (answered.media_type, answered.keys)
+            let format = response_format(&given, KeyForm::Number);
+            (format.media_type, format.keys)
         };
         let (plain, string) = ((JSON, KeyForm::Number), (STRING_KEYS, KeyForm::String));
         assert_eq!(of(None, JSON), plain);
@@ -237,12 +237,12 @@ mod tests {
         let both = "application/json;q=0.5, application/vnd.camunda.api.keys.string+json";
         assert_eq!(of(Some(both), JSON), string);
         assert_eq!(of(Some(PROBLEM), JSON), plain);
-        let strings = super::answered(&HeaderMap::new(), KeyForm::String);
-        assert_eq!(strings, Answered { media_type: JSON, keys: KeyForm::String });
+        let strings = super::response_format(&HeaderMap::new(), KeyForm::String);
+        assert_eq!(strings, ResponseFormat { media_type: JSON, keys: KeyForm::String });
     }
 
     #[test]
-    fn keys_are_written_as_the_brokers_own_gateway_does() {
+    fn default_keys_follow_the_brokers_release() {
         let keys = |keys, versions: &[&str]| default_keys(keys, &cluster_of(versions));
         assert_eq!(keys(Keys::Auto, &["8.7.1", "8.10.0"]), KeyForm::String);
         assert_eq!(keys(Keys::Auto, &["8.10.0", "8.6.0"]), KeyForm::Number);

@@ -1,19 +1,17 @@
 //! The REST frontend: `/v2` as the JVM gateway serves it, over HTTP/1.1 and h2c, or TLS.
 //!
-//! Path of a request: `router` finds its row in the table `v2::ENDPOINTS`, `body` reads what
-//! it carries, the row's translation turns that into a command, the connection's session executes
-//! it, and the row's answer is written from the reply. What only the cluster's own REST API can answer is in
-//! another table, and passed on by `reads`. `dispatch` and `action` are that sequence. Failures
-//! before an endpoint is chosen look as `fallback` writes them, all later ones are a
-//! `problem::Problem`.
+//! The path of a request: `router` finds its row in `v2::ENDPOINTS`, `body` reads the body, the
+//! row's translation turns it into a command, the connection's session executes that, and the row
+//! writes the response from the reply. `dispatch` and `action` implement this sequence. `forward`
+//! relays everything else to the cluster's REST API. `fallback` writes the errors of requests that
+//! match no endpoint; all other errors are a `problem::Problem`.
 //!
-//! Differences from the JVM gateway. Each is harmless to clients: a JSON body has a limit
-//! (`rest.max_body_size`, 413), explicit nulls are named in plain words, polls longer than 30 s are
-//! allowed, jobs of a client that went away are given back, and documents can be read again. With
-//! `compatibility.exact` those that a client can see in an answer are none any more: an error
-//! closes the connection, back-pressure is 429 or 500 without Retry-After, a multipart body without
-//! boundary is the server's fault (500), keys are numbers only, and what is newer than 8.6 is not
-//! there.
+//! Differences from the JVM gateway, all harmless to clients: a JSON body has a limit
+//! (`rest.max_body_size`, 413), explicit nulls get a clear message, polls may exceed 30 s, jobs of
+//! a disconnected client are returned, and documents can be read back. `compatibility.exact`
+//! removes the differences that are visible in responses: an error closes the connection,
+//! backpressure is 429 or 500 without Retry-After, a multipart body without a boundary is a 500,
+//! keys are always numbers, and nothing newer than 8.6 exists.
 
 mod accept;
 mod action;
@@ -69,35 +67,37 @@ use beegate_actors::gateway::Gateway;
 use beegate_auth::Authenticator;
 use beegate_config::Config;
 
-/// actix-http reckons from a time that is up to half a second old, and never notices a deadline that was
-/// over when it was set: a client that said half a head would stay. So deadlines of heads are this much later.
+/// actix-http computes deadlines from a clock that is up to half a second behind, and never notices
+/// one that had already passed when it was set, so a client with an incomplete head could stay
+/// forever. Header deadlines are extended by this much.
 const COARSE_CLOCK: Duration = Duration::from_secs(1);
 
-/// How long a client of HTTP/1.1 may take to close a connection that we closed.
+/// How long an HTTP/1.1 client may take to close its side after the gateway has closed.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Connections that wait to be told that there are too many. More are left to the system.
+/// Connections over the limit that are accepted only to be rejected. Any more stay in the backlog.
 const WAITING_MAX: usize = 1024;
 
-/// How long a new connection is spared by a drain. To actix-http it is idle until its first head is read.
+/// How long a drain spares a new connection. actix-http considers it idle until its first head has
+/// been read.
 const FIRST_REQUEST: Duration = Duration::from_millis(500);
 
-/// How often expired documents are looked for. Nobody gets one in between, either.
+/// How often expired documents are deleted. They are not served in the meantime either.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A server that was bound and answers.
+/// A bound, running server.
 #[derive(Debug)]
 pub struct Listening {
-    /// Where it listens.
+    /// The bound addresses.
     pub addresses: Vec<SocketAddr>,
     /// The server; its handle stops it.
     pub server: Server,
 }
 
-/// Serves with an authenticator of its own where the configuration asks for one.
+/// Serves, and starts an authenticator if the configuration needs one.
 ///
 /// # Errors
-/// As [`serve_guarded`], and when authentication cannot start.
+/// Those of [`serve_guarded`], or authentication cannot start.
 pub fn serve(config: &Config, gateway: Gateway) -> io::Result<Listening> {
     let authenticator = Authenticator::start(config).map_err(io::Error::other)?;
     serve_guarded(config, gateway, authenticator, Lifecycle::default())
@@ -114,7 +114,7 @@ pub fn serve_guarded(
     lifecycle: Lifecycle,
 ) -> io::Result<Listening> {
     let tls = HttpTls::load("rest", "rest.tls", &config.rest.tls, gateway.metrics())?;
-    let door = ConnectionContext::new(config, gateway.clone(), lifecycle.clone(), tls);
+    let context = ConnectionContext::new(config, gateway.clone(), lifecycle.clone(), tls);
     let frontend = Arc::new(frontend::Frontend::new(
         config,
         gateway.clone(),
@@ -132,7 +132,7 @@ pub fn serve_guarded(
     let port = Port {
         listeners,
         threads: Threads::Data(config.threads.http),
-        // More than are served: what is over that is told so.
+        // More than the limit, so that excess connections get an error response.
         connections: config.limits.connections.saturating_add(WAITING_MAX),
         grace: config.drain.timeout,
     };
@@ -147,9 +147,9 @@ pub fn serve_guarded(
             .keep_alive(if idle.is_zero() { KeepAlive::Os } else { idle.into() })
             .client_request_timeout(header_timeout)
             .client_disconnect_timeout(DISCONNECT_TIMEOUT)
-            // A client may close its half after its request and wait for the answer. See `LastWord`.
+            // A client may half-close after its request and wait for the response. See `HalfClose`.
             .h1_allow_half_closed(true)
-            // Idle connections of HTTP/1.1 end then, others with their answer.
+            // On this signal idle HTTP/1.1 connections close, and others after their response.
             .graceful_shutdown_signal(move || {
                 let (leaving, opened) = (leaving.clone(), tokio::time::Instant::now());
                 async move {
@@ -166,17 +166,17 @@ pub fn serve_guarded(
                 }
             })
             .finish(map_config(app, |()| AppConfig::default()));
-        let door = door.clone();
+        let context = context.clone();
         fn_factory(move || {
-            let (http, door) = (http.new_service(()), door.clone());
-            async move { http.await.map(|http| Accepting::new(http, door, thread)) }
+            let (http, context) = (http.new_service(()), context.clone());
+            async move { http.await.map(|http| Accepting::new(http, context, thread)) }
         })
     });
     Ok(Listening { addresses, server })
 }
 
-/// Deletes expired documents now and then, as long as there is a store.
-fn sweep(documents: &Arc<documents::Store>, gateway: &Gateway) {
+/// Deletes expired documents periodically, as long as the store exists.
+fn sweep(documents: &Arc<documents::store::Store>, gateway: &Gateway) {
     let documents = Arc::downgrade(documents);
     gateway.first_thread().spawn(move || async move {
         loop {

@@ -1,4 +1,4 @@
-//! Parts of a `multipart/form-data` body, and what they are called.
+//! Parses the parts of a `multipart/form-data` body and their names.
 
 use std::borrow::Cow;
 
@@ -11,30 +11,28 @@ use actix_web::http::header::{
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
-/// The parser takes its input in pieces of this size, below its own limit for a header.
-pub(super) const PIECE: usize = 32 * 1024;
+/// The parser is fed chunks of this size, which is below its own limit for a header.
+pub(super) const CHUNK: usize = 32 * 1024;
 
-/// One part.
+/// One part of a form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Part {
-    /// Its name.
     pub(super) name: String,
-    /// The name of the file it holds; parts without one are form fields.
+    /// The name of the uploaded file; parts without one are plain form fields.
     pub(super) file_name: Option<String>,
-    /// Its content.
     pub(super) content: Bytes,
 }
 
 /// The parts of `body`, in order.
 ///
 /// # Errors
-/// When the body is not what `headers` say.
+/// The body does not match its `Content-Type`.
 pub(super) async fn parts(headers: &HeaderMap, body: Bytes) -> Result<Vec<Part>, MultipartError> {
     let mut rest = body;
-    let pieces = stream::iter(std::iter::from_fn(move || {
-        (!rest.is_empty()).then(|| Ok::<_, PayloadError>(rest.split_to(PIECE.min(rest.len()))))
+    let chunks = stream::iter(std::iter::from_fn(move || {
+        (!rest.is_empty()).then(|| Ok::<_, PayloadError>(rest.split_to(CHUNK.min(rest.len()))))
     }));
-    let mut multipart = form(headers, pieces);
+    let mut multipart = form(headers, chunks);
     let mut parts = Vec::new();
     while let Some(mut field) = multipart.try_next().await? {
         let Names { name, file_name } = names(&field)?;
@@ -47,14 +45,15 @@ pub(super) async fn parts(headers: &HeaderMap, body: Bytes) -> Result<Vec<Part>,
     Ok(parts)
 }
 
-/// The fields of a form. The parser would refuse those of a form itself whose names it cannot read:
-/// it is told that they are parts of something mixed, and `names` reads them.
+/// The fields of a form. For `form-data` the parser rejects names that it cannot decode, so the
+/// body is presented as `multipart/mixed` and [`names`] decodes them.
 pub(super) fn form<S>(headers: &HeaderMap, body: S) -> Multipart
 where
     S: Stream<Item = Result<Bytes, PayloadError>> + 'static,
 {
-    let told = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-    let parameters = told.and_then(|kind| kind.split_once(';')).map_or("", |(_, rest)| rest);
+    let content_type = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+    let parameters =
+        content_type.and_then(|kind| kind.split_once(';')).map_or("", |(_, rest)| rest);
     let mixed = HeaderValue::from_str(&format!("multipart/mixed;{parameters}"));
     let mixed = mixed.expect("it is made of a header value and ASCII");
     let mut headers = HeaderMap::with_capacity(1);
@@ -62,25 +61,24 @@ where
     Multipart::new(&headers, body)
 }
 
-/// What a field of a form is called.
+/// The names of a form field.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Names {
-    /// Its name.
     pub(super) name: String,
-    /// The name of the file in it.
+    /// The name of the uploaded file.
     pub(super) file_name: Option<String>,
 }
 
-/// Reads the names of a field.
+/// Parses the names of a field.
 ///
 /// # Errors
-/// When it has none.
+/// The field has no name.
 pub(super) fn names(field: &Field) -> Result<Names, MultipartError> {
     let value = field.headers().get(CONTENT_DISPOSITION);
     read(value.map(HeaderValue::as_bytes).ok_or(MultipartError::ContentDispositionMissing)?)
 }
 
-/// Text in the head of a field. What is no UTF-8 is Latin-1, as Java's libraries write it.
+/// Decodes a part's header value: UTF-8 if valid, otherwise Latin-1, as Java clients write it.
 pub(super) fn text(value: &[u8]) -> Cow<'_, str> {
     match std::str::from_utf8(value) {
         Ok(text) => text.into(),
@@ -88,7 +86,7 @@ pub(super) fn text(value: &[u8]) -> Cow<'_, str> {
     }
 }
 
-/// The name of a file in the form of RFC 5987 counts, where it is given.
+/// An RFC 5987 file name takes precedence.
 fn read(value: &[u8]) -> Result<Names, MultipartError> {
     let disposition = HeaderValue::from_str(&text(value)).ok();
     let disposition = disposition.and_then(|value| ContentDisposition::from_raw(&value).ok());
@@ -96,7 +94,7 @@ fn read(value: &[u8]) -> Result<Names, MultipartError> {
     let disposition = disposition.ok_or(MultipartError::ContentDispositionMissing)?;
     let name = disposition.get_name().ok_or(MultipartError::ContentDispositionNameMissing)?;
     let extended = disposition.parameters.iter().find_map(|parameter| match parameter {
-        // Java's libraries quote it, and the parser leaves the last quote where it was.
+        // Java clients quote it, and the parser leaves the closing quote in place.
         DispositionParam::FilenameExt(name) => {
             Some(text(name.value.strip_suffix(b"\"").unwrap_or(&name.value)).into_owned())
         }
@@ -116,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_files_come_in_latin_1_in_utf_8_and_encoded() {
+    fn file_names_may_be_latin_1_utf_8_or_percent_encoded() {
         let java = b"filename=\"gr\xfc\xdfe ?.bpmn\"; \
             filename*=\"UTF-8''gr%C3%BC%C3%9Fe%20%E4%B8%96.bpmn\"";
         assert_eq!(file_name(java).as_deref(), Some("grüße 世.bpmn"));
@@ -132,7 +130,7 @@ mod tests {
 
     #[test]
     fn a_field_without_a_name_is_refused() {
-        let missing = read(b"attachment; name=\"a\"").expect_err("no field of a form");
+        let missing = read(b"attachment; name=\"a\"").expect_err("not form data");
         assert!(matches!(missing, MultipartError::ContentDispositionMissing));
         let nameless = read(b"form-data; filename=\"a\"").expect_err("no name");
         assert!(matches!(nameless, MultipartError::ContentDispositionNameMissing));

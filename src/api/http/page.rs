@@ -1,5 +1,6 @@
-//! The page for people who develop processes: files of the folder `page`, compiled in. All that it shows it
-//! asks the REST API for, as any client does; so it is for everybody, and shows nothing to who may not call.
+//! The web page for process developers: the files in `page/`, compiled in. It fetches all data from
+//! the REST API like any client, so the page itself is public and shows nothing to unauthenticated
+//! users.
 
 use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse};
@@ -27,7 +28,7 @@ pub(super) fn handle(request: &HttpRequest, base: &BasePath) -> Option<HttpRespo
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_page_is_whole_and_small() {
+    fn the_page_is_complete_and_small() {
         crate::assets::check(&super::PAGE, 120_000);
     }
 }

@@ -1,4 +1,4 @@
-//! Problem details (RFC 9457): how everything looks that goes wrong after an endpoint was chosen.
+//! Problem details (RFC 9457): the format of all errors after an endpoint has matched.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -12,23 +12,23 @@ use beegate_model::RejectionType;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::JsonError;
 
-/// A failed request, before it is known which path it was for (rest-v2 §3.1).
+/// A failed request, without its path (rest-v2 §3.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Problem {
     status: StatusCode,
     title: Cow<'static, str>,
     detail: Cow<'static, str>,
-    /// Seconds after which the client may try again.
+    /// Seconds after which the client may retry.
     retry_after: Option<u32>,
-    /// Status, title and detail of 8.6, where they are others.
+    /// The status, title and detail of 8.6, if they differ.
     exact: Option<(StatusCode, &'static str, Option<String>)>,
 }
 
-/// Title of everything that the JVM's web framework finds wrong with a request by itself.
+/// The title of errors that the JVM's web framework detects by itself.
 const BAD_REQUEST: &str = "Bad Request";
 
 impl Problem {
-    /// A problem of this status.
+    /// A problem with this status.
     pub(crate) fn new(
         status: StatusCode,
         title: impl Into<Cow<'static, str>>,
@@ -37,27 +37,27 @@ impl Problem {
         Self { status, title: title.into(), detail: detail.into(), retry_after: None, exact: None }
     }
 
-    /// Its status.
+    /// The HTTP status.
     pub(crate) fn status(&self) -> StatusCode {
         self.status
     }
 
-    /// The request cannot be read.
+    /// The request cannot be parsed.
     pub(super) fn bad_request(detail: impl Into<Cow<'static, str>>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, BAD_REQUEST, detail)
     }
 
-    /// The request can be read but breaks a rule.
+    /// The request can be parsed but is invalid.
     pub(super) fn invalid(detail: impl Into<Cow<'static, str>>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, "INVALID_ARGUMENT", detail)
     }
 
-    /// A member that has a default was given as `null`.
-    pub(super) fn null(member: &str) -> Self {
-        Self::bad_request(format!("{member} must not be null"))
+    /// A field that has a default was sent as `null`.
+    pub(super) fn null(field: &str) -> Self {
+        Self::bad_request(format!("{field} must not be null"))
     }
 
-    /// What 8.6 answers: it has no Retry-After, and tells of back-pressure in its own way.
+    /// The problem as 8.6 reports it: without Retry-After, and with its own codes for backpressure.
     pub(super) fn exactly(self) -> Self {
         let Some((status, title, detail)) = self.exact else {
             return Self { retry_after: None, ..self };
@@ -66,7 +66,7 @@ impl Problem {
         Self { status, title: title.into(), detail, retry_after: None, exact: None }
     }
 
-    /// Writes what is wrong as members of a larger answer.
+    /// Writes the problem as fields of a larger response.
     pub(super) fn summary(&self, o: &mut Object<'_>) {
         o.string("detail", &self.detail);
         o.int("status", self.status.as_u16());
@@ -80,14 +80,14 @@ impl Problem {
             o.string("type", "about:blank");
             o.string("title", &self.title);
             o.int("status", self.status.as_u16());
-            // The JVM gateway leaves the detail of some problems out.
+            // The JVM gateway omits the detail of some problems.
             if !self.detail.is_empty() {
                 o.string("detail", &self.detail);
             }
             o.string("instance", path);
             Ok(())
         });
-        debug_assert_eq!(written, Ok(()), "texts and numbers are always writable");
+        debug_assert_eq!(written, Ok(()), "strings and numbers are always writable");
         let mut response = HttpResponse::build(self.status);
         if let Some(seconds) = self.retry_after {
             response.insert_header((header::RETRY_AFTER, seconds.to_string()));
@@ -97,14 +97,15 @@ impl Problem {
 }
 
 impl From<GatewayError> for Problem {
-    /// Back-pressure, a broker's or our own, is 503 with Retry-After; a caller's quota is 429 with it.
-    /// Camunda's TypeScript client repeats a 503 only with the title RESOURCE_EXHAUSTED.
+    /// Backpressure, from a broker or the gateway, is 503 with Retry-After; an exceeded quota is
+    /// 429 with Retry-After. Camunda's TypeScript client retries a 503 only if its title is
+    /// RESOURCE_EXHAUSTED.
     fn from(error: GatewayError) -> Self {
         let status =
             StatusCode::from_u16(error.http_status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let pressed =
+        let overloaded =
             matches!(error.class(), ErrorClass::Overloaded | ErrorClass::ResourceExhausted);
-        // Whole seconds: not before there is room.
+        // Rounded up, so that the client does not retry too early.
         let seconds = |after: Duration| {
             let whole = u32::try_from(after.as_secs()).unwrap_or(u32::MAX);
             whole.saturating_add(u32::from(after.subsec_nanos() > 0)).max(1)
@@ -128,8 +129,8 @@ impl From<GatewayError> for Problem {
             _ => (status, title, None),
         };
         Self {
-            status: if pressed { StatusCode::SERVICE_UNAVAILABLE } else { status },
-            title: if pressed { "RESOURCE_EXHAUSTED" } else { title }.into(),
+            status: if overloaded { StatusCode::SERVICE_UNAVAILABLE } else { status },
+            title: if overloaded { "RESOURCE_EXHAUSTED" } else { title }.into(),
             detail: error.http_detail().into(),
             retry_after: error.retry_after().map(seconds),
             exact: Some(exact),
@@ -154,7 +155,7 @@ impl From<JsonError> for Problem {
     }
 }
 
-/// A reply that cannot be turned into a response: the broker sent what the protocol forbids.
+/// A reply that cannot be converted to a response: the broker violated the protocol.
 impl From<DecodeError> for Problem {
     fn from(error: DecodeError) -> Self {
         GatewayError::Internal(format!("unreadable reply: {error}")).into()
@@ -166,7 +167,7 @@ impl From<DecodeError> for Problem {
 pub(super) struct Violations(Vec<String>);
 
 impl Violations {
-    /// Anything.
+    /// Adds a violation with a custom message.
     pub(super) fn add(&mut self, violation: impl Into<String>) {
         self.0.push(violation.into());
     }
@@ -191,7 +192,7 @@ impl Violations {
         }
     }
 
-    /// The client's reference, where given, must be positive.
+    /// The operation reference, if present, must be positive.
     pub(super) fn operation_reference(&mut self, value: Option<i64>) {
         if let Some(value) = value.filter(|value| *value < 1) {
             self.value("operationReference", value, "> 0");

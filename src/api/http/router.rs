@@ -1,4 +1,4 @@
-//! Finds the endpoint of a request: exact paths, no percent-decoding, no trailing slashes.
+//! Finds a request's endpoint. Paths match exactly: no percent-decoding, no trailing slashes.
 
 use actix_web::http::Method;
 use actix_web::http::header::{CONTENT_TYPE, HeaderMap};
@@ -20,17 +20,17 @@ pub(super) struct Router {
 
 #[derive(Debug)]
 struct Row {
-    /// Place of the endpoint in the table.
+    /// The endpoint's index in the table.
     index: usize,
     endpoint: &'static Endpoint,
     segments: Vec<Segment>,
-    /// What follows its last variable. It rules out most rows before a path is split.
+    /// The suffix after the last variable. It rules out most rows before a path is split.
     ending: &'static str,
 }
 
 #[derive(Debug)]
 enum Segment {
-    Text(&'static str),
+    Literal(&'static str),
     Variable(&'static str),
 }
 
@@ -40,20 +40,19 @@ impl Segment {
     }
 }
 
-/// An endpoint that was found.
+/// A matched endpoint.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Found<'a> {
-    /// Its place in the table.
+    /// The endpoint's index in the table.
     pub(super) index: usize,
-    /// The endpoint.
     pub(super) endpoint: &'static Endpoint,
-    /// Names and texts of the variables in its path.
+    /// The names and raw values of the path's variables.
     pub(super) variables: [Option<(&'static str, &'a str)>; 2],
 }
 
 impl Router {
-    /// A router over these endpoints, of which a later one takes the place of an earlier one with the same
-    /// path; `exact`: without what is newer than 8.6.
+    /// A router over these endpoints. A later one replaces an earlier one with the same method and
+    /// path. With `exact`, endpoints newer than 8.6 are omitted.
     pub(super) fn new(endpoints: impl IntoIterator<Item = &'static Endpoint>, exact: bool) -> Self {
         let mut by_length: Vec<Vec<Row>> = Vec::new();
         let served = endpoints.into_iter().enumerate().filter(|(_, e)| !(exact && e.newer));
@@ -70,7 +69,7 @@ impl Router {
                 rows.push(Row { index, endpoint, segments, ending });
             }
         }
-        // `/v2/authorizations/search` is not the authorization of that name.
+        // Literals win: `/v2/authorizations/search` is not an authorization called `search`.
         for rows in &mut by_length {
             rows.sort_by_key(|row| row.segments.iter().filter(|s| s.is_variable()).count());
         }
@@ -140,15 +139,15 @@ impl Router {
             let allowed = self.methods(path);
             return Err(if allowed.is_empty() { Miss::NotFound } else { Miss::Method { allowed } });
         };
-        if let Some(takes) = found.endpoint.consumes() {
+        if let Some(consumes) = found.endpoint.consumes() {
             let optional = match found.endpoint.body {
                 Body::Optional => true,
                 Body::OptionalSince88 => !self.exact,
                 _ => false,
             };
             let without = optional && !media::has_body(headers);
-            if !without && !self.takes(found.endpoint, takes, headers) {
-                return Err(Miss::MediaType { consumes: takes });
+            if !without && !self.consumes(found.endpoint, consumes, headers) {
+                return Err(Miss::MediaType { consumes });
             }
         }
         let produced = found.endpoint.produces();
@@ -158,8 +157,8 @@ impl Router {
         Ok(found)
     }
 
-    /// Whether the body is of a type that the endpoint takes; mostly it is exactly `usual`.
-    fn takes(&self, endpoint: &Endpoint, usual: &str, headers: &HeaderMap) -> bool {
+    /// Whether the endpoint accepts the body's media type, which is usually exactly `usual`.
+    fn consumes(&self, endpoint: &Endpoint, usual: &str, headers: &HeaderMap) -> bool {
         if headers.get(CONTENT_TYPE).is_some_and(|given| given.as_bytes() == usual.as_bytes()) {
             return true;
         }
@@ -172,10 +171,10 @@ fn split(path: &str) -> std::str::Split<'_, char> {
     path.strip_prefix('/').unwrap_or(path).split('/')
 }
 
-fn segment(text: &'static str) -> Segment {
-    match text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+fn segment(literal: &'static str) -> Segment {
+    match literal.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
         Some(name) => Segment::Variable(name),
-        None => Segment::Text(text),
+        None => Segment::Literal(literal),
     }
 }
 
@@ -187,8 +186,8 @@ impl Row {
         let (mut variables, mut free) = ([None; 2], 0..);
         for (expected, given) in self.segments.iter().zip(split(path)) {
             match expected {
-                Segment::Text(text) if *text == given => {}
-                // What is searched for nobody is called by.
+                Segment::Literal(literal) if *literal == given => {}
+                // `search` is an operation, never an id.
                 Segment::Variable(_) if given == "search" && self.endpoint.newer => return None,
                 Segment::Variable(name) if !given.is_empty() => {
                     *variables.get_mut(free.next()?)? = Some((*name, given));
@@ -206,7 +205,8 @@ mod tests {
     use super::*;
 
     impl Router {
-        fn find<'p>(
+        /// Lookup and negotiation in one step.
+        pub(in crate::http) fn find<'p>(
             &self,
             method: &Method,
             path: &'p str,
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn below_a_base_path_nothing_is_found_without_it() {
+    fn paths_outside_the_base_path_do_not_match() {
         let base = BasePath::try_from("/zeebe".to_owned()).expect("a path");
         let router = Router::new(ENDPOINTS, false).below(base);
         let headers = HeaderMap::new();

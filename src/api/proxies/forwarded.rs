@@ -1,17 +1,17 @@
-//! The client in `x-forwarded-for` or `forwarded` (RFC 7239): pure.
+//! Finds the client in `x-forwarded-for` or `forwarded` (RFC 7239).
 //!
-//! Each proxy adds the address that it was called from at the end. From the end on, addresses of
-//! trusted proxies are passed over; the first other one was seen by a trusted proxy and is the client.
-//! What stands before it anybody may have written.
+//! Each proxy appends the address of its peer. Reading from the end, trusted proxies are skipped;
+//! the first other address was seen by a trusted proxy and is the client. Earlier entries may be
+//! forged.
 
 use std::net::{IpAddr, SocketAddr};
 
 use beegate_config::ForwardedHeader;
 
-/// Most proxies of a chain.
+/// The maximum number of proxies in a chain.
 const PROXIES_MAX: usize = 32;
 
-/// The client in the lines of the header, in their order; `None` if there is no address at all.
+/// The client according to the header's lines, in order; `None` if they contain no address.
 pub(super) fn client(
     lines: &[&[u8]],
     header: ForwardedHeader,
@@ -24,7 +24,7 @@ pub(super) fn client(
             ForwardedHeader::XForwardedFor => Some(element),
             ForwardedHeader::Forwarded => node(element),
         };
-        // Whoever is not named by an address (`unknown`, `_secret`) cannot be passed over.
+        // A node without an address (`unknown`, `_secret`) cannot be skipped.
         let Some(address) = node.and_then(address) else { break };
         found = Some(address);
         if !trusts(address) {
@@ -34,8 +34,8 @@ pub(super) fn client(
     found
 }
 
-/// The value of `for` in an element of `forwarded`. A comma or semicolon within quotes would be of an
-/// obfuscated name, which is no address in any case.
+/// The value of `for` in a `forwarded` element. A quoted comma or semicolon could only be part of
+/// an obfuscated name, which is not an address anyway.
 fn node(element: &[u8]) -> Option<&[u8]> {
     element.split(|byte| *byte == b';').find_map(|pair| {
         let (name, value) = pair.split_at_checked(pair.iter().position(|byte| *byte == b'=')?)?;
@@ -43,7 +43,7 @@ fn node(element: &[u8]) -> Option<&[u8]> {
     })
 }
 
-/// An address, with or without port, quotes and brackets.
+/// Parses an address, with or without port, quotes and brackets.
 fn address(text: &[u8]) -> Option<IpAddr> {
     let text = std::str::from_utf8(text).ok()?.trim();
     let text = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or(text);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn forwarded_is_read_as_the_standard_has_it() {
+    fn forwarded_follows_rfc_7239() {
         let is = |line: &str, wanted: &str| {
             assert_eq!(standard(line).unwrap_or_default(), wanted, "{line}");
         };
@@ -110,7 +110,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_breaks_it_and_only_what_was_written_is_found(
+        fn arbitrary_input_does_not_panic(
             lines in prop::collection::vec("[0-9a-f.:,\"\\[\\]; =for]{0,60}", 0..4),
         ) {
             let bytes: Vec<&[u8]> = lines.iter().map(|line| line.as_bytes()).collect();
@@ -121,7 +121,7 @@ mod tests {
         }
 
         #[test]
-        fn what_a_client_writes_changes_nothing(forged in "\\PC{0,60}", real: [u8; 4]) {
+        fn forged_entries_are_ignored(forged in "\\PC{0,60}", real: [u8; 4]) {
             prop_assume!(real[0] != 10);
             let real = IpAddr::from(real);
             let line = format!("{forged}, {real}, 10.0.0.3");

@@ -1,36 +1,36 @@
-//! The header of the PROXY protocol, versions 1 and 2: pure.
+//! Parser for the PROXY protocol header, versions 1 and 2 (sans-IO).
 //!
-//! A proxy of connections sends it before anything of the client's, to say whose connection it passes
-//! on (haproxy.org, `proxy-protocol.txt`). Version 1 is a line of text, version 2 is binary; what follows
-//! the addresses in version 2 (TLVs) is skipped.
+//! A TCP proxy sends it before any client data, to identify the client (haproxy.org,
+//! `proxy-protocol.txt`). Version 1 is a line of text and version 2 is binary. The TLVs after the
+//! addresses in version 2 are skipped.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// How version 2 begins.
+/// The start of a version 2 header.
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
-/// How version 1 begins.
-const WORD: &[u8] = b"PROXY ";
-/// Longest line of version 1, its end included.
+/// The start of a version 1 header.
+const PREFIX: &[u8] = b"PROXY ";
+/// The longest version 1 line, including CRLF.
 const LINE_MAX: usize = 107;
 /// Bytes of version 2 before the addresses.
 const FIXED: usize = 16;
-/// Longest header of version 2 that is read: addresses and the TLVs that proxies send.
+/// The longest accepted version 2 header: the addresses and the usual TLVs.
 pub(super) const LENGTH_MAX: usize = 2048;
 
-/// What the first bytes of a connection are.
+/// The result of parsing the first bytes of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Read {
-    /// Not enough to tell.
+    /// More bytes are needed.
     Incomplete,
     /// No header.
     Absent,
     /// A header that breaks the protocol, or is too long.
-    Broken,
-    /// A header.
-    Whole {
-        /// Its bytes.
+    Invalid,
+    /// A complete header.
+    Complete {
+        /// Its length in bytes.
         length: usize,
-        /// The client; `None` where the proxy speaks for itself, or does not know.
+        /// The client; `None` for the proxy's own connections and unknown clients.
         client: Option<SocketAddr>,
     },
 }
@@ -40,8 +40,8 @@ pub(super) fn read(bytes: &[u8]) -> Read {
     let begins = |with: &[u8]| bytes.iter().zip(with).all(|(a, b)| a == b);
     if begins(&SIGNATURE) {
         if bytes.len() < FIXED { Read::Incomplete } else { binary(bytes) }
-    } else if begins(WORD) {
-        if bytes.len() < WORD.len() { Read::Incomplete } else { line(bytes) }
+    } else if begins(PREFIX) {
+        if bytes.len() < PREFIX.len() { Read::Incomplete } else { line(bytes) }
     } else {
         Read::Absent
     }
@@ -50,18 +50,18 @@ pub(super) fn read(bytes: &[u8]) -> Read {
 fn line(bytes: &[u8]) -> Read {
     let within = bytes.get(..LINE_MAX).unwrap_or(bytes);
     let Some(end) = within.windows(2).position(|pair| pair == b"\r\n") else {
-        return if bytes.len() < LINE_MAX { Read::Incomplete } else { Read::Broken };
+        return if bytes.len() < LINE_MAX { Read::Incomplete } else { Read::Invalid };
     };
     let client =
-        within.get(WORD.len()..end).and_then(|line| named(std::str::from_utf8(line).ok()?));
-    client.map_or(Read::Broken, |client| Read::Whole { length: end + 2, client })
+        within.get(PREFIX.len()..end).and_then(|line| named(std::str::from_utf8(line).ok()?));
+    client.map_or(Read::Invalid, |client| Read::Complete { length: end + 2, client })
 }
 
-/// The client in a line of version 1; the outer `None` is a mistake.
+/// The client in a version 1 line. The outer `None` means that the line is invalid.
 fn named(line: &str) -> Option<Option<SocketAddr>> {
     let mut words = line.split(' ');
     let of_family: fn(&IpAddr) -> bool = match words.next()? {
-        // Whatever follows has no meaning.
+        // The rest of the line is ignored.
         "UNKNOWN" => return Some(None),
         "TCP4" => IpAddr::is_ipv4,
         "TCP6" => IpAddr::is_ipv6,
@@ -80,22 +80,22 @@ fn binary(bytes: &[u8]) -> Read {
     };
     let length = FIXED + usize::from(u16::from_be_bytes([high, low]));
     if version_and_command >> 4 != 2 || length > LENGTH_MAX {
-        return Read::Broken;
+        return Read::Invalid;
     }
     let Some(addresses) = bytes.get(FIXED..length) else { return Read::Incomplete };
     let client = match (version_and_command & 0xf, family) {
-        // LOCAL: the proxy looks whether we are well.
+        // LOCAL: a health check by the proxy.
         (0, _) => Some(None),
         (1, 0x11) => ipv4(addresses).map(Some),
         (1, 0x21) => ipv6(addresses).map(Some),
-        // Of other families the address means nothing here.
+        // Addresses of other families are of no use here.
         (1, _) => Some(None),
         _ => None,
     };
-    client.map_or(Read::Broken, |client| Read::Whole { length, client })
+    client.map_or(Read::Invalid, |client| Read::Complete { length, client })
 }
 
-/// Source, destination, and their ports.
+/// The layout is source, destination, source port, destination port.
 fn ipv4(addresses: &[u8]) -> Option<SocketAddr> {
     let source: [u8; 4] = addresses.get(..4)?.try_into().ok()?;
     let ports: [u8; 4] = addresses.get(8..12)?.try_into().ok()?;
@@ -116,7 +116,7 @@ mod tests {
 
     use super::*;
 
-    fn second(command: u8, family: u8, content: &[u8]) -> Vec<u8> {
+    fn version_2(command: u8, family: u8, content: &[u8]) -> Vec<u8> {
         let length = u16::try_from(content.len()).expect("short").to_be_bytes();
         [&SIGNATURE[..], &[0x20 | command, family], &length, content].concat()
     }
@@ -125,32 +125,32 @@ mod tests {
         match client.ip() {
             IpAddr::V4(ip) => {
                 let ports = client.port().to_be_bytes();
-                second(1, 0x11, &[&ip.octets()[..], &[10, 0, 0, 1], &ports, &[0, 1]].concat())
+                version_2(1, 0x11, &[&ip.octets()[..], &[10, 0, 0, 1], &ports, &[0, 1]].concat())
             }
             IpAddr::V6(ip) => {
                 let ports = client.port().to_be_bytes();
-                second(1, 0x21, &[&ip.octets()[..], &[1; 16], &ports, &[0, 1]].concat())
+                version_2(1, 0x21, &[&ip.octets()[..], &[1; 16], &ports, &[0, 1]].concat())
             }
         }
     }
 
-    fn whole(length: usize, client: &str) -> Read {
-        Read::Whole { length, client: client.parse().ok() }
+    fn complete(length: usize, client: &str) -> Read {
+        Read::Complete { length, client: client.parse().ok() }
     }
 
     #[test]
-    fn the_first_version_is_a_line() {
+    fn version_1_is_a_line() {
         let is = |line: &str, wanted: Read| assert_eq!(read(line.as_bytes()), wanted, "{line:?}");
         let line = "PROXY TCP4 192.0.2.7 10.0.0.1 56324 443\r\n";
-        is(line, whole(line.len(), "192.0.2.7:56324"));
-        is(&format!("{line}GET / HTTP/1.1\r\n"), whole(line.len(), "192.0.2.7:56324"));
+        is(line, complete(line.len(), "192.0.2.7:56324"));
+        is(&format!("{line}GET / HTTP/1.1\r\n"), complete(line.len(), "192.0.2.7:56324"));
         let line = "PROXY TCP6 2001:db8::7 ::1 1 2\r\n";
-        is(line, whole(line.len(), "[2001:db8::7]:1"));
-        is("PROXY UNKNOWN\r\n", whole(15, ""));
-        is("PROXY UNKNOWN ffff:f...f:ffff ffff:f...f:ffff 65535 65535\r\n", whole(59, ""));
-        is(&format!("PROXY UNKNOWN {}\r\n", "x".repeat(91)), whole(107, ""));
-        is(&format!("PROXY UNKNOWN {}\r\n", "x".repeat(92)), Read::Broken);
-        for broken in [
+        is(line, complete(line.len(), "[2001:db8::7]:1"));
+        is("PROXY UNKNOWN\r\n", complete(15, ""));
+        is("PROXY UNKNOWN ffff:f...f:ffff ffff:f...f:ffff 65535 65535\r\n", complete(59, ""));
+        is(&format!("PROXY UNKNOWN {}\r\n", "x".repeat(91)), complete(107, ""));
+        is(&format!("PROXY UNKNOWN {}\r\n", "x".repeat(92)), Read::Invalid);
+        for invalid in [
             "PROXY \r\n",
             "PROXY TCP4\r\n",
             "PROXY TCP4 2001:db8::7 ::1 1 2\r\n",
@@ -160,7 +160,7 @@ mod tests {
             "PROXY TCP4  192.0.2.7 10.0.0.1 1 2\r\n",
             "PROXY UDP4 192.0.2.7 10.0.0.1 1 2\r\n",
         ] {
-            is(broken, Read::Broken);
+            is(invalid, Read::Invalid);
         }
         for absent in ["PRI * HTTP/2.0", "POST / HTTP/1.1", "PROXI", "\r\n\r\n\r", "\x16\x03"] {
             is(absent, Read::Absent);
@@ -171,22 +171,22 @@ mod tests {
     }
 
     #[test]
-    fn the_second_version_is_binary() {
+    fn version_2_is_binary() {
         let client = "192.0.2.7:56324";
         let header = of(client.parse().expect("an address"));
-        assert_eq!(read(&header), whole(28, client));
-        // HAProxy asks for our health, and some proxies add what they know of TLS.
-        assert_eq!(read(&second(0, 0, b"")), whole(16, ""));
-        assert_eq!(read(&second(1, 0, b"\x01\x02")), whole(18, ""));
-        assert_eq!(read(&second(1, 0x31, &[0; 216])), whole(232, ""));
+        assert_eq!(read(&header), complete(28, client));
+        // HAProxy sends health checks, and some proxies append TLS details.
+        assert_eq!(read(&version_2(0, 0, b"")), complete(16, ""));
+        assert_eq!(read(&version_2(1, 0, b"\x01\x02")), complete(18, ""));
+        assert_eq!(read(&version_2(1, 0x31, &[0; 216])), complete(232, ""));
         let with_tlv = [&[192, 0, 2, 7, 10, 0, 0, 1, 0, 9, 0, 1][..], &[4, 0, 1, 0]].concat();
-        assert_eq!(read(&second(1, 0x11, &with_tlv)), whole(32, "192.0.2.7:9"));
-        assert_eq!(read(&second(1, 0x11, &[0; 11])), Read::Broken, "too short for addresses");
-        assert_eq!(read(&second(2, 0x11, &[0; 12])), Read::Broken, "no such command");
-        assert_eq!(read(&second(1, 0x11, &[0; LENGTH_MAX])), Read::Broken, "too long");
-        let mut other = second(1, 0x11, &[0; 12]);
+        assert_eq!(read(&version_2(1, 0x11, &with_tlv)), complete(32, "192.0.2.7:9"));
+        assert_eq!(read(&version_2(1, 0x11, &[0; 11])), Read::Invalid, "too short for addresses");
+        assert_eq!(read(&version_2(2, 0x11, &[0; 12])), Read::Invalid, "no such command");
+        assert_eq!(read(&version_2(1, 0x11, &[0; LENGTH_MAX])), Read::Invalid, "too long");
+        let mut other = version_2(1, 0x11, &[0; 12]);
         other[12] = 0x31;
-        assert_eq!(read(&other), Read::Broken, "no such version");
+        assert_eq!(read(&other), Read::Invalid, "no such version");
     }
 
     fn any_address() -> impl Strategy<Value = SocketAddr> {
@@ -199,7 +199,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_written_is_read(client in any_address(), rest: Vec<u8>, text: bool) {
+        fn headers_round_trip(client in any_address(), rest: Vec<u8>, text: bool) {
             let header = if text {
                 let (family, other) =
                     if client.is_ipv4() { ("TCP4", "10.0.0.1") } else { ("TCP6", "::1") };
@@ -208,7 +208,7 @@ mod tests {
                 of(client)
             };
             let bytes = [&header[..], &rest].concat();
-            let wanted = Read::Whole { length: header.len(), client: Some(client) };
+            let wanted = Read::Complete { length: header.len(), client: Some(client) };
             prop_assert_eq!(read(&bytes), wanted);
             for cut in 0..header.len() {
                 prop_assert_eq!(read(&bytes[..cut]), Read::Incomplete);
@@ -216,12 +216,12 @@ mod tests {
         }
 
         #[test]
-        fn nothing_breaks_it(
-            begin in prop_oneof![Just(WORD.to_vec()), Just(SIGNATURE.to_vec()), Just(vec![])],
+        fn arbitrary_input_does_not_panic(
+            begin in prop_oneof![Just(PREFIX.to_vec()), Just(SIGNATURE.to_vec()), Just(vec![])],
             rest: Vec<u8>,
         ) {
             let bytes = [begin, rest].concat();
-            if let Read::Whole { length, .. } = read(&bytes) {
+            if let Read::Complete { length, .. } = read(&bytes) {
                 prop_assert!(length <= bytes.len());
             }
         }

@@ -1,4 +1,4 @@
-//! The first bytes of a connection: whose it is, and what was read beyond that.
+//! Reads the start of a connection: the PROXY header, and any bytes after it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,33 +10,33 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-use super::Proxies;
 use super::header::{self, LENGTH_MAX, Read};
+use super::trusted::Proxies;
 use beegate_config::ProxyProtocol;
 use beegate_metrics::connections::Reason;
 
-/// Whose a connection is.
+/// The result of reading the start of a connection.
 #[derive(Debug)]
 pub(crate) struct Opening {
-    /// The client.
+    /// The client's address.
     pub(crate) client: SocketAddr,
-    /// What was read that is the client's.
+    /// Client data that was read together with the header.
     pub(crate) early: Bytes,
 }
 
 /// Why a connection is not served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refused {
-    /// The header did not come in time.
+    /// The header did not arrive in time.
     Late,
-    /// It is wrong, missing, or from somebody who may not send it.
+    /// The header is invalid, missing, or from an untrusted peer.
     Header,
-    /// The connection ended.
+    /// The connection closed.
     Ended,
 }
 
 impl Refused {
-    /// As what it is counted; a client that went is nobody's fault.
+    /// The reason for the metrics. A client that disconnects is not counted.
     pub(crate) fn reason(self) -> Option<Reason> {
         match self {
             Self::Late => Some(Reason::SlowHeaders),
@@ -46,7 +46,7 @@ impl Refused {
     }
 }
 
-/// Reads the header of the PROXY protocol, where there is to be one. A `patience` of zero has no end.
+/// Reads the PROXY protocol header if the mode expects one. A `timeout` of zero means no limit.
 ///
 /// # Errors
 /// [`Refused`].
@@ -54,7 +54,7 @@ pub(crate) async fn open(
     proxies: &Proxies,
     stream: &TcpStream,
     peer: SocketAddr,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Opening, Refused> {
     let trusted = || proxies.trusts(peer.ip());
     match proxies.mode {
@@ -65,47 +65,49 @@ pub(crate) async fn open(
         }
         ProxyProtocol::Required | ProxyProtocol::Accept => {}
     }
-    let needed = proxies.mode == ProxyProtocol::Required;
-    let reading = read(stream, peer, needed);
-    if patience.is_zero() {
+    let required = proxies.mode == ProxyProtocol::Required;
+    let reading = read(stream, peer, required);
+    if timeout.is_zero() {
         return reading.await;
     }
-    tokio::time::timeout(patience, reading).await.unwrap_or(Err(Refused::Late))
+    tokio::time::timeout(timeout, reading).await.unwrap_or(Err(Refused::Late))
 }
 
-async fn read(stream: &TcpStream, peer: SocketAddr, needed: bool) -> Result<Opening, Refused> {
+async fn read(stream: &TcpStream, peer: SocketAddr, required: bool) -> Result<Opening, Refused> {
     let mut bytes = BytesMut::new();
     loop {
         match header::read(&bytes) {
-            Read::Whole { length, client } => {
+            Read::Complete { length, client } => {
                 bytes.advance(length);
                 return Ok(Opening { client: client.unwrap_or(peer), early: bytes.freeze() });
             }
-            Read::Absent if !needed => return Ok(Opening { client: peer, early: bytes.freeze() }),
-            Read::Absent | Read::Broken => return Err(Refused::Header),
+            Read::Absent if !required => {
+                return Ok(Opening { client: peer, early: bytes.freeze() });
+            }
+            Read::Absent | Read::Invalid => return Err(Refused::Header),
             Read::Incomplete => {}
         }
         more(stream, &mut bytes, LENGTH_MAX).await?;
     }
 }
 
-/// Reads what is there, so that there are at most `most` bytes; waits until there is something.
+/// Waits for data and appends it, up to a total of `max` bytes.
 pub(crate) async fn more(
     stream: &TcpStream,
     bytes: &mut BytesMut,
-    most: usize,
+    max: usize,
 ) -> Result<(), Refused> {
-    let mut piece = [0; LENGTH_MAX];
-    let room = most.saturating_sub(bytes.len()).min(piece.len());
-    let Some(room) = piece.get_mut(..room).filter(|room| !room.is_empty()) else {
+    let mut chunk = [0; LENGTH_MAX];
+    let free = max.saturating_sub(bytes.len()).min(chunk.len());
+    let Some(free) = chunk.get_mut(..free).filter(|free| !free.is_empty()) else {
         return Err(Refused::Header);
     };
     loop {
         stream.readable().await.map_err(|_| Refused::Ended)?;
-        match stream.try_read(room) {
+        match stream.try_read(free) {
             Ok(0) => return Err(Refused::Ended),
             Ok(count) => {
-                bytes.extend_from_slice(room.get(..count).unwrap_or_default());
+                bytes.extend_from_slice(free.get(..count).unwrap_or_default());
                 return Ok(());
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -114,7 +116,7 @@ pub(crate) async fn more(
     }
 }
 
-/// A connection of which some bytes were read already.
+/// A connection from which some bytes were already read.
 #[derive(Debug)]
 pub(crate) struct Early<T> {
     early: Bytes,
@@ -122,7 +124,7 @@ pub(crate) struct Early<T> {
 }
 
 impl<T> Early<T> {
-    /// Gives `early` before anything else from `inner`.
+    /// Yields `early` before reading from `inner`.
     pub(crate) fn new(early: Bytes, inner: T) -> Self {
         Self { early, inner }
     }

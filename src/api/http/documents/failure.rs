@@ -1,18 +1,18 @@
-//! Why a request for documents fails.
+//! The error of a document request.
 
 use actix_multipart::MultipartError;
 
 use super::super::problem::Problem;
 use super::document::StoreError;
 
-/// Why a request fails.
+/// Why a document request failed.
 #[derive(Debug)]
 pub(super) enum Failure {
     Problem(Problem),
     Store(StoreError),
-    /// The upload cannot be read.
+    /// The upload cannot be parsed.
     Upload(MultipartError),
-    /// A part has a media type that is not read.
+    /// A part has an unsupported media type.
     MediaType(String),
 }
 

@@ -1,10 +1,10 @@
-//! Documents as files.
+//! The file document store.
 //!
-//! A document is a folder with two files, `content` and `metadata.json`. The folder's name is the
-//! SHA-256 of the id, so that no id can name anything outside the directory; for tenants other than the
-//! default one that of the tenant follows. Only the gateway's user may read any of it. A document is written
-//! into a folder of another name first, and renamed when it is complete: renaming fails where
-//! there is a document already, also one that another gateway put there.
+//! A document is a directory with two files, `content` and `metadata.json`. Its name is the SHA-256
+//! of the id, so that no id can point outside the store; for tenants other than the default one,
+//! the tenant's hash follows. Only the gateway's user can read it. A document is written to a
+//! temporary directory and renamed when complete. The rename fails if the document exists, even if
+//! another gateway stored it.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -17,20 +17,20 @@ use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
 use tokio::task::spawn_blocking;
 
-use super::document::{Content, Document, Identity, Place, StoreError, hex};
+use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError, hex};
 use super::metadata::Metadata;
 use super::space::Swept;
 use beegate_model::{DEFAULT_TENANT, Millis};
 
 const CONTENT: &str = "content";
 const METADATA: &str = "metadata.json";
-/// Folders that are not documents: being written, or being deleted.
+/// The prefix of directories that are being written or deleted.
 const TEMPORARY: &str = ".tmp-";
-/// A folder that has been temporary for so long was left behind. No upload takes half of that.
-const LEFT_BEHIND: Duration = Duration::from_secs(3600);
+/// A temporary directory of this age is abandoned. No upload takes half as long.
+const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 /// Larger than any metadata that is written.
 const METADATA_MAX: u64 = 1 << 20;
-/// Who may do what with files and folders: their owner everything, others nothing.
+/// Files and directories are accessible to their owner only.
 const FILE_MODE: u32 = 0o600;
 const FOLDER_MODE: u32 = 0o700;
 
@@ -40,17 +40,18 @@ pub(super) struct Files {
     directory: PathBuf,
 }
 
-/// What stands beside a document's content.
+/// The content of `metadata.json`.
 #[derive(Debug, Serialize, Deserialize)]
-struct Beside {
+struct Descriptor {
     id: String,
-    /// Documents of before there were tenants have none.
+    /// Missing in documents that were stored before tenants existed.
     #[serde(default = "default_tenant")]
     tenant: String,
     size: u64,
     hash: String,
-    /// Room that the document takes in all.
-    room: u64,
+    /// The total space that the document is charged for.
+    #[serde(rename = "room")]
+    reserved: u64,
     metadata: Metadata,
 }
 
@@ -58,23 +59,23 @@ fn default_tenant() -> String {
     DEFAULT_TENANT.to_owned()
 }
 
-/// A document that is being written; its folder goes away with it.
+/// A document that is being written. Dropping it removes its directory.
 #[derive(Debug)]
 pub(super) struct FileDraft {
     folder: Temporary,
-    /// Open until all is written.
+    /// Open until everything is written.
     content: Option<File>,
 }
 
 impl FileDraft {
-    pub(super) async fn write(&mut self, piece: &[u8]) -> io::Result<()> {
+    pub(super) async fn write(&mut self, chunk: &[u8]) -> io::Result<()> {
         match &mut self.content {
-            Some(content) => content.write_all(piece).await,
+            Some(content) => content.write_all(chunk).await,
             None => Err(io::Error::other("the document is complete")),
         }
     }
 
-    /// All is written: brings it to the disk and closes the file.
+    /// Syncs the content to disk and closes the file.
     pub(super) async fn finish(&mut self) -> io::Result<()> {
         match self.content.take() {
             Some(mut content) => {
@@ -86,13 +87,13 @@ impl FileDraft {
     }
 }
 
-/// A folder that is removed when this is dropped, if it is still there.
+/// A directory that is removed on drop, if it still exists.
 #[derive(Debug)]
 struct Temporary(PathBuf);
 
 impl Temporary {
-    /// Removes it now; for threads that may block. Dropping leaves it to such a thread, which a
-    /// process that ends does not wait for.
+    /// Removes it now, blocking. Dropping defers that to a blocking thread, which an exiting
+    /// process does not wait for.
     fn remove(mut self) {
         remove(&std::mem::take(&mut self.0));
     }
@@ -104,7 +105,7 @@ impl Drop for Temporary {
         if folder.as_os_str().is_empty() {
             return;
         }
-        // Off the arbiter where there is one.
+        // Do not block an arbiter.
         match tokio::runtime::Handle::try_current() {
             Ok(runtime) => drop(runtime.spawn_blocking(move || remove(&folder))),
             Err(_) => remove(&folder),
@@ -133,9 +134,9 @@ impl Files {
         Ok(Self { directory: directory.to_owned() })
     }
 
-    /// Shuts the folders of documents that were stored when others could read them.
-    pub(super) fn close(&self) {
-        let shut = |folder: &Path| {
+    /// Restricts the directories of documents that were stored with wider permissions.
+    pub(super) fn restrict_permissions(&self) {
+        let restrict = |folder: &Path| {
             let mut permissions = folder.metadata()?.permissions();
             if permissions.mode() & 0o077 == 0 {
                 return Ok(());
@@ -146,16 +147,16 @@ impl Files {
         let entries = std::fs::read_dir(&self.directory).into_iter().flatten().flatten();
         for folder in entries.map(|entry| entry.path()).filter(|path| path.join(METADATA).exists())
         {
-            if let Err(error) = shut(&folder) {
+            if let Err(error) = restrict(&folder) {
                 log::warn!("event=document_open_to_others folder={folder:?} cause=\"{error}\"");
             }
         }
     }
 
-    fn folder(&self, place: &Place) -> PathBuf {
+    fn folder(&self, key: &DocumentKey) -> PathBuf {
         let hashed = |text: &str| hex(&Sha256::digest(text.as_bytes()));
-        let id = hashed(&place.id);
-        self.directory.join(match place.tenant.as_str() {
+        let id = hashed(&key.id);
+        self.directory.join(match key.tenant.as_str() {
             DEFAULT_TENANT => id,
             tenant => format!("{id}.{}", hashed(tenant)),
         })
@@ -177,14 +178,14 @@ impl Files {
     pub(super) async fn commit(
         &self,
         mut draft: FileDraft,
-        identity: Identity,
-        room: u64,
+        info: DocumentInfo,
+        reserved: u64,
         now: Millis,
     ) -> Result<(), StoreError> {
         draft.finish().await?;
         let files = self.clone();
         blocking(move || {
-            let committed = files.commit_now(&draft.folder.0, identity, room, now);
+            let committed = files.commit_now(&draft.folder.0, info, reserved, now);
             draft.folder.remove();
             committed
         })
@@ -194,27 +195,27 @@ impl Files {
     fn commit_now(
         &self,
         written: &Path,
-        identity: Identity,
-        room: u64,
+        info: DocumentInfo,
+        reserved: u64,
         now: Millis,
     ) -> Result<(), StoreError> {
-        let Identity { place, size, hash, metadata } = identity;
-        let folder = self.folder(&place);
-        let Place { tenant, id } = place.clone();
-        let beside = Beside { id, tenant, size, hash, room, metadata };
-        let text = serde_json::to_vec(&beside).map_err(io::Error::other)?;
+        let DocumentInfo { key, size, hash, metadata } = info;
+        let folder = self.folder(&key);
+        let DocumentKey { tenant, id } = key.clone();
+        let descriptor = Descriptor { id, tenant, size, hash, reserved, metadata };
+        let text = serde_json::to_vec(&descriptor).map_err(io::Error::other)?;
         let mut options = std::fs::OpenOptions::new();
         let options = options.write(true).create_new(true).mode(FILE_MODE);
         options.open(written.join(METADATA))?.write_all(&text)?;
         if std::fs::rename(written, &folder).is_ok() {
             return Ok(());
         }
-        // Somebody is there; an expired one gives way.
-        match self.look(&place, now) {
+        // The document exists; an expired one is replaced.
+        match self.lookup(&key, now) {
             Ok(_) => return Err(StoreError::Exists),
-            // If another took it away, renaming tells who is there now.
+            // If another gateway removed it first, the rename below detects a new one.
             Err(StoreError::NotFound) => {
-                if let Ok(gone) = self.take_away(&folder) {
+                if let Ok(gone) = self.unlink(&folder) {
                     gone.remove();
                 }
             }
@@ -226,48 +227,52 @@ impl Files {
         }
     }
 
-    /// What stands beside the content of a document that has not expired.
-    fn look(&self, place: &Place, now: Millis) -> Result<(PathBuf, Beside), StoreError> {
-        let folder = self.folder(place);
-        let beside = beside(&folder)?;
-        let same = beside.id == place.id && beside.tenant == place.tenant;
-        if !same || beside.metadata.expired(now) {
+    /// The directory and descriptor of a document that has not expired.
+    fn lookup(&self, key: &DocumentKey, now: Millis) -> Result<(PathBuf, Descriptor), StoreError> {
+        let folder = self.folder(key);
+        let descriptor = descriptor(&folder)?;
+        let same = descriptor.id == key.id && descriptor.tenant == key.tenant;
+        if !same || descriptor.metadata.expired(now) {
             return Err(StoreError::NotFound);
         }
-        Ok((folder, beside))
+        Ok((folder, descriptor))
     }
 
-    pub(super) async fn read(&self, place: &Place, now: Millis) -> Result<Document, StoreError> {
-        let (files, place) = (self.clone(), place.clone());
+    pub(super) async fn read(
+        &self,
+        key: &DocumentKey,
+        now: Millis,
+    ) -> Result<Document, StoreError> {
+        let (files, key) = (self.clone(), key.clone());
         blocking(move || {
-            let (folder, beside) = files.look(&place, now)?;
+            let (folder, descriptor) = files.lookup(&key, now)?;
             let content = std::fs::File::open(folder.join(CONTENT)).map_err(absent)?;
-            let Beside { size, hash, metadata, .. } = beside;
-            let identity = Identity { place, size, hash, metadata };
-            Ok(Document { identity, content: Content::File(File::from_std(content)) })
+            let Descriptor { size, hash, metadata, .. } = descriptor;
+            let info = DocumentInfo { key, size, hash, metadata };
+            Ok(Document { info, content: Content::File(File::from_std(content)) })
         })
         .await
     }
 
-    /// Deletes a document and says how much room it took.
-    pub(super) async fn delete(&self, place: &Place, now: Millis) -> Result<u64, StoreError> {
-        let (files, place) = (self.clone(), place.clone());
+    /// Deletes a document and returns the space that it used.
+    pub(super) async fn delete(&self, key: &DocumentKey, now: Millis) -> Result<u64, StoreError> {
+        let (files, key) = (self.clone(), key.clone());
         blocking(move || {
-            let (folder, beside) = files.look(&place, now)?;
-            files.take_away(&folder).map_err(absent)?.remove();
-            Ok(beside.room)
+            let (folder, descriptor) = files.lookup(&key, now)?;
+            files.unlink(&folder).map_err(absent)?.remove();
+            Ok(descriptor.reserved)
         })
         .await
     }
 
-    /// Takes a document away in one step; what is returned holds its files.
-    fn take_away(&self, folder: &Path) -> io::Result<Temporary> {
+    /// Atomically moves a document to a temporary directory, which is returned.
+    fn unlink(&self, folder: &Path) -> io::Result<Temporary> {
         let gone = self.temporary();
         std::fs::rename(folder, &gone)?;
         Ok(Temporary(gone))
     }
 
-    /// Deletes what expired and what was left behind, and says what the rest is.
+    /// Deletes expired documents and abandoned directories, and sums up the rest.
     pub(super) fn sweep(&self, now: Millis) -> io::Result<Swept> {
         let mut rest = Swept::default();
         for entry in std::fs::read_dir(&self.directory)? {
@@ -275,22 +280,22 @@ impl Files {
             let folder = entry.path();
             let name = entry.file_name();
             if name.to_str().is_some_and(|name| name.starts_with(TEMPORARY)) {
-                if left_behind(&entry) {
+                if is_abandoned(&entry) {
                     Temporary(folder).remove();
                 }
                 continue;
             }
-            match beside(&folder) {
-                Ok(beside) if beside.metadata.expired(now) => {
-                    // Another gateway may have taken it away at the same time.
-                    if let Ok(gone) = self.take_away(&folder) {
+            match descriptor(&folder) {
+                Ok(descriptor) if descriptor.metadata.expired(now) => {
+                    // Another gateway may have removed it at the same time.
+                    if let Ok(gone) = self.unlink(&folder) {
                         gone.remove();
                     }
                 }
-                Ok(beside) => {
-                    rest.room += beside.room;
+                Ok(descriptor) => {
+                    rest.reserved += descriptor.reserved;
                     rest.expiry =
-                        [rest.expiry, beside.metadata.expires()].into_iter().flatten().min();
+                        [rest.expiry, descriptor.metadata.expires()].into_iter().flatten().min();
                 }
                 Err(StoreError::NotFound) => {}
                 Err(error) => {
@@ -302,10 +307,10 @@ impl Files {
     }
 }
 
-fn left_behind(entry: &std::fs::DirEntry) -> bool {
+fn is_abandoned(entry: &std::fs::DirEntry) -> bool {
     let changed = entry.metadata().and_then(|metadata| metadata.modified());
     let age = changed.ok().and_then(|at| SystemTime::now().duration_since(at).ok());
-    age.is_some_and(|age| age > LEFT_BEHIND)
+    age.is_some_and(|age| age > ABANDONED_AFTER)
 }
 
 fn absent(error: io::Error) -> StoreError {
@@ -315,7 +320,7 @@ fn absent(error: io::Error) -> StoreError {
     }
 }
 
-fn beside(folder: &Path) -> Result<Beside, StoreError> {
+fn descriptor(folder: &Path) -> Result<Descriptor, StoreError> {
     let file = std::fs::File::open(folder.join(METADATA)).map_err(absent)?;
     let mut text = Vec::new();
     file.take(METADATA_MAX).read_to_end(&mut text)?;

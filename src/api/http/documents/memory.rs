@@ -1,4 +1,4 @@
-//! Documents in memory, until the process ends.
+//! The in-memory document store. Documents last until the process exits.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -6,64 +6,64 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
-use super::document::{Content, Document, Identity, Place, StoreError};
-use super::space::Room;
+use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError};
+use super::space::Reservation;
 use beegate_model::Millis;
 
-/// The documents.
+/// The documents by key.
 #[derive(Debug, Default)]
-pub(super) struct Memory(Mutex<HashMap<Place, Held>>);
+pub(super) struct Memory(Mutex<HashMap<DocumentKey, Stored>>);
 
 #[derive(Debug)]
-struct Held {
-    identity: Identity,
+struct Stored {
+    info: DocumentInfo,
     content: Bytes,
-    /// Free again when the document is dropped.
-    _room: Room,
+    /// Released when the document is dropped.
+    _reserved: Reservation,
 }
 
-impl Held {
+impl Stored {
     fn expired(&self, now: Millis) -> bool {
-        self.identity.metadata.expired(now)
+        self.info.metadata.expired(now)
     }
 }
 
 impl Memory {
-    fn held(&self) -> MutexGuard<'_, HashMap<Place, Held>> {
+    fn documents(&self) -> MutexGuard<'_, HashMap<DocumentKey, Stored>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn insert(
         &self,
-        identity: Identity,
+        info: DocumentInfo,
         content: Bytes,
-        room: Room,
+        reserved: Reservation,
         now: Millis,
     ) -> Result<(), StoreError> {
-        match self.held().entry(identity.place.clone()) {
+        match self.documents().entry(info.key.clone()) {
             Entry::Occupied(old) if !old.get().expired(now) => return Err(StoreError::Exists),
-            entry => drop(entry.insert_entry(Held { identity, content, _room: room })),
+            entry => drop(entry.insert_entry(Stored { info, content, _reserved: reserved })),
         }
         Ok(())
     }
 
-    pub(super) fn read(&self, place: &Place, now: Millis) -> Result<Document, StoreError> {
-        let held = self.held();
-        let found = held.get(place).filter(|document| !document.expired(now));
+    pub(super) fn read(&self, key: &DocumentKey, now: Millis) -> Result<Document, StoreError> {
+        let documents = self.documents();
+        let found = documents.get(key).filter(|document| !document.expired(now));
         let found = found.ok_or(StoreError::NotFound)?;
         let content = Content::Memory(found.content.clone());
-        Ok(Document { identity: found.identity.clone(), content })
+        Ok(Document { info: found.info.clone(), content })
     }
 
-    pub(super) fn delete(&self, place: &Place, now: Millis) -> Result<(), StoreError> {
-        let removed = self.held().remove(place).filter(|document| !document.expired(now));
+    pub(super) fn delete(&self, key: &DocumentKey, now: Millis) -> Result<(), StoreError> {
+        let removed = self.documents().remove(key).filter(|document| !document.expired(now));
         removed.map(drop).ok_or(StoreError::NotFound)
     }
 
-    /// Drops what expired, and says when the next one will.
+    /// Drops expired documents and returns the next expiry.
     pub(super) fn sweep(&self, now: Millis) -> Option<Millis> {
-        let mut held = self.held();
-        held.retain(|_, document| !document.expired(now));
-        held.values().filter_map(|document| document.identity.metadata.expires()).min()
+        let mut documents = self.documents();
+        documents.retain(|_, document| !document.expired(now));
+        documents.values().filter_map(|document| document.info.metadata.expires()).min()
     }
 }

@@ -1,4 +1,4 @@
-//! What is known of a document besides its content.
+//! Document metadata.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ pub(super) struct Metadata {
     pub(super) content_type: Option<String>,
     pub(super) file_name: Option<String>,
     pub(super) expires_at: Option<Expiry>,
-    /// Further members, in the client's order, as JSON.
+    /// Other fields as raw JSON, in the client's order.
     more: Vec<(String, String)>,
 }
 
@@ -20,18 +20,18 @@ pub(super) struct Metadata {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Expiry {
     at_ms: i64,
-    /// As the JVM prints it.
+    /// In the JVM's format.
     text: String,
 }
 
-/// Metadata as a client gave it.
+/// Metadata as the client sent it.
 #[derive(Debug, Default)]
-pub(super) struct Given {
+pub(super) struct ClientMetadata {
     metadata: Metadata,
     expires_at: Option<String>,
 }
 
-impl<'a> FromJson<'a> for Given {
+impl<'a> FromJson<'a> for ClientMetadata {
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
         let mut given = Self::default();
         for_each_field(text.as_bytes(), |name, value| {
@@ -39,7 +39,7 @@ impl<'a> FromJson<'a> for Given {
                 "contentType" => given.metadata.content_type = FromJson::from_json(value)?,
                 "fileName" => given.metadata.file_name = FromJson::from_json(value)?,
                 "expiresAt" => given.expires_at = FromJson::from_json(value)?,
-                // The size is counted, whatever the client says.
+                // The size is measured; the client's value is ignored.
                 "size" => {}
                 other => {
                     given.metadata.more.retain(|(known, _)| known != other);
@@ -54,8 +54,8 @@ impl<'a> FromJson<'a> for Given {
     }
 }
 
-impl Given {
-    /// The metadata, if they break no rule; what they do not say is taken from the file's part.
+impl ClientMetadata {
+    /// Validates the metadata. Missing values default to those of the file's part.
     pub(super) fn check(
         self,
         file_name: Option<String>,
@@ -88,14 +88,14 @@ impl Metadata {
         self.expires_at.as_ref().map(|expiry| Millis(expiry.at_ms))
     }
 
-    /// Bytes of its texts.
+    /// The total length of its strings, in bytes.
     pub(super) fn length(&self) -> usize {
         let text = |text: &Option<String>| text.as_ref().map_or(0, String::len);
         let more = self.more.iter().map(|(name, value)| name.len() + value.len());
         text(&self.content_type) + text(&self.file_name) + more.sum::<usize>()
     }
 
-    /// Writes the members, `size` among them.
+    /// Writes the fields, including `size`.
     pub(super) fn write(&self, o: &mut Object<'_>, size: u64) {
         if let Some(text) = &self.content_type {
             o.string("contentType", text);
@@ -130,18 +130,18 @@ impl Metadata {
 }
 
 impl Expiry {
-    /// Reads a date and time with offset (ISO 8601, as RFC 3339 has it; seconds may be left out).
+    /// Parses an RFC 3339 date and time with offset; seconds are optional.
     pub(super) fn parse(text: &str) -> Result<Self, Problem> {
         let unreadable = || {
             let at = mismatch(text);
             Problem::bad_request(format!("Text '{text}' could not be parsed at index {at}"))
         };
-        let pieces = jiff::fmt::temporal::Pieces::parse(text).map_err(|_| unreadable())?;
-        let time = pieces.time().ok_or_else(unreadable)?;
-        let offset = pieces.to_numeric_offset().ok_or_else(unreadable)?;
-        let local = pieces.date().to_datetime(time);
+        let chunks = jiff::fmt::temporal::Pieces::parse(text).map_err(|_| unreadable())?;
+        let time = chunks.time().ok_or_else(unreadable)?;
+        let offset = chunks.to_numeric_offset().ok_or_else(unreadable)?;
+        let local = chunks.date().to_datetime(time);
         let instant = offset.to_timestamp(local).map_err(|_| unreadable())?;
-        let shown = match (time.second(), time.subsec_nanosecond()) {
+        let formatted = match (time.second(), time.subsec_nanosecond()) {
             (0, 0) => local.strftime("%Y-%m-%dT%H:%M").to_string(),
             (_, 0) => local.strftime("%Y-%m-%dT%H:%M:%S").to_string(),
             (_, nanos) if nanos % 1_000_000 == 0 => {
@@ -158,7 +158,7 @@ impl Expiry {
                 format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60)
             }
         };
-        Ok(Self { at_ms: instant.as_millisecond(), text: shown + &zone })
+        Ok(Self { at_ms: instant.as_millisecond(), text: formatted + &zone })
     }
 
     pub(super) fn passed(&self, now: Millis) -> bool {
@@ -166,7 +166,8 @@ impl Expiry {
     }
 }
 
-/// Where `text` stops looking like a date and time, as the JVM counts: at the start of a field.
+/// The index at which `text` stops being a date and time. Like the JVM, it reports the start of a
+/// field.
 fn mismatch(text: &str) -> usize {
     const SHAPE: &[u8] = b"0000-00-00T00:00";
     let mut field = 0;
@@ -192,7 +193,7 @@ mod tests {
 
     #[test]
     fn dates_are_printed_as_the_jvm_does() {
-        for (given, shown) in [
+        for (given, formatted) in [
             ("2030-01-01T00:00:00Z", "2030-01-01T00:00Z"),
             ("2030-01-01T00:00Z", "2030-01-01T00:00Z"),
             ("2030-01-01T01:02:03.5+02:00", "2030-01-01T01:02:03.500+02:00"),
@@ -200,7 +201,7 @@ mod tests {
             ("2030-01-01T01:02:03+00:00", "2030-01-01T01:02:03Z"),
         ] {
             let expiry = Expiry::parse(given).expect(given);
-            assert_eq!(expiry.text, shown, "{given}");
+            assert_eq!(expiry.text, formatted, "{given}");
         }
         let utc = Expiry::parse("2030-01-01T00:00:00Z").expect("a date");
         assert!(!utc.passed(Millis(utc.at_ms - 1)) && utc.passed(Millis(utc.at_ms)));
@@ -210,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_date_is_told_with_its_place() {
+    fn an_invalid_date_is_reported_with_its_index() {
         for (given, at) in [("tomorrow", 0), ("", 0), ("2030", 4), ("2030-1", 5), ("ü", 0)] {
             let problem = Expiry::parse(given).expect_err(given);
             let detail = format!("Text '{given}' could not be parsed at index {at}");

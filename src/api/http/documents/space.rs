@@ -1,11 +1,12 @@
-//! The room that documents take: of memory and disk together no more than `documents.max_total_size`.
+//! Accounts for the space that documents use. Memory and disk together stay within
+//! `documents.max_total_size`.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::document::StoreError;
 use beegate_model::Millis;
 
-/// The room that documents may take.
+/// The store's capacity and its use.
 #[derive(Debug)]
 pub(super) struct Space {
     pub(super) limit: u64,
@@ -14,20 +15,20 @@ pub(super) struct Space {
 
 #[derive(Debug, Default)]
 struct Used {
-    /// By drafts and by documents in memory.
+    /// Bytes reserved by drafts and by documents in memory.
     taken: u64,
-    /// By documents on disk, as last seen: another gateway may share the directory.
+    /// Bytes used on disk, as last seen: another gateway may share the directory.
     on_disk: u64,
     /// When the next document expires.
     expiry: Option<Millis>,
 }
 
-/// What a look through a directory found.
+/// The result of a directory scan.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Swept {
-    /// Room that the documents take.
-    pub(super) room: u64,
-    /// When the next of them expires.
+    /// Bytes that the documents use.
+    pub(super) reserved: u64,
+    /// When the next document expires.
     pub(super) expiry: Option<Millis>,
 }
 
@@ -41,17 +42,17 @@ impl Space {
     }
 
     pub(super) fn swept(&self, found: Swept) {
-        self.used().on_disk = found.room;
+        self.used().on_disk = found.reserved;
         self.expires(found.expiry);
     }
 
-    /// A document will expire then.
+    /// Records a document's expiry.
     pub(super) fn expires(&self, at: Option<Millis>) {
         let mut used = self.used();
         used.expiry = [used.expiry, at].into_iter().flatten().min();
     }
 
-    pub(super) fn forget_expiry(&self) {
+    pub(super) fn clear_expiry(&self) {
         self.used().expiry = None;
     }
 
@@ -65,15 +66,15 @@ impl Space {
     }
 }
 
-/// Taken room; it is free again when this is dropped.
+/// Reserved space, released on drop.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct Reservation {
     space: Arc<Space>,
     bytes: u64,
 }
 
-impl Room {
-    /// None yet.
+impl Reservation {
+    /// An empty reservation.
     pub(super) fn new(space: Arc<Space>) -> Self {
         Self { space, bytes: 0 }
     }
@@ -92,7 +93,7 @@ impl Room {
         self.bytes
     }
 
-    /// The bytes are on disk now, until they are deleted there.
+    /// Moves the bytes to the disk's account, where they stay until the document is deleted.
     pub(super) fn keep_on_disk(mut self) {
         let bytes = std::mem::take(&mut self.bytes);
         let mut used = self.space.used();
@@ -101,7 +102,7 @@ impl Room {
     }
 }
 
-impl Drop for Room {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.space.used().taken -= self.bytes;
     }

@@ -1,8 +1,8 @@
-//! The document store: where documents are, and how much room they take.
+//! The document store.
 //!
-//! Every document has a tenant, and its id counts within that. It is first a [`Draft`], written piece by
-//! piece; storing it under its id is one step that either happens or does not. Both kinds of store count into one [`Space`], so that neither
-//! memory nor disk grows past `documents.max_total_size`.
+//! Every document belongs to a tenant, within which its id is unique. It starts as a [`Draft`] that
+//! is written chunk by chunk and then committed atomically. Both kinds of store account in one
+//! [`Space`], so that neither memory nor disk use exceeds `documents.max_total_size`.
 
 use std::io;
 use std::path::Path;
@@ -11,16 +11,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 
-use super::document::{Document, Identity, Place, StoreError, hex};
+use super::document::{Document, DocumentInfo, DocumentKey, StoreError, hex};
 use super::files::{FileDraft, Files};
 use super::memory::Memory;
 use super::metadata::Metadata;
-use super::space::{Room, Space};
+use super::space::{Reservation, Space};
 use beegate_config::{self as config, DocumentStore};
 use beegate_model::Millis;
 use beegate_runtime::clock::Clock;
 
-/// What a document takes besides its content, id and metadata.
+/// The bytes charged for a document besides its content, id and metadata.
 const OVERHEAD: u64 = 512;
 
 /// The store of this gateway.
@@ -29,7 +29,7 @@ pub(in crate::http) struct Store {
     kind: Kind,
     space: Arc<Space>,
     document_max: u64,
-    /// Held while expired documents are looked for.
+    /// Held during a sweep for expired documents.
     sweeping: tokio::sync::Mutex<()>,
     clock: Clock,
 }
@@ -42,7 +42,7 @@ enum Kind {
 }
 
 impl Store {
-    /// Opens the configured store; the directory of a file store is created and looked through.
+    /// Opens the configured store. A file store's directory is created and scanned.
     pub(in crate::http) fn open(config: &config::Documents) -> io::Result<Self> {
         let clock = Clock::system();
         let space = Arc::new(Space::new(config.max_total_size as u64));
@@ -50,7 +50,7 @@ impl Store {
             DocumentStore::Auto | DocumentStore::InMemory => Kind::Memory(Memory::default()),
             DocumentStore::File => {
                 let files = Files::open(Path::new(&config.directory))?;
-                files.close();
+                files.restrict_permissions();
                 space.swept(files.sweep(clock.now())?);
                 Kind::Files(files)
             }
@@ -60,7 +60,7 @@ impl Store {
         Ok(Self { kind, space, document_max, sweeping: tokio::sync::Mutex::new(()), clock })
     }
 
-    /// What requests call it; `None` without a store.
+    /// The `storeId` in requests; `None` without a store.
     pub(super) fn name(&self) -> Option<&'static str> {
         match self.kind {
             Kind::Memory(_) => Some("in-memory"),
@@ -74,7 +74,7 @@ impl Store {
         self.document_max
     }
 
-    /// Bytes of all documents together.
+    /// The limit for all documents together, in bytes.
     pub(super) fn total_max(&self) -> u64 {
         self.space.limit
     }
@@ -83,89 +83,89 @@ impl Store {
         self.clock.now()
     }
 
-    /// Begins a document.
+    /// Starts a draft.
     pub(super) async fn begin(&self) -> Result<Draft, StoreError> {
-        let room = self.room(OVERHEAD).await?;
+        let reserved = self.reserve(OVERHEAD).await?;
         let body = match &self.kind {
             Kind::Memory(_) => DraftBody::Memory(Vec::new()),
             Kind::Files(files) => DraftBody::File(files.begin().await?),
             Kind::None => return Err(StoreError::None),
         };
-        Ok(Draft { body, room, size: 0, hash: Sha256::new() })
+        Ok(Draft { body, reserved, size: 0, hash: Sha256::new() })
     }
 
-    /// Room for this many bytes; what expired makes room first.
-    async fn room(&self, bytes: u64) -> Result<Room, StoreError> {
-        let mut room = Room::new(Arc::clone(&self.space));
-        self.grow(&mut room, bytes).await?;
-        Ok(room)
+    /// Reserves space, deleting expired documents first if necessary.
+    async fn reserve(&self, bytes: u64) -> Result<Reservation, StoreError> {
+        let mut reserved = Reservation::new(Arc::clone(&self.space));
+        self.grow(&mut reserved, bytes).await?;
+        Ok(reserved)
     }
 
-    async fn grow(&self, room: &mut Room, bytes: u64) -> Result<(), StoreError> {
-        let grown = room.grow(bytes);
-        // Looking for what expired takes long where there are many: only if there is some.
+    async fn grow(&self, reserved: &mut Reservation, bytes: u64) -> Result<(), StoreError> {
+        let grown = reserved.grow(bytes);
+        // A sweep is slow in a large store, so it runs only if something has expired.
         if grown.is_ok() || !self.space.has_expired(self.now()) {
             return grown;
         }
         self.sweep_if(|| self.space.has_expired(self.now())).await?;
-        room.grow(bytes)
+        reserved.grow(bytes)
     }
 
-    /// Appends a piece to a draft.
-    pub(super) async fn write(&self, draft: &mut Draft, piece: Bytes) -> Result<(), StoreError> {
-        let size = draft.size + piece.len() as u64;
+    /// Appends a chunk to a draft.
+    pub(super) async fn write(&self, draft: &mut Draft, chunk: Bytes) -> Result<(), StoreError> {
+        let size = draft.size + chunk.len() as u64;
         if size > self.document_max {
             return Err(StoreError::TooLarge(self.document_max));
         }
-        self.grow(&mut draft.room, piece.len() as u64).await?;
+        self.grow(&mut draft.reserved, chunk.len() as u64).await?;
         draft.size = size;
-        draft.hash.update(&piece);
+        draft.hash.update(&chunk);
         match &mut draft.body {
-            DraftBody::Memory(content) => content.extend_from_slice(&piece),
-            DraftBody::File(file) => file.write(&piece).await?,
+            DraftBody::Memory(content) => content.extend_from_slice(&chunk),
+            DraftBody::File(file) => file.write(&chunk).await?,
         }
         Ok(())
     }
 
-    /// Stores a draft where no other document is.
+    /// Stores a draft under a key that is not in use.
     pub(super) async fn commit(
         &self,
         draft: Draft,
-        place: Place,
+        key: DocumentKey,
         metadata: Metadata,
-    ) -> Result<Identity, StoreError> {
-        let Draft { body, mut room, size, hash, .. } = draft;
-        room.grow((place.id.len() + metadata.length()) as u64)?;
-        let identity = Identity { place, size, hash: hex(&hash.finalize()), metadata };
+    ) -> Result<DocumentInfo, StoreError> {
+        let Draft { body, mut reserved, size, hash, .. } = draft;
+        reserved.grow((key.id.len() + metadata.length()) as u64)?;
+        let info = DocumentInfo { key, size, hash: hex(&hash.finalize()), metadata };
         match (&self.kind, body) {
             (Kind::Memory(memory), DraftBody::Memory(content)) => {
-                memory.insert(identity.clone(), content.into(), room, self.now())?;
+                memory.insert(info.clone(), content.into(), reserved, self.now())?;
             }
             (Kind::Files(files), DraftBody::File(draft)) => {
-                files.commit(draft, identity.clone(), room.bytes(), self.now()).await?;
-                room.keep_on_disk();
+                files.commit(draft, info.clone(), reserved.bytes(), self.now()).await?;
+                reserved.keep_on_disk();
             }
             _ => return Err(StoreError::None),
         }
-        self.space.expires(identity.metadata.expires());
-        Ok(identity)
+        self.space.expires(info.metadata.expires());
+        Ok(info)
     }
 
-    /// The document there.
-    pub(super) async fn read(&self, place: &Place) -> Result<Document, StoreError> {
+    /// Opens a document.
+    pub(super) async fn read(&self, key: &DocumentKey) -> Result<Document, StoreError> {
         match &self.kind {
-            Kind::Memory(memory) => memory.read(place, self.now()),
-            Kind::Files(files) => files.read(place, self.now()).await,
+            Kind::Memory(memory) => memory.read(key, self.now()),
+            Kind::Files(files) => files.read(key, self.now()).await,
             Kind::None => Err(StoreError::None),
         }
     }
 
-    /// Deletes the document there. Who reads it at this moment can read it to its end.
-    pub(super) async fn delete(&self, place: &Place) -> Result<(), StoreError> {
+    /// Deletes a document. Downloads in progress still complete.
+    pub(super) async fn delete(&self, key: &DocumentKey) -> Result<(), StoreError> {
         match &self.kind {
-            Kind::Memory(memory) => memory.delete(place, self.now()),
+            Kind::Memory(memory) => memory.delete(key, self.now()),
             Kind::Files(files) => {
-                let freed = files.delete(place, self.now()).await?;
+                let freed = files.delete(key, self.now()).await?;
                 self.space.free_on_disk(freed);
                 Ok(())
             }
@@ -173,19 +173,19 @@ impl Store {
         }
     }
 
-    /// Deletes what expired.
+    /// Deletes expired documents.
     pub(in crate::http) async fn sweep(&self) -> io::Result<()> {
         self.sweep_if(|| true).await
     }
 
-    /// The same if, when it is our turn, there is still something to do.
+    /// Sweeps if that is still needed once the lock is acquired.
     async fn sweep_if(&self, is_needed: impl Fn() -> bool) -> io::Result<()> {
         let _one_at_a_time = self.sweeping.lock().await;
         if !is_needed() {
             return Ok(());
         }
-        // What is stored meanwhile tells of itself.
-        self.space.forget_expiry();
+        // Documents that are stored in the meantime record their own expiry.
+        self.space.clear_expiry();
         match &self.kind {
             Kind::Memory(memory) => self.space.expires(memory.sweep(self.now())),
             Kind::Files(files) => {
@@ -203,7 +203,7 @@ impl Store {
 #[derive(Debug)]
 pub(super) struct Draft {
     body: DraftBody,
-    room: Room,
+    reserved: Reservation,
     size: u64,
     hash: Sha256,
 }
@@ -215,7 +215,7 @@ enum DraftBody {
 }
 
 impl Draft {
-    /// Nothing more will be written.
+    /// Completes the content.
     pub(super) async fn finish(&mut self) -> Result<(), StoreError> {
         if let DraftBody::File(file) = &mut self.body {
             file.finish().await?;

@@ -1,7 +1,7 @@
-//! Whose documents a request is about.
+//! Resolves the tenant of a document request.
 //!
-//! The published clients cannot name a tenant with documents, so it follows from the caller where the query
-//! does not say it (`tenantId`).
+//! The published clients cannot send a tenant with documents, so it is derived from the caller
+//! unless the query has `tenantId`.
 
 use super::super::problem::Problem;
 use crate::call::Caller;
@@ -10,8 +10,9 @@ use beegate_model::DEFAULT_TENANT;
 const CREATE: &str = "Create Document";
 const FIND: &str = "Get Document";
 
-/// The tenant that a new document gets: the default one if the caller has it, else the only one.
-pub(super) fn of_new(caller: &Caller, given: Option<&str>) -> Result<String, Problem> {
+/// The tenant of a new document: the default tenant if the caller has it, otherwise the caller's
+/// only one.
+pub(super) fn for_new(caller: &Caller, given: Option<&str>) -> Result<String, Problem> {
     if let Some(given) = given {
         return Ok(caller.tenant(CREATE, given.to_owned())?);
     }
@@ -22,14 +23,15 @@ pub(super) fn of_new(caller: &Caller, given: Option<&str>) -> Result<String, Pro
         (true, _) => Ok(caller.tenant(CREATE, DEFAULT_TENANT.to_owned())?),
         (false, true) => Ok(caller.tenant(CREATE, first.to_owned())?),
         (false, false) => {
-            let detail = "You have several tenants: say whose document it is with ?tenantId=";
+            let detail =
+                "The caller has several tenants: choose the document's tenant with ?tenantId=";
             Err(Problem::invalid(detail.to_owned()))
         }
     }
 }
 
-/// The tenants in which a document is looked for, in this order.
-pub(super) fn of_known(caller: &Caller, given: Option<&str>) -> Result<Vec<String>, Problem> {
+/// The tenants to search for a document, in order.
+pub(super) fn for_lookup(caller: &Caller, given: Option<&str>) -> Result<Vec<String>, Problem> {
     if let Some(given) = given {
         return Ok(vec![caller.tenant(FIND, given.to_owned())?]);
     }
@@ -52,20 +54,20 @@ mod tests {
     }
 
     #[test]
-    fn a_document_is_of_its_callers_tenant() {
-        let new = |tenants: &[&str], given| of_new(&caller(tenants), given).ok();
+    fn a_document_belongs_to_its_callers_tenant() {
+        let new = |tenants: &[&str], given| for_new(&caller(tenants), given).ok();
         assert_eq!(new(&["a"], None).as_deref(), Some("a"));
         assert_eq!(new(&["a", DEFAULT_TENANT], None).as_deref(), Some(DEFAULT_TENANT));
         assert_eq!(new(&["a", "b"], Some("b")).as_deref(), Some("b"));
         for (tenants, given) in [(&["a", "b"][..], None), (&["a"], Some("b")), (&[], None)] {
             assert_eq!(new(tenants, given), None, "{tenants:?} {given:?}");
         }
-        let known = |tenants: &[&str], given| of_known(&caller(tenants), given).ok();
+        let known = |tenants: &[&str], given| for_lookup(&caller(tenants), given).ok();
         assert_eq!(known(&["a", DEFAULT_TENANT], None).expect("both"), [DEFAULT_TENANT, "a"]);
         assert_eq!(known(&["a"], Some("b")), None);
         assert_eq!(known(&[], None), Some(Vec::new()));
         let anybody = Caller::anonymous(Frontend::Rest, false);
-        assert_eq!(of_new(&anybody, None).ok().as_deref(), Some(DEFAULT_TENANT));
-        assert_eq!(of_known(&anybody, None).expect("one"), [DEFAULT_TENANT]);
+        assert_eq!(for_new(&anybody, None).ok().as_deref(), Some(DEFAULT_TENANT));
+        assert_eq!(for_lookup(&anybody, None).expect("one"), [DEFAULT_TENANT]);
     }
 }

@@ -1,12 +1,12 @@
-//! Both stores keep the same promises.
+//! Tests that run against both stores.
 
 use bytes::Bytes;
 
 use super::super::json::FromJson;
-use super::document::{Content, Document, Identity, Place, StoreError};
-use super::metadata::{Given, Metadata};
+use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError};
+use super::handler::{chunks, decoded};
+use super::metadata::{ClientMetadata, Metadata};
 use super::store::Store;
-use super::{decoded, pieces};
 use beegate_config::{self as config, DocumentStore};
 use beegate_model::DEFAULT_TENANT;
 
@@ -30,21 +30,21 @@ fn with_stores<F: Future<Output = ()>>(test: impl Fn(Store) -> F) {
 }
 
 fn metadata(text: &str) -> Metadata {
-    let given = Given::from_json(text).expect("readable");
+    let given = ClientMetadata::from_json(text).expect("readable");
     given.check(None, None).expect("valid")
 }
 
-fn at(id: &str) -> Place {
-    Place { tenant: DEFAULT_TENANT.to_owned(), id: id.to_owned() }
+fn at(id: &str) -> DocumentKey {
+    DocumentKey { tenant: DEFAULT_TENANT.to_owned(), id: id.to_owned() }
 }
 
-async fn put(store: &Store, id: &str, text: &str, about: &str) -> Result<Identity, StoreError> {
+async fn put(store: &Store, id: &str, text: &str, json: &str) -> Result<DocumentInfo, StoreError> {
     let mut draft = store.begin().await?;
-    for piece in text.as_bytes().chunks(7) {
-        store.write(&mut draft, Bytes::copy_from_slice(piece)).await?;
+    for chunk in text.as_bytes().chunks(7) {
+        store.write(&mut draft, Bytes::copy_from_slice(chunk)).await?;
     }
     draft.finish().await?;
-    store.commit(draft, at(id), metadata(about)).await
+    store.commit(draft, at(id), metadata(json)).await
 }
 
 async fn content(document: Document) -> String {
@@ -53,9 +53,9 @@ async fn content(document: Document) -> String {
     let bytes = match document.content {
         Content::Memory(bytes) => bytes.to_vec(),
         Content::File(file) => {
-            let pieces = pieces(file, document.identity.size);
-            let whole = pieces.try_fold(Vec::new(), |mut whole, piece| async move {
-                whole.extend_from_slice(&piece);
+            let chunks = chunks(file, document.info.size);
+            let whole = chunks.try_fold(Vec::new(), |mut whole, chunk| async move {
+                whole.extend_from_slice(&chunk);
                 Ok(whole)
             });
             whole.await.expect("readable")
@@ -65,15 +65,15 @@ async fn content(document: Document) -> String {
 }
 
 #[test]
-fn what_is_stored_can_be_read_until_it_is_deleted() {
+fn a_document_can_be_read_until_it_is_deleted() {
     with_stores(|store| async move {
         let long = "0123456789".repeat(900);
         for (id, text) in [("a", ""), ("../../b", "hello"), ("ü/\0", long.as_str())] {
             let stored = put(&store, id, text, r#"{"fileName":"f","x":[1, 2]}"#).await;
             let stored = stored.expect("stored");
             let read = store.read(&at(id)).await.expect("there");
-            assert_eq!(read.identity.hash, stored.hash);
-            assert_eq!(read.identity.metadata, stored.metadata);
+            assert_eq!(read.info.hash, stored.hash);
+            assert_eq!(read.info.metadata, stored.metadata);
             assert_eq!(content(read).await, text, "{id}");
             let again = put(&store, id, "other", "{}").await;
             assert!(matches!(again, Err(StoreError::Exists)), "{again:?}");
@@ -88,7 +88,7 @@ fn what_is_stored_can_be_read_until_it_is_deleted() {
 }
 
 #[test]
-fn expired_documents_are_gone_and_give_way() {
+fn expired_documents_are_hidden_and_can_be_replaced() {
     with_stores(|store| async move {
         let past = r#"{"expiresAt":"2020-01-01T00:00:00Z"}"#;
         put(&store, "a", "old", past).await.expect("stored");
@@ -101,27 +101,27 @@ fn expired_documents_are_gone_and_give_way() {
 }
 
 #[test]
-fn what_is_too_large_is_refused_and_deleting_makes_room() {
+fn limits_are_enforced_and_deleting_frees_space() {
     with_stores(|store| async move {
         let large = "x".repeat(10_001);
         let refused = put(&store, "large", &large, "{}").await;
         assert!(matches!(refused, Err(StoreError::TooLarge(10_000))), "{refused:?}");
         let half = &large[..9_000];
         for id in ["1", "2", "3"] {
-            put(&store, id, half, "{}").await.expect("room for three");
+            put(&store, id, half, "{}").await.expect("space for three");
         }
         let refused = put(&store, "4", half, "{}").await;
         assert!(matches!(refused, Err(StoreError::Full(30_000))), "{refused:?}");
         store.sweep().await.expect("swept");
         assert!(matches!(put(&store, "4", half, "{}").await, Err(StoreError::Full(_))));
         store.delete(&at("2")).await.expect("deleted");
-        put(&store, "4", half, "{}").await.expect("room again");
-        // What expired makes room without waiting for the next sweep.
+        put(&store, "4", half, "{}").await.expect("freed space");
+        // Expired documents free their space without waiting for the next sweep.
         store.delete(&at("1")).await.expect("deleted");
         let past = r#"{"expiresAt":"2020-01-01T00:00:00Z"}"#;
-        put(&store, "old", half, past).await.expect("room");
-        put(&store, "5", half, "{}").await.expect("room of what expired");
-        // No document is free: the smallest ones count, too.
+        put(&store, "old", half, past).await.expect("space");
+        put(&store, "5", half, "{}").await.expect("space of the expired document");
+        // Even empty documents use space.
         let mut count = 0;
         while put(&store, &format!("empty-{count}"), "", "{}").await.is_ok() {
             count += 1;
@@ -152,11 +152,11 @@ fn files_outlive_their_gateway_and_are_shared() {
 }
 
 #[test]
-fn tenants_have_documents_of_their_own() {
+fn tenants_are_isolated() {
     with_stores(|store| async move {
-        let of = |tenant: &str| Place { tenant: tenant.to_owned(), id: "invoice".to_owned() };
+        let of = |tenant: &str| DocumentKey { tenant: tenant.to_owned(), id: "invoice".to_owned() };
         for tenant in ["a", "b", DEFAULT_TENANT] {
-            let mut draft = store.begin().await.expect("room");
+            let mut draft = store.begin().await.expect("space");
             let text = Bytes::from(format!("of {tenant}"));
             store.write(&mut draft, text).await.expect("written");
             draft.finish().await.expect("complete");
@@ -173,7 +173,7 @@ fn tenants_have_documents_of_their_own() {
 
 /// Format 1, as gateways without tenants wrote it.
 #[tokio::test]
-async fn documents_of_before_there_were_tenants_open_as_they_are() {
+async fn documents_without_a_tenant_field_still_open() {
     use std::os::unix::fs::PermissionsExt;
 
     let folder = tempfile::tempdir().expect("a folder");
@@ -184,18 +184,18 @@ async fn documents_of_before_there_were_tenants_open_as_they_are() {
         |path: &std::path::Path| path.metadata().expect("there").permissions().mode() & 0o777;
     std::fs::set_permissions(&old, PermissionsExt::from_mode(0o755)).expect("changed");
     std::fs::write(old.join("content"), "hello").expect("written");
-    let beside = r#"{"id":"a","size":5,"hash":"2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824","room":540,"metadata":{"content_type":"text/plain","file_name":"f.txt","expires_at":null,"more":[["x","1"]]}}"#;
-    std::fs::write(old.join("metadata.json"), beside).expect("written");
+    let descriptor = r#"{"id":"a","size":5,"hash":"2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824","room":540,"metadata":{"content_type":"text/plain","file_name":"f.txt","expires_at":null,"more":[["x","1"]]}}"#;
+    std::fs::write(old.join("metadata.json"), descriptor).expect("written");
     let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
     let store = Store::open(&config).expect("a store");
     let read = store.read(&at("a")).await.expect("there");
     assert_eq!(
-        read.identity.metadata,
+        read.info.metadata,
         metadata(r#"{"contentType":"text/plain","fileName":"f.txt","x":1}"#)
     );
     assert_eq!(content(read).await, "hello");
     assert_eq!(mode(&old), 0o700, "others cannot read it any more");
-    let theirs = Place { tenant: "a".to_owned(), id: "a".to_owned() };
+    let theirs = DocumentKey { tenant: "a".to_owned(), id: "a".to_owned() };
     assert!(matches!(store.read(&theirs).await, Err(StoreError::NotFound)));
     put(&store, "new", "hello", "{}").await.expect("stored");
     for entry in std::fs::read_dir(folder.path()).expect("readable").flatten() {
@@ -210,22 +210,22 @@ async fn documents_of_before_there_were_tenants_open_as_they_are() {
 }
 
 #[tokio::test]
-async fn a_full_store_refuses_without_looking_through_all() {
+async fn a_full_store_rejects_without_a_scan() {
     let folder = tempfile::tempdir().expect("a folder");
     let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
     let store = Store::open(&config).expect("a store");
     let later = r#"{"expiresAt":"2999-01-01T00:00:00Z"}"#;
     for id in ["1", "2", "3"] {
-        put(&store, id, &"x".repeat(9_000), later).await.expect("room for three");
+        put(&store, id, &"x".repeat(9_000), later).await.expect("space for three");
     }
-    // A look through the directory would find it empty.
+    // A scan of the directory would find it empty.
     for entry in std::fs::read_dir(folder.path()).expect("readable").flatten() {
         std::fs::remove_dir_all(entry.path()).expect("removed");
     }
     let refused = put(&store, "4", &"x".repeat(9_000), "{}").await;
     assert!(matches!(refused, Err(StoreError::Full(_))), "{refused:?}");
     store.sweep().await.expect("swept");
-    put(&store, "4", &"x".repeat(9_000), "{}").await.expect("room");
+    put(&store, "4", &"x".repeat(9_000), "{}").await.expect("space");
 }
 
 #[test]

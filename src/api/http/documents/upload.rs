@@ -1,34 +1,35 @@
-//! Reads multipart uploads while they come: the content of a document goes from the socket to the
-//! store piece by piece.
+//! Streams multipart uploads: a document's content goes from the socket to the store chunk by
+//! chunk.
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use actix_multipart::{Field, MultipartError};
 use actix_web::error::PayloadError;
-use actix_web::http::header::{self, HeaderMap};
+use actix_web::http::header::HeaderMap;
 use actix_web::web::Payload;
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
+use super::super::body::announced_length;
 use super::super::json::FromJson;
 use super::super::media;
-use super::super::multipart::{Names, PIECE, form, names, text};
+use super::super::multipart::{CHUNK, Names, form, names, text};
 use super::super::problem::Problem;
 use super::document::StoreError;
 use super::failure::Failure;
-use super::metadata::{Given, Metadata};
+use super::metadata::{ClientMetadata, Metadata};
 use super::store::{Draft, Store};
 
 /// How long a client may pause in the middle of an upload.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// How long an upload may take in all.
+/// How long a whole upload may take.
 const TIME_MAX: Duration = Duration::from_secs(600);
-/// Largest metadata of one document.
+/// The largest metadata of one document, in bytes.
 const METADATA_MAX: usize = 64 * 1024;
-/// What may come beside the content of documents: heads of parts, metadata, parts nobody reads.
-const BESIDE_MAX: u64 = 1024 * 1024;
-/// Most files of one batch.
+/// The allowance for everything but content: part headers, metadata and ignored parts.
+const OVERHEAD_MAX: u64 = 1024 * 1024;
+/// The maximum number of files in a batch.
 const FILES_MAX: usize = 256;
 
 /// A file that was uploaded, not yet stored.
@@ -37,23 +38,23 @@ pub(super) struct Uploaded {
     pub(super) draft: Result<Draft, StoreError>,
     pub(super) file_name: Option<String>,
     content_type: Option<String>,
-    /// What 8.7 sends with each file of a batch.
-    given: Option<Given>,
+    /// The metadata header that 8.7 clients send with each file of a batch.
+    given: Option<ClientMetadata>,
 }
 
 impl Uploaded {
-    fn metadata(&mut self, given: Given) -> Result<Metadata, Problem> {
+    fn metadata(&mut self, given: ClientMetadata) -> Result<Metadata, Problem> {
         given.check(self.file_name.clone(), self.content_type.take())
     }
 }
 
-/// The one file of an upload, and its metadata.
+/// Reads an upload with one file and its metadata.
 pub(super) async fn one(
     headers: &HeaderMap,
     payload: Payload,
     store: &Store,
 ) -> Result<(Draft, Metadata), Failure> {
-    let body = body(payload, store.document_max() + BESIDE_MAX);
+    let body = body(payload, store.document_max() + OVERHEAD_MAX);
     let read = async {
         let mut parts = form(headers, body);
         let (mut file, mut given) = (None, None);
@@ -63,13 +64,13 @@ pub(super) async fn one(
                 "file" if file.is_none() => {
                     let uploaded = receive(&mut part, file_name, store).await?;
                     if uploaded.draft.is_err() {
-                        // There is nothing to store: the rest is not waited for.
+                        // The upload has failed, so do not wait for the rest.
                         uploaded.draft?;
                     } else {
                         file = Some(uploaded);
                     }
                 }
-                "metadata" => given = Some(json::<Given>(&mut part).await?),
+                "metadata" => given = Some(json::<ClientMetadata>(&mut part).await?),
                 _ => skip(&mut part).await?,
             }
         }
@@ -83,13 +84,13 @@ pub(super) async fn one(
     Ok((file.draft?, metadata))
 }
 
-/// All files of a batch with their metadata.
+/// Reads a batch: all files with their metadata.
 pub(super) async fn many(
     headers: &HeaderMap,
     payload: Payload,
     store: &Store,
 ) -> Result<Vec<(Uploaded, Metadata)>, Failure> {
-    let body = body(payload, store.total_max().saturating_add(BESIDE_MAX));
+    let body = body(payload, store.total_max().saturating_add(OVERHEAD_MAX));
     let read = async {
         let mut parts = form(headers, body);
         let (mut files, mut list) = (Vec::new(), None);
@@ -103,7 +104,7 @@ pub(super) async fn many(
                     let detail = format!("A batch may have {FILES_MAX} files at most");
                     return Err(Problem::invalid(detail).into());
                 }
-                "metadataList" => list = Some(json::<Vec<Given>>(&mut part).await?),
+                "metadataList" => list = Some(json::<Vec<ClientMetadata>>(&mut part).await?),
                 _ => skip(&mut part).await?,
             }
         }
@@ -129,14 +130,14 @@ pub(super) async fn many(
     described.collect()
 }
 
-/// The body in pieces that the parser takes, as far as it is allowed.
+/// The body in chunks that the parser accepts, up to `limit` bytes.
 fn body(payload: Payload, limit: u64) -> impl Stream<Item = Result<Bytes, PayloadError>> {
     stream::unfold(Some((payload, Bytes::new(), limit)), |state| async {
         let (mut payload, mut rest, mut left) = state?;
         if rest.is_empty() {
             rest = match tokio::time::timeout(PAUSE_MAX, payload.next()).await {
                 Ok(None) => return None,
-                Ok(Some(Ok(piece))) => piece,
+                Ok(Some(Ok(chunk))) => chunk,
                 Ok(Some(Err(error))) => return Some((Err(error), None)),
                 Err(_) => {
                     let error = PayloadError::Io(io::Error::from(ErrorKind::TimedOut));
@@ -144,14 +145,14 @@ fn body(payload: Payload, limit: u64) -> impl Stream<Item = Result<Bytes, Payloa
                 }
             };
         }
-        let piece = rest.split_to(PIECE.min(rest.len()));
-        left = match left.checked_sub(piece.len() as u64) {
+        let chunk = rest.split_to(CHUNK.min(rest.len()));
+        left = match left.checked_sub(chunk.len() as u64) {
             Some(left) => left,
             None => return Some((Err(PayloadError::Overflow), None)),
         };
-        Some((Ok(piece), Some((payload, rest, left))))
+        Some((Ok(chunk), Some((payload, rest, left))))
     })
-    // The parser asks again after the end.
+    // The parser polls again after the end.
     .fuse()
     .boxed_local()
 }
@@ -165,14 +166,16 @@ async fn receive(
     let file_name = file_name.filter(|name| !name.is_empty());
     let content_type = part.content_type().map(ToString::to_string);
     let given = match part.headers().get("x-document-metadata") {
-        // Like the names of files it comes in Latin-1, too.
-        Some(value) => Some(Given::from_json(&text(value.as_bytes())).map_err(Problem::from)?),
+        // Like file names, it may be Latin-1.
+        Some(value) => {
+            Some(ClientMetadata::from_json(&text(value.as_bytes())).map_err(Problem::from)?)
+        }
         None => None,
     };
     let mut draft = store.begin().await;
-    while let Some(piece) = part.try_next().await? {
+    while let Some(chunk) = part.try_next().await? {
         if let Ok(open) = &mut draft
-            && let Err(error) = store.write(open, piece).await
+            && let Err(error) = store.write(open, chunk).await
         {
             draft = Err(error);
         }
@@ -190,11 +193,11 @@ async fn json<T: for<'a> FromJson<'a>>(part: &mut Field) -> Result<T, Failure> {
     let kind = part.content_type().map(|kind| kind.essence_str().to_owned());
     let kind = kind.unwrap_or_else(|| "application/octet-stream".to_owned());
     let mut text = BytesMut::new();
-    while let Some(piece) = part.try_next().await? {
-        if text.len() + piece.len() > METADATA_MAX {
+    while let Some(chunk) = part.try_next().await? {
+        if text.len() + chunk.len() > METADATA_MAX {
             return Err(Problem::invalid("The metadata of a document is too large.").into());
         }
-        text.extend_from_slice(&piece);
+        text.extend_from_slice(&chunk);
     }
     if kind != media::JSON {
         return Err(Failure::MediaType(kind));
@@ -213,7 +216,7 @@ fn too_slow() -> Failure {
     Failure::Upload(MultipartError::Payload(PayloadError::Io(ErrorKind::TimedOut.into())))
 }
 
-/// What an upload that cannot be read is answered with.
+/// The problem for an upload that cannot be read.
 pub(super) fn unreadable(error: &MultipartError, limit: u64) -> Problem {
     use actix_web::http::StatusCode;
 
@@ -236,8 +239,7 @@ pub(super) fn unreadable(error: &MultipartError, limit: u64) -> Problem {
     }
 }
 
-/// Whether the client told that more will come than is allowed.
+/// Whether `Content-Length` already exceeds the limit.
 pub(super) fn announces_more_than(headers: &HeaderMap, limit: u64) -> bool {
-    let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok());
-    length.and_then(|length| length.parse::<u64>().ok()).is_some_and(|l| l > limit + BESIDE_MAX)
+    announced_length(headers).is_some_and(|length| length > limit + OVERHEAD_MAX)
 }

@@ -1,5 +1,5 @@
-//! Walks over the members of a JSON object. Variables, most of a body, are converted where they stand;
-//! serde would have to pass over them first.
+//! A cursor over the fields of a JSON object. Variables, which make up most of a body, are
+//! converted in place; serde would have to scan them first.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use beegate_wire::msgpack::json::{JsonDialect, leading_document};
 use beegate_wire::record::Document;
 
-/// The text is not JSON, or a member has a type that cannot be coerced.
+/// The input is not JSON, or a field has a type that cannot be coerced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) struct Unreadable;
 
@@ -19,18 +19,19 @@ impl From<serde_json::Error> for Unreadable {
     }
 }
 
-/// A place in an object, before the value of a member.
+/// A position in an object, just before a field's value.
 pub(in crate::http) struct Cursor<'a> {
     rest: &'a str,
-    /// A conversion makes room for all the rest, so an object gets only one.
+    /// A conversion allocates for all remaining input, so each object gets only one.
     converted: bool,
 }
 
 impl<'a> Cursor<'a> {
-    /// Has `member` take the value of each member of the object that `text` begins with.
+    /// Calls `visit` for each field of the object at the start of `text`. It must consume the
+    /// value.
     pub(in crate::http) fn walk(
         text: &'a str,
-        member: &mut dyn FnMut(&str, &mut Self) -> Result<(), Unreadable>,
+        visit: &mut dyn FnMut(&str, &mut Self) -> Result<(), Unreadable>,
     ) -> Result<(), Unreadable> {
         let mut cursor = Self { rest: text, converted: false };
         cursor.take('{')?;
@@ -40,20 +41,20 @@ impl<'a> Cursor<'a> {
         loop {
             let name = cursor.name()?;
             cursor.take(':')?;
-            member(&name, &mut cursor)?;
+            visit(&name, &mut cursor)?;
             if cursor.take(',').is_err() {
                 return cursor.take('}');
             }
         }
     }
 
-    /// Takes the value as its text.
+    /// Consumes the value and returns its raw JSON.
     pub(in crate::http) fn value(&mut self) -> Result<&'a str, Unreadable> {
         let value = <&RawValue>::deserialize(&mut serde_json::Deserializer::from_str(self.rest))?;
         self.advance(value.get().len()).ok_or(Unreadable)
     }
 
-    /// Takes the value as its text and as a document, if it is an object that can be converted.
+    /// Consumes the value and returns its raw JSON and MsgPack, if it is a convertible object.
     pub(super) fn document(&mut self) -> Option<(&'a str, Document)> {
         if !self.rest.starts_with('{') || std::mem::replace(&mut self.converted, true) {
             return None;
@@ -70,11 +71,11 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Passes over this token and the blanks around it.
+    /// Consumes this token and the whitespace around it.
     fn take(&mut self, token: char) -> Result<(), Unreadable> {
         let blank = |c| matches!(c, ' ' | '\t' | '\n' | '\r');
-        let behind = self.rest.trim_start_matches(blank).strip_prefix(token).ok_or(Unreadable)?;
-        self.rest = behind.trim_start_matches(blank);
+        let after = self.rest.trim_start_matches(blank).strip_prefix(token).ok_or(Unreadable)?;
+        self.rest = after.trim_start_matches(blank);
         Ok(())
     }
 
@@ -101,7 +102,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(4_000))]
 
         #[test]
-        fn cursor_takes_and_refuses_what_serde_does(
+        fn the_cursor_agrees_with_serde(
             at in 0..OBJECT.len() - 2,
             cut in 0..3_usize,
             put in r#"[\[\]{}:,"'\\ \n\x0c0-9eü.-]{0,2}"#,

@@ -1,4 +1,4 @@
-//! Request bodies in, response bodies out, both without a value tree.
+//! Request body parsing and response body writing, both without a value tree.
 
 mod cursor;
 mod read;

@@ -1,8 +1,7 @@
-//! Reads request objects with the coercions of the JVM gateway's JSON mapper (rest-v2 §3.3).
+//! Parses request objects with the coercions of the JVM gateway's JSON mapper (rest-v2 §3.3).
 //!
-//! A body is scanned once; each member is kept as a slice of it and turned into its type by
-//! [`FromJson`]. Unknown members are ignored, of duplicates the last wins, and what follows the
-//! first value is not looked at.
+//! A body is scanned once; each field is borrowed as a slice and converted by [`FromJson`]. Unknown
+//! fields are ignored, the last duplicate wins, and anything after the first value is ignored.
 
 use std::fmt;
 
@@ -14,22 +13,22 @@ use super::cursor::{Cursor, Unreadable};
 use beegate_wire::msgpack::json::{JsonDialect, JsonError, document_from_json};
 use beegate_wire::record::Document;
 
-/// A type that a member of a request can have.
+/// The type of a request field.
 pub(in crate::http) trait FromJson<'a>: Sized {
-    /// Reads the one JSON value that `text` is, without blanks around it.
+    /// Parses `text`, which is exactly one JSON value without surrounding whitespace.
     fn from_json(text: &'a str) -> Result<Self, Unreadable>;
 
-    /// Takes the value of a member, which may be `null`.
+    /// Consumes a field's value, which may be `null`.
     fn take(cursor: &mut Cursor<'a>) -> Result<Option<Self>, Unreadable> {
         Option::from_json(cursor.value()?)
     }
 }
 
-/// Defines a request object: `field: Type = "member";`, each `Option`, with the value it has when
-/// the member is absent after `or`. An explicit `null` always gives `None`.
+/// Defines a request object: `field: Type = "jsonName";`. Each field is an `Option`; `or` gives its
+/// default when it is absent. An explicit `null` always gives `None`.
 macro_rules! request {
     ($($(#[$meta:meta])* struct $name:ident<$life:lifetime> {
-        $($field:ident: $ty:ty = $member:literal $(or $default:expr)?;)*
+        $($field:ident: $ty:ty = $json_name:literal $(or $default:expr)?;)*
     })*) => {$(
         $(#[$meta])*
         #[derive(Debug)]
@@ -52,7 +51,7 @@ macro_rules! request {
                 let mut request = Self::default();
                 $crate::http::json::Cursor::walk(text, &mut |name, cursor| {
                     match name {
-                        $($member => {
+                        $($json_name => {
                             request.$field = $crate::http::json::FromJson::take(cursor)?;
                         })*
                         _ => _ = cursor.value()?,
@@ -66,14 +65,14 @@ macro_rules! request {
 }
 pub(in crate::http) use request;
 
-/// Calls `member` with the name and the text of each member of the object that `text` begins with.
+/// Calls `visit` with the name and raw value of each field of the object at the start of `text`.
 pub(in crate::http) fn for_each_field<'a>(
     text: &'a [u8],
-    mut member: impl FnMut(&str, &'a str) -> Result<(), Unreadable>,
+    mut visit: impl FnMut(&str, &'a str) -> Result<(), Unreadable>,
 ) -> Result<(), Unreadable> {
-    // What follows the object need not be text.
+    // The bytes after the object need not be UTF-8.
     let text = text.utf8_chunks().next().ok_or(Unreadable)?.valid();
-    Cursor::walk(text, &mut |name, cursor| member(name, cursor.value()?))
+    Cursor::walk(text, &mut |name, cursor| visit(name, cursor.value()?))
 }
 
 impl<'a, T: FromJson<'a>> FromJson<'a> for Option<T> {
@@ -82,7 +81,7 @@ impl<'a, T: FromJson<'a>> FromJson<'a> for Option<T> {
             return Ok(None);
         }
         match T::from_json(text) {
-            // Empty text is a value as text, and null as anything else.
+            // An empty string is a value for string fields, and null for all other types.
             Err(Unreadable) if text == "\"\"" => Ok(None),
             value => value.map(Some),
         }
@@ -100,7 +99,7 @@ impl FromJson<'_> for String {
     }
 }
 
-/// The text of a JSON string. A lone surrogate becomes `?`, as the JVM encodes it.
+/// The content of a JSON string. A lone surrogate becomes `?`, as on the JVM.
 fn unescape(text: &str) -> Result<String, Unreadable> {
     struct Content;
 
@@ -108,7 +107,7 @@ fn unescape(text: &str) -> Result<String, Unreadable> {
         type Value = String;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("text")
+            f.write_str("a string")
         }
 
         fn visit_bytes<E>(self, bytes: &[u8]) -> Result<String, E> {
@@ -122,7 +121,7 @@ fn unescape(text: &str) -> Result<String, Unreadable> {
     Ok(serde_json::Deserializer::from_str(text).deserialize_bytes(Content)?)
 }
 
-/// `bytes` are UTF-8 but for surrogates encoded as three bytes each, all starting with 0xED.
+/// `bytes` are UTF-8 except for surrogates, which are encoded as three bytes starting with 0xED.
 fn without_surrogates(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len());
     let mut rest = bytes;
@@ -152,7 +151,7 @@ impl FromJson<'_> for i64 {
         if !digits.contains(['.', 'e', 'E']) {
             return digits.parse().map_err(|_| Unreadable);
         }
-        // Fractions are cut off; 2^63 is the first double out of range.
+        // Fractions are truncated; 2^63 is the first double out of range.
         let value: f64 = digits.parse().map_err(|_| Unreadable)?;
         let bound = 9_223_372_036_854_775_808.0;
         if (-bound..bound).contains(&value) { Ok(value as i64) } else { Err(Unreadable) }
@@ -212,7 +211,7 @@ impl<'a, T: FromJson<'a>> FromJson<'a> for Vec<T> {
 #[derive(Clone, Debug)]
 pub(in crate::http) struct Variables<'a> {
     text: &'a str,
-    /// There if it was converted while it was read. What is wrong with one is told later.
+    /// Set if the object was converted during parsing. Conversion errors are reported later.
     converted: Option<Document>,
 }
 
@@ -230,14 +229,14 @@ impl<'a> FromJson<'a> for Variables<'a> {
 }
 
 impl Variables<'_> {
-    /// Whether the object has no members.
+    /// Whether the object has no fields.
     pub(in crate::http) fn is_empty(&self) -> bool {
         let inside = self.text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
         inside.is_some_and(|inside| inside.trim().is_empty())
     }
 }
 
-/// The variables as MsgPack, in one pass; absent ones are the empty document.
+/// Converts the variables to MsgPack in one pass. Absent variables are the empty document.
 pub(in crate::http) fn document(variables: Option<Variables<'_>>) -> Result<Document, JsonError> {
     match variables {
         None => Ok(Document::empty()),
@@ -266,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn absent_members_have_their_default_and_null_has_none() {
+    fn absent_fields_get_their_default_and_null_does_not() {
         let absent = read("{}").expect("readable");
         assert_eq!((absent.text, absent.long, absent.flag), (None, Some(7), Some(false)));
         let null = read(r#"{"long":null,"flag":null,"list":null}"#).expect("readable");
@@ -284,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_coerced_is_unreadable() {
+    fn uncoercible_values_are_rejected() {
         for text in [
             "",
             "[]",
@@ -312,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn of_duplicates_the_last_wins_and_trailing_text_is_ignored() {
+    fn the_last_duplicate_wins_and_trailing_text_is_ignored() {
         let given = read(r#"{"text":"a","text":"b","zzz":{"deep":[1]}} xx"#).expect("readable");
         assert_eq!(given.text.as_deref(), Some("b"));
     }

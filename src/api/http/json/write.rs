@@ -1,4 +1,4 @@
-//! Writes response bodies member by member; MsgPack documents are transcoded into them directly.
+//! Writes response bodies field by field. MsgPack documents are transcoded directly into them.
 
 use std::fmt::Write;
 
@@ -8,30 +8,30 @@ use beegate_config::KeyForm;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::append_json;
 
-/// What an answer depends on besides its content.
+/// The client-dependent format of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) struct Style {
-    /// How keys stand in it (rest-v2 §2).
+    /// The JSON type of keys (rest-v2 §2).
     pub(in crate::http) keys: KeyForm,
-    /// Which members the client can read.
+    /// The fields that the client can parse.
     pub(in crate::http) members: Members,
 }
 
-/// Some clients fail on members that they do not know.
+/// A set of response fields. Some clients fail on unknown fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) enum Members {
-    /// All there are.
+    /// All fields.
     All,
-    /// Those of 8.6.0.
+    /// The fields of 8.6.0.
     Of8_6_0,
-    /// The same, but a job's `key` is called `jobKey`.
+    /// The fields of 8.6.0, with a job's `key` renamed to `jobKey`.
     Of8_6_1,
-    /// Those of 8.8, where it is called so, too.
+    /// The fields of 8.8, which also uses `jobKey`.
     Of8_8,
 }
 
 impl Style {
-    /// For documents that have neither keys nor newer members.
+    /// For documents that have neither keys nor fields newer than 8.6.
     pub(in crate::http) const PLAIN: Self = Self { keys: KeyForm::Number, members: Members::All };
 }
 
@@ -49,19 +49,19 @@ pub(in crate::http) struct Array<'a> {
     empty: bool,
 }
 
-/// Appends one object to `out`, all of it in this style.
+/// Appends one object in this style to `out`.
 pub(in crate::http) fn object(
     out: &mut String,
     style: Style,
-    members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
+    fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
 ) -> Result<(), DecodeError> {
     out.push('{');
-    members(&mut Object { out, style, empty: true })?;
+    fields(&mut Object { out, style, empty: true })?;
     out.push('}');
     Ok(())
 }
 
-fn text(out: &mut String, value: &str) {
+fn write_string(out: &mut String, value: &str) {
     out.push('"');
     let mut rest = value;
     while let Some(at) = rest.bytes().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
@@ -76,7 +76,7 @@ fn text(out: &mut String, value: &str) {
             "\t" => out.push_str("\\t"),
             control => {
                 let code = control.bytes().next().unwrap_or_default();
-                write!(out, "\\u{code:04X}").expect("a string takes everything");
+                write!(out, "\\u{code:04X}").expect("writing to a string cannot fail");
             }
         }
         rest = after;
@@ -94,16 +94,16 @@ fn separate(out: &mut String, empty: &mut bool) {
 impl Object<'_> {
     fn name(&mut self, name: &'static str) {
         separate(self.out, &mut self.empty);
-        // Names are our own, and need no escapes.
+        // Names are constants and need no escaping.
         self.out.push('"');
         self.out.push_str(name);
         self.out.push_str("\":");
     }
 
-    /// Text.
+    /// A string.
     pub(in crate::http) fn string(&mut self, name: &'static str, value: &str) {
         self.name(name);
-        text(self.out, value);
+        write_string(self.out, value);
     }
 
     /// An integer.
@@ -112,23 +112,23 @@ impl Object<'_> {
         self.out.push_str(itoa::Buffer::new().format(value.into()));
     }
 
-    /// Whether members that 8.6 does not have are left out.
+    /// Whether fields that 8.6 does not have are omitted.
     pub(in crate::http) fn exact(&self) -> bool {
         matches!(self.style.members, Members::Of8_6_0 | Members::Of8_6_1)
     }
 
-    /// Whether the client reads whatever members there are.
+    /// Whether the client tolerates any field.
     pub(in crate::http) fn all(&self) -> bool {
         self.style.members == Members::All
     }
 
-    /// Whether the answer has all members that clients of 8.9 and later demand, also those without a value.
-    /// Whoever wants keys as strings is newer than 8.6.
+    /// Whether the response includes the empty fields that clients of 8.9 and later require. A
+    /// client that wants string keys is newer than 8.6.
     pub(in crate::http) fn complete(&self) -> bool {
         self.all() && self.style.keys == KeyForm::String
     }
 
-    /// Text, or `null` where it is empty.
+    /// A string, or `null` if it is empty.
     pub(in crate::http) fn string_or_null(&mut self, name: &'static str, value: &str) {
         match value {
             "" => self.raw(name, "null"),
@@ -136,7 +136,7 @@ impl Object<'_> {
         }
     }
 
-    /// Text that 8.6 leaves empty where later versions have `null`; those write keys as strings.
+    /// A string that is empty in 8.6 and `null` in later versions, which use string keys.
     pub(in crate::http) fn string_or_empty(&mut self, name: &'static str, value: &str) {
         match self.style.keys {
             KeyForm::Number => self.string(name, value),
@@ -144,7 +144,7 @@ impl Object<'_> {
         }
     }
 
-    /// A key, or `null` where there is none.
+    /// A key, or `null` if there is none.
     pub(in crate::http) fn key_or_null(&mut self, name: &'static str, value: Option<i64>) {
         match value.filter(|key| *key >= 0) {
             Some(key) => self.key(name, key),
@@ -152,7 +152,7 @@ impl Object<'_> {
         }
     }
 
-    /// The key of an entity, in the form the client wants (rest-v2 §2).
+    /// An entity key, in the type that the client wants (rest-v2 §2).
     pub(in crate::http) fn key(&mut self, name: &'static str, value: i64) {
         match self.style.keys {
             KeyForm::Number => self.int(name, value),
@@ -160,14 +160,14 @@ impl Object<'_> {
         }
     }
 
-    /// A key under the name that newer versions have for it, unless they break the client.
+    /// A key field that 8.6 does not have; omitted for strict clients.
     pub(in crate::http) fn newer_key(&mut self, name: &'static str, value: i64) {
         if !self.exact() {
             self.key(name, value);
         }
     }
 
-    /// A job's key, under each name that the client can read.
+    /// A job's key, under each name that the client can parse.
     pub(in crate::http) fn job_key(&mut self, value: i64) {
         if matches!(self.style.members, Members::All | Members::Of8_6_0) {
             self.key("key", value);
@@ -177,35 +177,35 @@ impl Object<'_> {
         }
     }
 
-    /// Text that newer versions have and clients of 8.6 ignore.
+    /// A string field that 8.6 does not have; omitted for strict clients.
     pub(in crate::http) fn newer_text(&mut self, name: &'static str, value: &str) {
         if !self.exact() {
             self.string(name, value);
         }
     }
 
-    /// Texts.
+    /// An array of strings.
     pub(in crate::http) fn strings(&mut self, name: &'static str, values: &[String]) {
         self.name(name);
         self.out.push('[');
         let mut empty = true;
         for value in values {
             separate(self.out, &mut empty);
-            text(self.out, value);
+            write_string(self.out, value);
         }
         self.out.push(']');
     }
 
-    /// JSON that is known to be one value.
+    /// Raw JSON, which must be a single value.
     pub(in crate::http) fn raw(&mut self, name: &'static str, json: &str) {
         self.name(name);
         self.out.push_str(json);
     }
 
-    /// The same under a name that a client chose.
+    /// Raw JSON under a name that the client chose.
     pub(in crate::http) fn custom(&mut self, name: &str, json: &str) {
         separate(self.out, &mut self.empty);
-        text(self.out, name);
+        write_string(self.out, name);
         self.out.push(':');
         self.out.push_str(json);
     }
@@ -226,7 +226,7 @@ impl Object<'_> {
         append_json(value, self.out)
     }
 
-    /// A MsgPack value as text that holds its JSON.
+    /// A MsgPack value as a string that contains its JSON.
     pub(in crate::http) fn msgpack_string(
         &mut self,
         name: &'static str,
@@ -242,10 +242,10 @@ impl Object<'_> {
     pub(in crate::http) fn object(
         &mut self,
         name: &'static str,
-        members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
+        fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         self.name(name);
-        object(self.out, self.style, members)
+        object(self.out, self.style, fields)
     }
 
     /// An array.
@@ -266,10 +266,10 @@ impl Array<'_> {
     /// Appends an object.
     pub(in crate::http) fn object(
         &mut self,
-        members: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
+        fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         separate(self.out, &mut self.empty);
-        object(self.out, self.style, members)
+        object(self.out, self.style, fields)
     }
 }
 
@@ -297,13 +297,13 @@ mod tests {
     }
 
     #[test]
-    fn a_name_of_a_client_is_escaped() {
+    fn custom_names_are_escaped() {
         let mut out = String::new();
-        let members = |o: &mut Object<'_>| {
+        let fields = |o: &mut Object<'_>| {
             o.custom("a\":1,\"b", "2");
             Ok(())
         };
-        object(&mut out, Style::PLAIN, members).expect("well-formed");
+        object(&mut out, Style::PLAIN, fields).expect("well-formed");
         assert_eq!(out, r#"{"a\":1,\"b":2}"#);
     }
 

@@ -1,0 +1,413 @@
+//! The handlers of the document endpoints.
+
+use std::io;
+
+use actix_multipart::MultipartError;
+use actix_web::body::SizedStream;
+use actix_web::http::header::{self, ContentDisposition, DispositionParam, DispositionType};
+use actix_web::http::{ConnectionType, StatusCode};
+use actix_web::web::{Bytes, Payload, Query};
+use actix_web::{HttpRequest, HttpResponse};
+use futures::{Stream, stream};
+use percent_encoding::percent_decode_str;
+use tokio::io::AsyncReadExt;
+
+use super::super::body::BodyError;
+use super::super::endpoint::{DocumentAction, OCTETS};
+use super::super::fallback::filter_issue;
+use super::super::frontend::Frontend;
+use super::super::json::{Object, Style, object, request};
+use super::super::library;
+use super::super::media;
+use super::super::problem::{Problem, Violations};
+use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError};
+use super::failure::Failure;
+use super::metadata::{Expiry, Metadata};
+use super::store::Draft;
+use super::upload::{self, Uploaded};
+use crate::call::Caller;
+use beegate_actors::gateway::Purpose;
+use beegate_config::KeyForm;
+
+use super::store::Store;
+use super::tenants;
+
+/// The longest document id, in bytes.
+const ID_MAX: usize = 512;
+/// The largest body of a request that carries no document.
+const BODY_MAX: usize = 64 * 1024;
+/// The chunk size for reading a document from its file.
+const CHUNK: usize = 64 * 1024;
+
+const NOT_FOUND: &str = "io.camunda.document.api.DocumentError$DocumentNotFound";
+const EXISTS: &str = "io.camunda.document.api.DocumentError$DocumentAlreadyExists";
+const HASH_MISMATCH: &str = "io.camunda.document.api.DocumentError$DocumentHashMismatch";
+const FETCH_FAILED: &str =
+    "io.camunda.zeebe.gateway.rest.controller.DocumentController$DocumentContentFetchException";
+
+request! {
+    struct LinkRequest<'a> {
+        expires_at: String = "expiresAt";
+        // Replaces `expiresAt` in 8.7; in milliseconds.
+        time_to_live: i64 = "timeToLive";
+    }
+}
+
+/// The query parameters.
+#[derive(Debug, Default, serde::Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Parameters {
+    document_id: Option<String>,
+    store_id: Option<String>,
+    content_hash: Option<String>,
+    tenant_id: Option<String>,
+}
+
+/// Handles a document request; `id` is the variable in its path.
+pub(in crate::http) async fn respond(
+    request: &HttpRequest,
+    payload: Payload,
+    frontend: &Frontend,
+    caller: &Caller,
+    action: DocumentAction,
+    id: Option<&str>,
+) -> HttpResponse {
+    let call = Call { request, frontend, caller, store: &frontend.documents };
+    match call.run(payload, action, id).await {
+        Ok(response) => response,
+        Err(failure) => call.failed(failure, action),
+    }
+}
+
+struct Call<'a> {
+    request: &'a HttpRequest,
+    frontend: &'a Frontend,
+    caller: &'a Caller,
+    store: &'a Store,
+}
+
+impl Call<'_> {
+    async fn run(
+        &self,
+        payload: Payload,
+        action: DocumentAction,
+        id: Option<&str>,
+    ) -> Result<HttpResponse, Failure> {
+        let query = Query::<Parameters>::from_query(self.request.query_string());
+        let given = query.map_err(|_| Problem::bad_request("Failed to read request"))?.into_inner();
+        let id = id.map(decoded).transpose()?.unwrap_or_default();
+        self.check_store(given.store_id.as_deref(), action)?;
+        let tenant = given.tenant_id.as_deref();
+        match action {
+            DocumentAction::Create => {
+                let tenant = tenants::for_new(self.caller, tenant)?;
+                self.create(payload, tenant, given.document_id).await
+            }
+            DocumentAction::CreateBatch => {
+                let tenant = tenants::for_new(self.caller, tenant)?;
+                self.create_batch(payload, &tenant).await
+            }
+            DocumentAction::Read => {
+                let tenants = tenants::for_lookup(self.caller, tenant)?;
+                self.read(tenants, &id, given.content_hash.as_deref()).await
+            }
+            DocumentAction::Delete => {
+                let tenants = tenants::for_lookup(self.caller, tenant)?;
+                self.delete(tenants, &id).await?;
+                Ok(HttpResponse::NoContent().finish())
+            }
+            DocumentAction::Link => Err(self.link(payload).await),
+        }
+    }
+
+    /// Checks that `storeId` names this store. The JVM gateway responds with 500 to a read from an
+    /// unknown store.
+    fn check_store(&self, wanted: Option<&str>, action: DocumentAction) -> Result<(), Failure> {
+        let Some(name) = self.store.name() else { return Err(StoreError::None.into()) };
+        match wanted.filter(|wanted| !wanted.is_empty() && *wanted != name) {
+            None => Ok(()),
+            Some(_) if self.frontend.exact && action == DocumentAction::Read => {
+                let detail = "Failed to get document content";
+                Err(Problem::new(StatusCode::INTERNAL_SERVER_ERROR, FETCH_FAILED, detail).into())
+            }
+            Some(wanted) => {
+                Err(Problem::bad_request(format!("No such document store: {wanted}")).into())
+            }
+        }
+    }
+
+    async fn create(
+        &self,
+        payload: Payload,
+        tenant: String,
+        id: Option<String>,
+    ) -> Result<HttpResponse, Failure> {
+        let id = id.filter(|id| !id.is_empty());
+        if id.as_ref().is_some_and(|id| id.len() > ID_MAX) {
+            let detail = format!("The value for documentId must be at most {ID_MAX} bytes long.");
+            return Err(Problem::invalid(detail).into());
+        }
+        let headers = self.request.headers();
+        if upload::announces_more_than(headers, self.store.document_max()) {
+            return Err(StoreError::TooLarge(self.store.document_max()).into());
+        }
+        let (draft, metadata) = upload::one(headers, payload, self.store).await?;
+        let stored = self.store(draft, tenant, id, metadata).await?;
+        let mut out = String::with_capacity(256);
+        object(&mut out, self.style(), |o| self.reference(o, &stored)).map_err(Problem::from)?;
+        Ok(HttpResponse::Created().content_type(self.media_type()).body(out))
+    }
+
+    async fn store(
+        &self,
+        draft: Draft,
+        tenant: String,
+        id: Option<String>,
+        metadata: Metadata,
+    ) -> Result<DocumentInfo, StoreError> {
+        let id = id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
+        self.store.commit(draft, DocumentKey { tenant, id }, metadata).await
+    }
+
+    async fn create_batch(&self, payload: Payload, tenant: &str) -> Result<HttpResponse, Failure> {
+        let files = upload::many(self.request.headers(), payload, self.store).await?;
+        let (mut created, mut failed) = (Vec::new(), Vec::new());
+        for (Uploaded { draft, file_name, .. }, metadata) in files {
+            let name = metadata.file_name.clone().or(file_name);
+            let stored = match draft {
+                Ok(draft) => self.store(draft, tenant.to_owned(), None, metadata).await,
+                Err(error) => Err(error),
+            };
+            match stored {
+                Ok(stored) => created.push(stored),
+                Err(error) => failed.push((name.unwrap_or_default(), problem_of(error))),
+            }
+        }
+        let status = if failed.is_empty() { StatusCode::CREATED } else { StatusCode::MULTI_STATUS };
+        let mut out = String::with_capacity(256);
+        object(&mut out, self.style(), |o| {
+            o.array("createdDocuments", |items| {
+                created.iter().try_for_each(|stored| items.object(|o| self.reference(o, stored)))
+            })?;
+            o.array("failedDocuments", |items| {
+                failed.iter().try_for_each(|(name, problem)| {
+                    items.object(|o| {
+                        o.string("fileName", name);
+                        problem.summary(o);
+                        Ok(())
+                    })
+                })
+            })
+        })
+        .map_err(Problem::from)?;
+        Ok(HttpResponse::build(status).content_type(self.media_type()).body(out))
+    }
+
+    /// Writes a document reference. 8.7 renamed the type field and added the hash.
+    fn reference(
+        &self,
+        o: &mut Object<'_>,
+        stored: &DocumentInfo,
+    ) -> Result<(), beegate_wire::DecodeError> {
+        o.string("documentType", "camunda");
+        if !o.exact() {
+            o.string("camunda.document.type", "camunda");
+        }
+        o.string("storeId", self.store.name().unwrap_or_default());
+        o.string("documentId", &stored.key.id);
+        if !o.exact() {
+            o.string("contentHash", &stored.hash);
+        }
+        o.object("metadata", |o| {
+            stored.metadata.write(o, stored.size);
+            Ok(())
+        })
+    }
+
+    fn keys(&self) -> KeyForm {
+        self.frontend.keys(&self.frontend.gateway.view())
+    }
+
+    fn style(&self) -> Style {
+        let members = library::fields(self.request.headers(), self.frontend.exact);
+        Style { keys: self.keys(), members }
+    }
+
+    fn media_type(&self) -> &'static str {
+        media::response_format(self.request.headers(), self.keys()).media_type
+    }
+
+    /// Finds the document in the first of these tenants that has it.
+    async fn find(&self, tenants: Vec<String>, id: &str) -> Result<Document, StoreError> {
+        for tenant in tenants {
+            match self.store.read(&DocumentKey { tenant, id: id.to_owned() }).await {
+                Err(StoreError::NotFound) => {}
+                found => return found,
+            }
+        }
+        Err(StoreError::NotFound)
+    }
+
+    async fn delete(&self, tenants: Vec<String>, id: &str) -> Result<(), StoreError> {
+        for tenant in tenants {
+            match self.store.delete(&DocumentKey { tenant, id: id.to_owned() }).await {
+                Err(StoreError::NotFound) => {}
+                deleted => return deleted,
+            }
+        }
+        Err(StoreError::NotFound)
+    }
+
+    async fn read(
+        &self,
+        tenants: Vec<String>,
+        id: &str,
+        hash: Option<&str>,
+    ) -> Result<HttpResponse, Failure> {
+        let Document { info, content } = self.find(tenants, id).await?;
+        if hash.is_some_and(|hash| !hash.eq_ignore_ascii_case(&info.hash)) {
+            let detail = "The document does not match the given content hash";
+            return Err(Problem::new(StatusCode::BAD_REQUEST, HASH_MISMATCH, detail).into());
+        }
+        let name = info.metadata.file_name.unwrap_or_else(|| "document".to_owned());
+        let disposition = ContentDisposition {
+            disposition: DispositionType::Attachment,
+            parameters: vec![DispositionParam::FilenameExt(header::ExtendedValue {
+                charset: header::Charset::Ext("UTF-8".to_owned()),
+                language_tag: None,
+                value: name.into_bytes(),
+            })],
+        };
+        let mut response = HttpResponse::Ok();
+        response
+            .content_type(OCTETS)
+            .insert_header(disposition)
+            .insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"));
+        Ok(match content {
+            Content::Memory(content) => response.body(content),
+            Content::File(file) => {
+                response.body(SizedStream::new(info.size, chunks(file, info.size)))
+            }
+        })
+    }
+
+    /// Neither store supports links, but the request is still validated.
+    async fn link(&self, payload: Payload) -> Failure {
+        let bytes = self.frontend.gateway.request_bytes(Purpose::Ordinary);
+        let read = self.frontend.read(self.request.headers(), payload, BODY_MAX, &bytes).await;
+        let body = match read {
+            Ok(body) => body,
+            Err(BodyError::NoCapacity(error)) => return Problem::from(error).into(),
+            Err(error) => {
+                let title = error.status().canonical_reason().unwrap_or_default();
+                return Problem::new(error.status(), title, "Failed to read request").into();
+            }
+        };
+        match self.check_link(&body) {
+            Ok(()) => {
+                Problem::bad_request("io.camunda.service.DocumentServices$DocumentException").into()
+            }
+            Err(problem) => problem.into(),
+        }
+    }
+
+    fn check_link(&self, body: &[u8]) -> Result<(), Problem> {
+        let unreadable = || Problem::bad_request("Failed to read request");
+        let text = std::str::from_utf8(body).map_err(|_| unreadable())?.trim();
+        if text.is_empty() || text == "null" {
+            return Err(Problem::bad_request("Required request body is missing"));
+        }
+        let request: LinkRequest<'_> = super::super::json::FromJson::from_json(text)?;
+        let mut violations = Violations::default();
+        match (request.expires_at, request.time_to_live) {
+            (Some(text), _)
+                if Expiry::parse(&text)?.passed(beegate_runtime::clock::Clock::system().now()) =>
+            {
+                violations.add("The expiration date must be in the future");
+            }
+            (None, Some(time)) if time < 1 => violations.value("timeToLive", time, "> 0"),
+            (None, None) => return Err(Problem::null("expiresAt")),
+            _ => {}
+        }
+        violations.check()
+    }
+
+    fn failed(&self, failure: Failure, action: DocumentAction) -> HttpResponse {
+        let path = self.request.path();
+        let exact = self.frontend.exact;
+        let mut response =
+            match failure {
+                Failure::Problem(problem) => problem.response(path),
+                Failure::Store(StoreError::TooLarge(_)) if exact => {
+                    HttpResponse::PayloadTooLarge().finish()
+                }
+                Failure::Store(error) => problem_of(error).response(path),
+                Failure::Upload(MultipartError::Payload(
+                    actix_web::error::PayloadError::Overflow,
+                )) if exact => HttpResponse::PayloadTooLarge().finish(),
+                Failure::Upload(_) if exact => filter_issue(path),
+                Failure::Upload(error) => {
+                    upload::unreadable(&error, self.store.document_max()).response(path)
+                }
+                Failure::MediaType(kind) => {
+                    let status = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+                    let detail = format!("Content-Type '{kind}' is not supported.");
+                    let title = "Unsupported Media Type";
+                    let mut response = Problem::new(status, title, detail).response(path);
+                    let json = header::HeaderValue::from_static(media::JSON);
+                    response.headers_mut().insert(header::ACCEPT, json);
+                    response
+                }
+            };
+        // The rest of a failed upload is not read, so the connection cannot be reused.
+        if matches!(action, DocumentAction::Create | DocumentAction::CreateBatch) {
+            response.head_mut().set_connection_type(ConnectionType::Close);
+        }
+        response
+    }
+}
+
+fn problem_of(error: StoreError) -> Problem {
+    let text = error.to_string();
+    let (status, title, detail) = match error {
+        StoreError::NotFound => (StatusCode::NOT_FOUND, NOT_FOUND, String::new()),
+        StoreError::Exists => (StatusCode::CONFLICT, EXISTS, text),
+        StoreError::TooLarge(_) => (StatusCode::PAYLOAD_TOO_LARGE, "Payload Too Large", text),
+        StoreError::Full(_) => (StatusCode::INSUFFICIENT_STORAGE, "Insufficient Storage", text),
+        StoreError::None => (StatusCode::NOT_IMPLEMENTED, "Not Implemented", text),
+        StoreError::Io(_) => {
+            log::error!("event=document_store_failed error={text:?}");
+            (StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", text)
+        }
+    };
+    Problem::new(status, title, detail)
+}
+
+/// Percent-decodes a path segment. Like the JVM gateway, it rejects an incomplete escape.
+pub(in crate::http) fn decoded(segment: &str) -> Result<String, Problem> {
+    let is_escape =
+        |rest: &str| rest.get(..2).is_some_and(|it| it.bytes().all(|b| b.is_ascii_hexdigit()));
+    match percent_decode_str(segment).decode_utf8() {
+        Ok(decoded) if segment.split('%').skip(1).all(is_escape) => Ok(decoded.into_owned()),
+        _ => Err(Problem::bad_request("Failed to read request")),
+    }
+}
+
+/// Streams the first `size` bytes of a file.
+pub(super) fn chunks(
+    file: tokio::fs::File,
+    size: u64,
+) -> impl Stream<Item = Result<Bytes, io::Error>> + 'static {
+    stream::try_unfold((file, size), |(mut file, left)| async move {
+        if left == 0 {
+            return Ok(None);
+        }
+        let mut chunk = bytes::BytesMut::zeroed(CHUNK.min(usize::try_from(left).unwrap_or(CHUNK)));
+        let read = file.read(&mut chunk).await?;
+        if read == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        chunk.truncate(read);
+        Ok(Some((chunk.freeze(), (file, left - read as u64))))
+    })
+}
