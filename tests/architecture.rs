@@ -60,18 +60,7 @@ const RECURSIVE: &[(&str, &[&str], &str)] = &[
     ),
     ("broker/feel", &["model/"], "functions are values, and contain expressions and values"),
     ("broker/feel", &["eval/", "builtins/"], "expressions call functions, which evaluate others"),
-    ("broker/engine", &["element/"], "elements begin and end others"),
-    (
-        "broker/engine",
-        &["condition", "scope"],
-        "variables make conditions true, which set variables",
-    ),
-    (
-        "broker/engine",
-        &["correlation", "start_event"],
-        "a message may start what waits for the next",
-    ),
-    ("broker/engine", &["incident", "jobs", "overload"], "what is repaired may fail again"),
+    ("broker/engine", &["element/"], "scopes activate children, whose end completes the scope"),
 ];
 
 const LINES_MAX: usize = 600;

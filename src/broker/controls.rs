@@ -1,4 +1,4 @@
-//! What tests of processes need besides the API: time travel, and a clean slate between two of them.
+//! Controls for process tests: moving the clock, and purging the broker between tests.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,29 +19,29 @@ pub struct Controls {
 }
 
 impl Controls {
-    /// Those of the broker that has this hub.
+    /// Creates the controls of a broker.
     #[must_use]
     pub(crate) fn new(context: Arc<Context>) -> Self {
         Self { context, purging: Arc::default() }
     }
 
-    /// The broker's time. Whoever moves it calls [`Controls::time_moved`] then.
+    /// The broker's clock. Call [`Controls::time_moved`] after changing it.
     #[must_use]
     pub fn time(&self) -> &Time {
         &self.context.time
     }
 
-    /// Has all that is due now happen.
+    /// Wakes the partitions, so that they fire what is now due.
     pub fn time_moved(&self) {
         self.context.node.partitions.iter().for_each(|partition| partition.wake());
     }
 
-    /// Forgets everything that was deployed, runs or ended; gives the number of this change, which the
-    /// cluster configuration then tells as the last one.
+    /// Deletes all deployments, instances and history. Returns the id of this change, which the
+    /// cluster configuration then reports as the last one.
     pub async fn purge(&self) -> i64 {
         let node = &self.context.node;
         let _purging = self.purging.lock().await;
-        // All stop, so that nobody hears of what was before; then all begin anew.
+        // All partitions pause first, so that none receives a message from before the purge.
         let barrier = Arc::new(Barrier::new(node.partitions.iter().len() + 1));
         node.partitions.iter().for_each(|partition| partition.purge(Arc::clone(&barrier)));
         barrier.wait().await;

@@ -1,4 +1,4 @@
-//! What a deployment would answer, without a broker.
+//! Validation of a deployment without a broker.
 
 use beegate_engine::{
     CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response, Tenants,
@@ -6,10 +6,10 @@ use beegate_engine::{
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, Record};
 
-/// Deploys resources, name and content each, to an engine of their own.
+/// Deploys resources, each a name and its content, to a temporary engine.
 ///
 /// # Errors
-/// The reason why a broker would refuse them.
+/// The reason why a broker would reject them.
 pub fn deploy(now: Millis, resources: Vec<(String, Vec<u8>)>) -> Result<(), String> {
     let resource = |(resource_name, content): (String, Vec<u8>)| DeploymentResource {
         resource_name,
@@ -39,6 +39,6 @@ pub fn deploy(now: Millis, resources: Vec<(String, Vec<u8>)>) -> Result<(), Stri
         Some(Response::Event { .. }) => Ok(()),
         Some(Response::Rejection { reason, .. }) => Err(reason),
         Some(Response::Error { message, .. }) => Err(message),
-        None => Err("the engine gave no answer".to_owned()),
+        None => Err("the engine did not respond".to_owned()),
     }
 }

@@ -1,4 +1,4 @@
-//! Why the broker does not start.
+//! Startup errors of the broker.
 
 use std::io;
 
@@ -8,13 +8,13 @@ use beegate_config as config;
 use beegate_tls::TlsError;
 use beegate_wire::address::Address;
 
-/// Most partitions a broker can announce (cluster-protocol §4).
+/// Maximum number of partitions that a broker can announce (cluster-protocol §4).
 pub(super) const PARTITIONS_MAX: u16 = 254;
 
-/// Why the broker did not start.
+/// The reason why the broker did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum BrokerError {
-    /// A number of partitions that cannot be.
+    /// The number of partitions is out of range.
     #[error("`broker.partitions` is {0}; it must be between 1 and {PARTITIONS_MAX}")]
     Partitions(u16),
     /// A port cannot be bound.
@@ -25,27 +25,27 @@ pub enum BrokerError {
     Bind {
         /// The key of the port in `[broker]`.
         key: &'static str,
-        /// What it says.
+        /// The configured address.
         address: Address,
-        /// The system's reason.
+        /// The underlying error.
         source: io::Error,
     },
-    /// A contact point that is none.
+    /// A contact point is not an address.
     #[error("`broker.contact_points` has `{0}`, which is not host:port")]
     ContactPoint(String),
-    /// What its partitions did so far cannot be read.
+    /// The stored data cannot be read.
     #[error("`broker.data`: {0}")]
     Data(#[from] LeadError),
-    /// Somebody who should get records cannot.
+    /// An exporter cannot start.
     #[error(transparent)]
     Export(#[from] ExportError),
-    /// Its connections cannot be secured.
+    /// The TLS configuration is invalid.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The system has no thread or no runtime for it.
+    /// Its thread or runtime cannot be created.
     #[error("cannot start the broker's thread: {0}")]
     Thread(#[from] io::Error),
-    /// Its thread ended while it started.
+    /// Its thread exited during startup.
     #[error("the broker's thread ended before it was ready")]
     Ended,
 }

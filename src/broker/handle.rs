@@ -9,7 +9,7 @@ use crate::controls::Controls;
 use crate::server::Components;
 use beegate_wire::address::Address;
 
-/// A running broker. Dropping it stops the broker, too.
+/// A running broker. Dropping it stops the broker.
 #[derive(Debug)]
 pub struct BrokerHandle {
     command_address: Address,
@@ -38,43 +38,43 @@ impl BrokerHandle {
         Self { command_address, internal_address, components, controls, reads, stop, thread }
     }
 
-    /// For tests of processes.
+    /// The controls for process tests.
     #[must_use]
     pub fn controls(&self) -> Controls {
         self.controls.clone()
     }
 
-    /// Where searches and lookups are answered, over HTTP: what stands before `/v2`.
+    /// The base URL of the HTTP API for searches and lookups, without `/v2`.
     #[must_use]
     pub fn reads(&self) -> Option<&str> {
         self.reads.as_deref()
     }
 
-    /// Where commands are taken.
+    /// The address of the command API.
     #[must_use]
     pub fn command_address(&self) -> &Address {
         &self.command_address
     }
 
-    /// Where members are taken: the contact point for gateways.
+    /// The internal address, which is the contact point for gateways.
     #[must_use]
     pub fn internal_address(&self) -> &Address {
         &self.internal_address
     }
 
-    /// Its state for the admin endpoint. Never waits for an engine; at most 100 ms old.
+    /// The status for the admin endpoint. It never waits for an engine and is at most 100 ms old.
     #[must_use]
     pub fn observe(&self) -> serde_json::Value {
         status(&self.components)
     }
 
-    /// [`Self::observe`], to be called from elsewhere.
+    /// [`Self::observe`] as a closure that can outlive the borrow.
     pub fn observer(&self) -> impl Fn() -> serde_json::Value + Send + Sync + 'static {
         let components = self.components.clone();
         move || status(&components)
     }
 
-    /// What happens from the call on, each record as a line of JSON.
+    /// Returns a function that subscribes to new records, each as a line of JSON.
     pub fn events(
         &self,
     ) -> impl Fn() -> futures::stream::BoxStream<'static, String> + Send + Sync + 'static {
@@ -82,14 +82,14 @@ impl BrokerHandle {
         move || Box::pin(sinks.subscribers.lines())
     }
 
-    /// Whether its thread lives; one without a thread lives as long as its runtime.
+    /// Whether its thread is running. A broker without a thread always counts as running.
     #[must_use]
     pub fn is_running(&self) -> bool {
         self.thread.as_ref().is_none_or(|thread| !thread.is_finished())
     }
 
-    /// Stops serving, closes all connections and waits for the thread. What the engines hold is
-    /// gone then, unless `broker.data` names a folder for it.
+    /// Stops serving, closes all connections and waits for the thread. The engines' state is lost
+    /// unless `broker.data` is set.
     pub fn stop(mut self) {
         self.stop.cancel();
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {

@@ -9,8 +9,8 @@
 //! ```
 //!
 //! With a data directory, each partition writes its events to a log file there before it releases
-//! any output. Brokers that share a directory form one cluster: each partition has one leader and no
-//! replica, is unavailable while that leader is down, and can be handed over.
+//! any output. Brokers that share a directory form one cluster: each partition has one leader and
+//! no replica, is unavailable while that leader is down, and can be handed over.
 //!
 //! The ports and all engines share one thread with a current-thread runtime, so engines need no
 //! locks. Blocking I/O runs on other threads: one for each partition's log, one for the search
@@ -62,7 +62,7 @@ pub use handle::BrokerHandle;
 pub use limits::Limits;
 pub use version::VERSION;
 
-/// Starts a broker and returns once it serves, which takes milliseconds; blocks the caller so long.
+/// Starts a broker and blocks until it serves, which takes milliseconds.
 ///
 /// # Errors
 /// See [`BrokerError`].
@@ -133,8 +133,8 @@ async fn serve_searches(context: &commands::Context) -> io::Result<Option<String
     }
 }
 
-/// Starts a broker on the runtime of the caller instead of a thread of its own. It runs until the
-/// handle is dropped or the runtime is.
+/// Starts a broker on the caller's runtime instead of its own thread. It runs until the handle or
+/// the runtime is dropped.
 ///
 /// # Errors
 /// See [`BrokerError`].

@@ -1,28 +1,29 @@
-//! What the broker refuses to hold more of.
+//! Capacity limits of the broker.
 
 /// Limits of a broker. The defaults suit development on one machine.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Commands of one partition that wait for its engine; more are answered with
-    /// RESOURCE_EXHAUSTED, except those that finish work (command-api §5.2).
+    /// Queued commands per partition. Further ones get RESOURCE_EXHAUSTED, except those that finish
+    /// work (command-api §5.2).
     pub queued_commands: usize,
-    /// Bytes of the values of those, without exception.
+    /// Total size of the queued commands' values per partition, without exceptions.
     pub queued_bytes: usize,
-    /// Requests of one partition whose answer waits for something to happen, such as a process
-    /// instance's end.
+    /// Requests per partition whose response waits for an event, such as the end of a process
+    /// instance.
     pub held_requests: usize,
-    /// Messages of other partitions that wait for an engine. More are dropped; they come again.
+    /// Queued messages from other partitions. Further ones are dropped, and their sender resends
+    /// them.
     pub queued_messages: usize,
     /// Largest command payload in bytes, like the `maxMessageSize` of a JVM broker.
     pub command_bytes: usize,
-    /// Largest frame that is read at all, in bytes. What is between this and `command_bytes` gets
-    /// an answer, what is above ends the connection.
+    /// Maximum frame size in bytes. A request between `command_bytes` and this gets an error
+    /// response; a larger one closes the connection.
     pub frame_bytes: usize,
     /// Connections per port.
     pub connections: usize,
     /// Registered job streams.
     pub job_streams: usize,
-    /// Job pushes under way at a time; jobs beyond it become activatable again at once.
+    /// Concurrent job pushes. Further jobs become activatable again immediately.
     pub pushes: usize,
     /// Members of the cluster.
     pub members: usize,

@@ -1,4 +1,4 @@
-//! Answers of the command API as bytes.
+//! Encoding of command API responses.
 
 use bytes::{Bytes, BytesMut};
 
@@ -7,19 +7,19 @@ use beegate_model::{ErrorCode, PartitionId, RecordType, RejectionType};
 use beegate_net as net;
 use beegate_wire::sbe::{ErrorResponse, ExecuteCommandResponse, Message};
 
-/// One message as the payload of a reply.
+/// Encodes a message as the payload of a reply.
 pub fn encode(message: &impl Message) -> Bytes {
     let mut out = BytesMut::new();
     message.encode(&mut out);
     out.freeze()
 }
 
-/// An error reply.
+/// Encodes an error response.
 pub fn error(code: ErrorCode, message: impl Into<String>) -> Bytes {
     encode(&ErrorResponse { code, message: message.into() })
 }
 
-/// The engine's answer.
+/// Encodes an engine's response.
 pub fn response(partition: PartitionId, response: Response) -> Bytes {
     match response {
         Response::Event { key, value_type, intent, value } => encode(&ExecuteCommandResponse {
@@ -48,7 +48,7 @@ pub fn response(partition: PartitionId, response: Response) -> Bytes {
     }
 }
 
-/// What a sender gets that is no member (cluster-protocol §1.5).
+/// The error message for a sender that is not a member (cluster-protocol §1.5).
 #[must_use]
 pub fn unknown_sender(message: &net::Message) -> String {
     format!("Failed to handle message, host {} is not a known cluster member", message.sender)

@@ -1,4 +1,4 @@
-//! Puts a broker together: sockets, handlers, partitions, membership.
+//! Assembly of a broker: sockets, handlers, partitions and membership.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -38,9 +38,9 @@ use beegate_wire::address::Address;
 use beegate_wire::broker_info::PROPERTY;
 use beegate_wire::swim::{Properties, Version};
 
-/// Membership events that wait for the broker to react.
+/// Capacity of the membership event queue.
 const EVENTS_MAX: usize = 256;
-/// What stands before the names of subjects: gateways name the partition group if a broker is of 8.10.
+/// The prefixes of subjects. Gateways add the partition group for brokers of 8.10.
 const GROUPS: [&str; 2] = ["", "default-"];
 
 /// The bound sockets of a broker.
@@ -139,7 +139,7 @@ impl Components {
     }
 }
 
-/// A broker that is complete but does not run yet.
+/// A broker that is assembled but not running yet.
 pub struct Server<P> {
     sockets: Sockets,
     components: Components,
@@ -153,10 +153,10 @@ pub struct Server<P> {
 }
 
 impl<P: Processor> Server<P> {
-    /// Makes all parts; nothing is served before [`Server::run`].
+    /// Creates all components. Nothing is served before [`Server::run`].
     ///
     /// # Errors
-    /// The broker cannot be announced.
+    /// See [`BrokerError`].
     pub fn new(
         sockets: Sockets,
         config: &config::Broker,
@@ -168,7 +168,7 @@ impl<P: Processor> Server<P> {
             connect_timeout: cluster.connect_timeout,
             frame_bytes_max: limits.frame_bytes,
         };
-        // Two endpoints with a counter of their own each, like a JVM broker's (cluster-protocol §0).
+        // Two endpoints with separate message counters, as in a JVM broker (cluster-protocol §0).
         let tls = ClusterTls::load(&cluster.tls)?;
         let endpoint = |address: &Address| {
             Endpoint::new(&cluster.name, address.clone(), options).secured(tls.clone())
@@ -226,13 +226,13 @@ impl<P: Processor> Server<P> {
         })
     }
 
-    /// What its parts share.
+    /// The components for the broker's handle.
     #[must_use]
     pub fn components(&self) -> &Components {
         &self.components
     }
 
-    /// Runs until `stop`.
+    /// Runs until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
         let Components { context, jobs, .. } = self.components;
         // Engines need the cluster variables and listeners before they execute anything.
@@ -263,13 +263,13 @@ impl<P: Processor> Server<P> {
     }
 }
 
-/// What can be searched, where one broker has everything.
+/// Opens the search database, if this broker leads all partitions.
 fn search(config: &config::Broker) -> Result<Option<Arc<Search>>, BrokerError> {
     if !config.is_searched() {
         return Ok(None);
     }
     let path = (!config.data.is_empty()).then(|| Path::new(&config.data).join("search.db"));
-    // On a disk there is room, and what was kept there stays.
+    // The size limit applies to memory only; data on disk is not pruned by size.
     let bytes = if path.is_some() { usize::MAX } else { config.finished_size };
     let retention = Retention { finished: config.finished_instances as usize, bytes };
     Ok(Some(Arc::new(Search::open(path.as_deref(), retention).map_err(LeadError::from)?)))

@@ -1,4 +1,4 @@
 //! The version that the broker reports.
 
-/// Version of the broker whose protocol this one speaks. Gateways pass on what came with it.
+/// The Zeebe version whose protocol this broker implements. Gateways enable features by it.
 pub const VERSION: &str = "8.10.0";

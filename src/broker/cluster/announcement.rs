@@ -1,4 +1,4 @@
-//! What the broker tells the other members of itself.
+//! The broker information that this broker gossips to other members.
 
 use crate::version::VERSION;
 
@@ -7,7 +7,7 @@ use beegate_model::{PartitionHealth, PartitionRole};
 use beegate_wire::address::Address;
 use beegate_wire::broker_info::{BrokerInfo, COMMAND_API};
 
-/// It is the only replica of the partitions that it leads.
+/// Builds the announcement. This broker is the only replica of the partitions that it leads.
 #[must_use]
 pub fn broker_info(
     leadership: &Leadership,

@@ -1,7 +1,7 @@
-//! The cluster configuration, which says where each partition is, and the requests about it
-//! (cluster-protocol §5).
+//! The cluster configuration, which maps partitions to members, and its requests (cluster-protocol
+//! §5).
 //!
-//! Only handing a partition over and forgetting everything change it; every request to change it is refused.
+//! Only a hand-over or a purge changes it. Every change request is refused.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,9 +22,9 @@ use beegate_wire::configuration::{
     Timestamp, response, subject,
 };
 
-/// Seconds of the time that stands for "never".
+/// The timestamp, in seconds, that means "never".
 const NEVER: i64 = -31_557_014_167_219_200;
-/// Priority of a replica whose partition has no other.
+/// The priority of a partition's only replica.
 const PRIORITY: i32 = 1;
 
 /// Requests that would change the configuration.
@@ -44,7 +44,7 @@ const CHANGES: [&str; 13] = [
     subject::EXPORTER_ENABLE,
 ];
 
-/// The configuration of this broker's cluster as of now.
+/// The current configuration of this broker's cluster.
 #[must_use]
 pub fn current(node: &Node) -> ClusterTopology {
     let partitions = node.partitions.iter().map(Partition::id);
@@ -87,7 +87,7 @@ fn build(
             log::error!("event=leader_unknown partition={id} cause=\"{error}\"");
             Leader { node: leadership.primary(id), term: 1 }
         });
-        // Each time that one moved it is another configuration.
+        // Each hand-over is a new version of the configuration.
         topology.version += term - 1;
         let member = topology.members.entry(broker.to_string()).or_insert_with(|| member.clone());
         member.partitions.insert(i32::from(id.0), replica.clone());
@@ -95,7 +95,7 @@ fn build(
     topology
 }
 
-/// Answers the requests about the configuration.
+/// Registers the handlers of configuration requests.
 pub fn register(handlers: &mut Handlers, node: &Arc<Node>) {
     let shared = Arc::clone(node);
     handlers.on(SYNC_SUBJECT, move |message: Message, responder: Responder| {
@@ -104,7 +104,7 @@ pub fn register(handlers: &mut Handlers, node: &Arc<Node>) {
         }
         responder.reply(configuration::encode(Some(&current(&shared))).into());
     });
-    // All brokers of the cluster read the same folder, so there is nothing to learn.
+    // All brokers read the same data directory, so gossip carries nothing new.
     handlers.on(GOSSIP_SUBJECT, |_: Message, _: Responder| {});
     let shared = Arc::clone(node);
     handlers.on(subject::QUERY, move |_: Message, responder: Responder| {
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fresh_configuration_is_the_one_a_jvm_broker_gossips() {
+    fn a_new_configuration_matches_the_recorded_jvm_broker() {
         let recorded = "0a420801123e0a01301239120b0880a890a381e2f8c7ff011802220c08011208080210011a\
                         020a00220c08021208080210011a020a00220c08031208080210011a020a00";
         let alone = Leadership::new(&beegate_config::Config::defaults().broker);

@@ -1,4 +1,4 @@
-//! The broker as a member of the cluster: what it does when others come, change and go.
+//! The broker's reaction to membership events, and the periodic configuration sync.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,11 +22,11 @@ const RECREATE_SUBJECT: &str = "stream-recreate";
 const RECREATE_TIMEOUT: Duration = Duration::from_secs(5);
 const RECREATE_BACKOFF_MIN: Duration = Duration::from_millis(100);
 const RECREATE_BACKOFF_MAX: Duration = Duration::from_secs(10);
-/// Between two times that some member is told the configuration (cluster-protocol §5.2).
+/// Interval at which the configuration is sent to a random member (cluster-protocol §5.2).
 const SYNC_INTERVAL: Duration = Duration::from_secs(10);
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Follows the membership until it ends.
+/// Handles membership events until their channel closes.
 pub async fn follow(node: Arc<Node>, jobs: Arc<Jobs>, mut events: mpsc::Receiver<Event>) {
     let mut sync =
         tokio::time::interval_at(tokio::time::Instant::now() + SYNC_INTERVAL, SYNC_INTERVAL);
@@ -71,8 +71,8 @@ fn react(node: &Arc<Node>, jobs: &Jobs, event: Event) {
     jobs.refresh_subscribers();
 }
 
-/// Asks a new member to register its job streams: it may have known an earlier process of this
-/// broker. Repeated until the member answers, has no such handler or is gone.
+/// Asks a new member to register its job streams, which it may have registered with an earlier
+/// process of this broker. Retries until the member responds, has no such handler, or leaves.
 async fn recreate_streams(node: Arc<Node>, member: Member) {
     let mut backoff = RECREATE_BACKOFF_MIN;
     loop {
@@ -94,7 +94,7 @@ async fn recreate_streams(node: Arc<Node>, member: Member) {
     }
 }
 
-/// Whether this very process is still a member.
+/// Whether this incarnation of the member is still in the cluster.
 fn is_member(members: &Members, member: &Member) -> bool {
     members.by_id(&member.id).is_some_and(|known| {
         known.member.timestamp == member.timestamp && known.member.address == member.address
@@ -105,7 +105,8 @@ async fn sync_configuration(node: Arc<Node>, member: Member) {
     let payload = Bytes::from(encode(Some(&configuration::current(&node))));
     let response =
         node.messenger.request(&member.address, SYNC_SUBJECT, payload, SYNC_TIMEOUT).await;
-    // The answer is the member's own opinion; this broker's is the one that counts.
+    // The response holds the member's configuration. It is ignored, because this broker's is
+    // authoritative.
     if let Err(error) = response {
         log::debug!("event=configuration_not_told member={} error=\"{error}\"", member.id);
     }

@@ -1,5 +1,4 @@
-//! The other brokers of a cluster of several processes: what this one's partitions say to theirs, and how
-//! one of them comes to lead a partition.
+//! Communication with the other embedded brokers of a cluster: partition messages and hand-overs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,26 +16,26 @@ use beegate_net::HAND_OVER;
 use beegate_net::{Handlers, Message, Responder};
 use beegate_wire::address::Address;
 
-/// Subject of a message from one partition to another; nobody waits for an answer.
+/// Subject of a one-way message from one partition to another.
 const MESSAGE: &str = "beegate-partition-message";
-/// Subject that tells a broker that a partition is its own from now on.
+/// Subject that notifies a broker that it now leads a partition.
 const LEAD: &str = "beegate-lead-partition";
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The contact points that are other brokers'.
+/// The contact points, without this broker's own address.
 ///
 /// # Errors
-/// One of them is no address.
+/// A contact point is not an address.
 pub fn addresses(config: &config::Broker, local: &Address) -> Result<Vec<Address>, BrokerError> {
     let read = |text: &String| text.parse().map_err(|_| BrokerError::ContactPoint(text.clone()));
     let all = config.contact_points.iter().map(read).collect::<Result<Vec<_>, _>>()?;
     Ok(all.into_iter().filter(|address| address != local).collect())
 }
 
-/// Brings a message to a partition, whoever leads it. On its way to another broker it may get lost: engines
-/// repeat.
+/// Delivers a message to a partition's leader. A message to another broker may be lost; engines
+/// resend.
 pub fn deliver(node: &Node, from: PartitionId, to: PartitionId, message: PartitionMessage) {
     match node.partitions.get(to) {
         Some(partition) if partition.term().is_some() => partition.deliver(from, message),
@@ -63,8 +62,8 @@ fn send(node: &Node, from: PartitionId, to: PartitionId, message: PartitionMessa
     }
 }
 
-/// Tells a broker that it leads a partition now, until it has heard. One that is away reads it in the
-/// folder when it comes back.
+/// Notifies a broker that it now leads a partition, retrying until it responds. A broker that is
+/// down reads the leader file when it restarts.
 pub async fn notify_leader(node: Arc<Node>, partition: PartitionId, leader: BrokerId) {
     let id = MemberId::new(leader.to_string());
     while node.leadership.leader(partition).is_ok_and(|known| known.node == leader) {
@@ -82,7 +81,7 @@ pub async fn notify_leader(node: Arc<Node>, partition: PartitionId, leader: Brok
     }
 }
 
-/// Answers what siblings and `cargo xtask cluster lead` ask.
+/// Registers the handlers for other brokers and for `cargo xtask cluster lead`.
 pub fn register(handlers: &mut Handlers, node: &Arc<Node>, jobs: Arc<Jobs>) {
     let shared = Arc::clone(node);
     handlers.on(MESSAGE, move |message: Message, _: Responder| {
@@ -131,7 +130,7 @@ fn receive(node: &Node, message: &Message) -> Result<(), String> {
     Ok(())
 }
 
-/// What stands in a payload of digits and blanks; nothing else is read.
+/// Parses space-separated numbers, up to the first token that is not one.
 fn numbers(payload: &[u8]) -> Vec<u16> {
     let text = std::str::from_utf8(payload).unwrap_or_default();
     text.split(' ').map_while(|number| number.parse().ok()).collect()

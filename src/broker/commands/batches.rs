@@ -1,7 +1,7 @@
-//! Executes batch operations: one command for each item, sent to its partition as gateways send theirs.
+//! Execution of batch operations: one command per item, sent to its partition as a gateway would.
 //!
-//! Which items there are, and what became of them, is in what can be searched, so a batch operation goes on
-//! after a restart. An item that was changed just before it is then found changed, and skipped.
+//! Items and their outcomes are stored in the search database, so a batch operation continues after
+//! a restart. An item that was changed just before the restart is then skipped.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use futures::future::join_all;
 
 use super::context::Context;
 use crate::reply;
-use crate::search::{BatchAction, Change, Item, JobChanges, Outcome, Refused};
+use crate::search::{ActionError, BatchAction, Change, Item, JobChanges, Outcome};
 use beegate_engine::Response;
 use beegate_model::intent::batch_operation_lifecycle_management as intents;
 use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
@@ -25,39 +25,39 @@ use beegate_wire::record::{
 };
 use beegate_wire::sbe::{CommandReply, ErrorResponse, ExecuteCommandRequest, Reply};
 
-/// Commands that are under way at the same time.
-const AT_ONCE: usize = 64;
-/// After a partition was too busy or was not there yet, or outcomes could not be written.
+/// Maximum number of concurrent commands.
+const CONCURRENCY: usize = 64;
+/// Delay after a partition was busy or unavailable, or outcomes could not be stored.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Why an item is not changed.
-enum Obstacle {
-    /// Later it may be.
+/// The reason why an item was not changed.
+enum ItemError {
+    /// A retry may succeed.
     Busy,
-    /// What becomes of it instead.
+    /// The item is finished with this outcome.
     Ended(Outcome),
 }
 
-/// Executes batch operations as long as it is polled.
+/// Executes batch operations until the future is dropped.
 pub async fn run(context: Arc<Context>) {
     let Some(search) = &context.search else { return };
     loop {
-        while let Some(items) = search.next_changes(context.time.now(), AT_ONCE).await {
-            let made = join_all(items.iter().map(|item| change(&context, item))).await;
+        while let Some(items) = search.next_items(context.time.now(), CONCURRENCY).await {
+            let results = join_all(items.iter().map(|item| change(&context, item))).await;
             let (mut outcomes, mut busy) = (Vec::new(), false);
-            for (item, made) in items.into_iter().zip(made) {
-                match made {
-                    Ok(()) => outcomes.push((item.place, Outcome::Changed)),
-                    Err(Obstacle::Ended(outcome)) => outcomes.push((item.place, outcome)),
-                    Err(Obstacle::Busy) => busy = true,
+            for (item, results) in items.into_iter().zip(results) {
+                match results {
+                    Ok(()) => outcomes.push((item.id, Outcome::Changed)),
+                    Err(ItemError::Ended(outcome)) => outcomes.push((item.id, outcome)),
+                    Err(ItemError::Busy) => busy = true,
                 }
             }
-            // Without any outcome the search may have forgotten what there was by itself.
-            let goes_on = match outcomes.is_empty() {
+            // With no outcomes, the search database may have executed all items itself (deletions).
+            let progressed = match outcomes.is_empty() {
                 true => !busy,
-                false => search.changed(context.time.now(), outcomes).await,
+                false => search.store_outcomes(context.time.now(), outcomes).await,
             };
-            if !goes_on {
+            if !progressed {
                 tokio::time::sleep(PAUSE).await;
             }
         }
@@ -65,16 +65,16 @@ pub async fn run(context: Arc<Context>) {
     }
 }
 
-async fn change(context: &Context, item: &Item) -> Result<(), Obstacle> {
+async fn change(context: &Context, item: &Item) -> Result<(), ItemError> {
     let key = item.key;
     let (kind, record) = match &item.change {
         Change::Cancel => {
             (CommandKind::CancelProcessInstance, ProcessInstanceRecord::default().to_bytes())
         }
         Change::Resolve => {
-            if let Some(job) = item.tired_job {
-                let again = JobRecord { retries: 1, ..JobRecord::default() };
-                send(context, CommandKind::UpdateJobRetries, job, item, again.to_bytes()).await?;
+            if let Some(job) = item.exhausted_job {
+                let retry = JobRecord { retries: 1, ..JobRecord::default() };
+                send(context, CommandKind::UpdateJobRetries, job, item, retry.to_bytes()).await?;
             }
             (CommandKind::ResolveIncident, IncidentRecord::default().to_bytes())
         }
@@ -127,14 +127,14 @@ async fn change(context: &Context, item: &Item) -> Result<(), Obstacle> {
             };
             (CommandKind::UpdateJob, record.to_bytes())
         }
-        // These are only in what can be searched.
-        Change::ForgetInstance | Change::ForgetDecision => return Ok(()),
+        // These exist only in the search database.
+        Change::DeleteInstance | Change::DeleteDecision => return Ok(()),
     };
     send(context, kind, key, item, record).await
 }
 
-fn failed(cause: &impl ToString) -> Obstacle {
-    Obstacle::Ended(Outcome::Failed(cause.to_string()))
+fn failed(cause: &impl ToString) -> ItemError {
+    ItemError::Ended(Outcome::Failed(cause.to_string()))
 }
 
 async fn send(
@@ -143,7 +143,7 @@ async fn send(
     key: Key,
     item: &Item,
     value: Bytes,
-) -> Result<(), Obstacle> {
+) -> Result<(), ItemError> {
     let partition = key.partition_number();
     let command = ExecuteCommandRequest {
         partition: u16::try_from(partition).unwrap_or_default(),
@@ -154,34 +154,34 @@ async fn send(
         value,
         authorization: AuthInfo::default_tenant(),
     };
-    let answer = context.execute(partition, &command).await;
-    let answer = answer.map_err(|error| {
+    let payload = context.execute(partition, &command).await;
+    let payload = payload.map_err(|error| {
         log::debug!("event=batch_item_not_sent key={key} cause=\"{error}\"");
         match error {
             RequestError::NoHandler { .. } => failed(&error),
-            _ => Obstacle::Busy,
+            _ => ItemError::Busy,
         }
     })?;
-    match CommandReply::decode(&answer).map_err(|error| failed(&error))? {
+    match CommandReply::decode(&payload).map_err(|error| failed(&error))? {
         Reply::Error(ErrorResponse { code: ErrorCode::ResourceExhausted, .. }) => {
-            Err(Obstacle::Busy)
+            Err(ItemError::Busy)
         }
         Reply::Error(error) => Err(failed(&error.message)),
         Reply::Response(response) => match response.rejection_type {
             RejectionType::NullVal => Ok(()),
-            RejectionType::NotFound => Err(Obstacle::Ended(Outcome::Gone)),
-            // It is as is wanted, maybe by this very item before a restart.
+            RejectionType::NotFound => Err(ItemError::Ended(Outcome::Gone)),
+            // It is already in the requested state, possibly through this item before a restart.
             RejectionType::InvalidState
                 if matches!(item.change, Change::Suspend | Change::Resume) =>
             {
-                Err(Obstacle::Ended(Outcome::Gone))
+                Err(ItemError::Ended(Outcome::Gone))
             }
             _ => Err(failed(&response.rejection_reason)),
         },
     }
 }
 
-/// What a command wants of a batch operation, if it is such a command.
+/// The action of a batch operation lifecycle command; `None` for other commands.
 #[must_use]
 pub fn action(value_type: ValueType, intent: u8) -> Option<BatchAction> {
     match (value_type, intent) {
@@ -198,8 +198,8 @@ pub fn action(value_type: ValueType, intent: u8) -> Option<BatchAction> {
     }
 }
 
-/// Fulfils a wish and answers its command.
-pub async fn steer(
+/// Applies an action to a batch operation and responds to its command.
+pub async fn apply_action(
     context: Arc<Context>,
     partition: PartitionId,
     action: BatchAction,
@@ -219,33 +219,33 @@ pub async fn steer(
             return responder.reply(reply::error(ErrorCode::MalformedRequest, message));
         }
     };
-    let steered = match &context.search {
-        Some(search) => search.steer(context.time.now(), key, action).await,
-        None => Err(Refused::Unknown),
+    let result = match &context.search {
+        Some(search) => search.apply_action(context.time.now(), key, action).await,
+        None => Err(ActionError::NotFound),
     };
     let value_type = ValueType::BatchOperationLifecycleManagement;
-    let rejected = |rejection, why| Response::Rejection {
+    let rejected = |rejection, problem| Response::Rejection {
         rejection,
-        reason: format!("Expected to {verb} a batch operation with key '{key}', but {why}"),
+        reason: format!("Expected to {verb} a batch operation with key '{key}', but {problem}"),
         value: value.clone(),
         key: Key::NONE,
         value_type,
         intent,
     };
-    let response = match steered {
-        // The event of a command has the next number.
+    let response = match result {
+        // An event's intent is its command's intent plus one.
         Ok(()) => Response::Event { key, value_type, intent: intent + 1, value },
-        Err(Refused::Unknown) => {
+        Err(ActionError::NotFound) => {
             rejected(RejectionType::NotFound, "no such batch operation was found".to_owned())
         }
-        Err(Refused::Now(state)) => {
+        Err(ActionError::InvalidState(state)) => {
             rejected(RejectionType::InvalidState, format!("it is in state '{state}'"))
         }
     };
     responder.reply(reply::response(partition, response));
 }
 
-/// The batch operation that a record names.
+/// Reads the batch operation key from a record.
 fn key_of(record: &Bytes) -> Result<Key, DecodeError> {
     let mut record = Reader::new(record);
     let mut key = Key::NONE;

@@ -1,4 +1,4 @@
-//! Commands about variables of the whole cluster: kept with what can be searched, and told to the engines.
+//! Commands on cluster variables, which are stored in the search database and sent to the engines.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{ClusterVariableRecord, Record as _};
 
-/// What a command does with such a variable, if it is such a command.
+/// The operation of a cluster variable command; `None` for other commands.
 #[must_use]
 pub fn operation(value_type: ValueType, intent: u8) -> Option<Operation> {
     match (value_type, intent) {
@@ -26,7 +26,7 @@ pub fn operation(value_type: ValueType, intent: u8) -> Option<Operation> {
     }
 }
 
-/// Does it and answers the command; by then all engines know it before any later command.
+/// Executes the command and responds. All engines see the change before any later command.
 pub async fn change(
     context: Arc<Context>,
     partition: PartitionId,
@@ -44,9 +44,9 @@ pub async fn change(
     };
     let name = variable.name.clone();
     let value_type = ValueType::ClusterVariable;
-    let rejected = |rejection, why: &str| Response::Rejection {
+    let rejected = |rejection, problem: &str| Response::Rejection {
         rejection,
-        reason: format!("Expected to change cluster variable '{name}', but {why}"),
+        reason: format!("Expected to change cluster variable '{name}', but {problem}"),
         value: value.clone(),
         key: Key::NONE,
         value_type,
@@ -64,15 +64,18 @@ pub async fn change(
     let response = match done {
         Some(Ok(())) => {
             context.publish_cluster_wide().await;
-            // The event of a command has the next number.
+            // An event's intent is its command's intent plus one.
             Response::Event { key: Key::NONE, value_type, intent: intent + 1, value }
         }
-        Some(Err(DirectoryError::Known)) => {
-            rejected(RejectionType::AlreadyExists, "there is one with this name already")
+        Some(Err(DirectoryError::AlreadyExists)) => {
+            rejected(RejectionType::AlreadyExists, "it already exists")
         }
-        Some(Err(DirectoryError::Unknown)) => rejected(RejectionType::NotFound, "there is none"),
+        Some(Err(DirectoryError::NotFound)) => {
+            rejected(RejectionType::NotFound, "it does not exist")
+        }
         None => {
-            return responder.reply(reply::error(ErrorCode::InternalError, "it cannot be kept"));
+            return responder
+                .reply(reply::error(ErrorCode::InternalError, "the change cannot be stored"));
         }
     };
     responder.reply(reply::response(partition, response));

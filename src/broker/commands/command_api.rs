@@ -1,4 +1,4 @@
-//! `command-api-P`: from the bytes of a request to the partition's queue (command-api §5.2).
+//! `command-api-P`: decodes requests and routes them to the partition's queue (command-api §5.2).
 
 use std::sync::Arc;
 
@@ -23,31 +23,31 @@ use beegate_wire::sbe::{ExecuteCommandRequest, Header, Message as _};
 /// Handles `command-api-P` of one partition.
 #[derive(Debug)]
 pub struct CommandApi {
-    /// Where commands go.
+    /// The target partition.
     pub partition: Partition,
-    /// What is too large.
+    /// The size limits.
     pub limits: Limits,
-    /// The rest of the broker: not every command is for an engine.
+    /// For the commands that no engine executes.
     pub context: Arc<Context>,
 }
 
-/// Why a request does not reach the engine.
+/// An error response to a request that does not reach the engine.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// For programs.
+    /// The error code.
     pub code: ErrorCode,
-    /// For humans; begins like a JVM broker's text.
+    /// The message, which starts like that of a JVM broker.
     pub message: String,
 }
 
 impl Refusal {
-    /// The request cannot be read.
+    /// The request is malformed.
     pub fn unreadable(cause: impl std::fmt::Display) -> Self {
         let message = format!("Expected to handle client message, but could not read it: {cause}");
         Self { code: ErrorCode::MalformedRequest, message }
     }
 
-    /// The request is of another kind.
+    /// The request has the wrong SBE template.
     pub fn template(expected: u16, found: u16) -> Self {
         let message = format!(
             "Expected to handle only messages with template IDs of [{expected}], but received one \
@@ -56,12 +56,12 @@ impl Refusal {
         Self { code: ErrorCode::InvalidMessageTemplate, message }
     }
 
-    /// Not something this broker does.
+    /// This broker does not support the request.
     pub fn unsupported(message: impl Into<String>) -> Self {
         Self { code: ErrorCode::UnsupportedMessage, message: message.into() }
     }
 
-    /// As the payload of a reply.
+    /// Encodes it as the payload of a reply.
     pub fn to_bytes(&self) -> Bytes {
         reply::error(self.code, self.message.as_str())
     }
@@ -100,11 +100,17 @@ impl Handler for CommandApi {
             return;
         }
         match batches::action(input.value_type, input.intent) {
-            _ if history::is_wanted(input.value_type, &input.value) => {
+            _ if history::is_requested(input.value_type, &input.value) => {
                 task::spawn(history::delete(context, partition, message.payload, responder));
             }
             Some(action) => {
-                task::spawn(batches::steer(context, partition, action, input.value, responder));
+                task::spawn(batches::apply_action(
+                    context,
+                    partition,
+                    action,
+                    input.value,
+                    responder,
+                ));
             }
             None => self.partition.submit(Submission { input, responder }),
         }
@@ -129,8 +135,8 @@ fn read(message: &Message, limits: &Limits) -> Result<CommandInput, Refusal> {
         key: Key(request.key),
         operation_reference: Some(request.operation_reference).filter(|given| *given != -1),
         tenants,
-        // A copy, because the engine may keep parts of it for long: a view would keep the whole
-        // read buffer of the connection with it.
+        // Copied, because the engine may retain parts of it for a long time, and a slice would keep
+        // the connection's whole read buffer alive.
         value: Bytes::copy_from_slice(&request.value),
     })
 }

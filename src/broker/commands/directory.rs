@@ -1,5 +1,5 @@
-//! Commands about users, groups, roles, tenants, mapping rules and authorizations, which are only kept, to be
-//! searched, and about listeners of all user tasks, which the engines are told.
+//! Commands on users, groups, roles, tenants, mapping rules, authorizations and global task
+//! listeners. All are stored for searches; only the listeners also reach the engines.
 
 use std::sync::Arc;
 
@@ -22,20 +22,20 @@ const TYPES: [ValueType; 7] = [
     ValueType::Authorization,
     ValueType::GlobalListener,
 ];
-/// What identifies one of each.
+/// The id field of each type in [`TYPES`].
 const IDS: [&str; 7] =
     ["username", "groupId", "roleId", "tenantId", "mappingRuleId", "authorizationKey", "id"];
 
-/// The command about these that has such a value type and intent, and what it does.
+/// The kind and operation of a directory command; `None` for other commands.
 #[must_use]
 pub fn command(value_type: ValueType, intent: u8) -> Option<(CommandKind, Operation)> {
     use CommandKind as Kind;
-    // All commands pass here, and few are of these types.
+    // A cheap check first: every command passes here, and few have these types.
     if !TYPES.contains(&value_type) {
         return None;
     }
-    let is_it = |kind: &&Kind| kind.value_type() == value_type && kind.intent() == intent;
-    let kind = *Kind::ALL.iter().find(is_it)?;
+    let matches = |kind: &&Kind| kind.value_type() == value_type && kind.intent() == intent;
+    let kind = *Kind::ALL.iter().find(matches)?;
     let operation = match kind {
         Kind::CreateGroup
         | Kind::CreateRole
@@ -65,7 +65,7 @@ pub fn command(value_type: ValueType, intent: u8) -> Option<(CommandKind, Operat
     Some((kind, operation))
 }
 
-/// Does it and answers the command.
+/// Executes the command and responds.
 pub async fn change(
     context: Arc<Context>,
     partition: PartitionId,
@@ -76,61 +76,62 @@ pub async fn change(
     let (value_type, intent) = (kind.value_type(), kind.intent());
     let read = msgpack_to_json(&value).map_err(|error| error.to_string());
     let read = read.and_then(|json| serde_json::from_str(&json).map_err(|error| error.to_string()));
-    let mut members: Fields = match read {
-        Ok(members) => members,
+    let mut fields: Fields = match read {
+        Ok(fields) => fields,
         Err(error) => {
             let message =
                 format!("Expected to handle client message, but could not read it: {error}");
             return responder.reply(reply::error(ErrorCode::MalformedRequest, message));
         }
     };
-    let id = IDS.iter().find_map(|name| members.get(*name)).cloned().unwrap_or_default();
+    let id = IDS.iter().find_map(|name| fields.get(*name)).cloned().unwrap_or_default();
     let is_listener = value_type == ValueType::GlobalListener;
-    let (mut value, mut wrong) = (value, None);
+    let (mut value, mut invalid) = (value, None);
     if is_listener && operation != Operation::Delete {
-        wrong = complete_task_listener(&mut members).err();
-        // Its members were read from a record, so they fit into one.
-        let whole = serde_json::to_string(&members).unwrap_or_default();
-        value = json_to_msgpack(&whole, JsonDialect::Strict).unwrap_or(value);
+        invalid = complete_task_listener(&mut fields).err();
+        // The fields came from a record, so they can be encoded again.
+        let json = serde_json::to_string(&fields).unwrap_or_default();
+        value = json_to_msgpack(&json, JsonDialect::Strict).unwrap_or(value);
     }
-    let rejected = |rejection, why: &str| Response::Rejection {
+    let rejected = |rejection, problem: &str| Response::Rejection {
         rejection,
-        reason: format!("Expected to {} {value_type} {id}, but {why}", kind.intent_name()),
+        reason: format!("Expected to {} {value_type} {id}, but {problem}", kind.intent_name()),
         value: value.clone(),
         key: Key::NONE,
         value_type,
         intent,
     };
-    if let Some(why) = wrong {
-        let refusal = rejected(RejectionType::InvalidArgument, &why);
+    if let Some(problem) = invalid {
+        let refusal = rejected(RejectionType::InvalidArgument, &problem);
         return responder.reply(reply::response(partition, refusal));
     }
     let done = match &context.search {
-        Some(search) => search.change_directory(value_type.name(), operation, members).await,
+        Some(search) => search.change_directory(value_type.name(), operation, fields).await,
         None => None,
     };
     if is_listener {
         context.publish_cluster_wide().await;
     }
     let response = match done {
-        // The event of a command has the next number.
+        // An event's intent is its command's intent plus one.
         Some(Ok(key)) => Response::Event { key, value_type, intent: intent + 1, value },
-        Some(Err(DirectoryError::Known)) => rejected(
+        Some(Err(DirectoryError::AlreadyExists)) => rejected(
             RejectionType::AlreadyExists,
             match operation {
-                Operation::AddMember => "the member belongs to it already",
-                _ => "there is one already",
+                Operation::AddMember => "it already has this member",
+                _ => "it already exists",
             },
         ),
-        Some(Err(DirectoryError::Unknown)) => rejected(
+        Some(Err(DirectoryError::NotFound)) => rejected(
             RejectionType::NotFound,
             match operation {
                 Operation::RemoveMember => "it has no such member",
-                _ => "there is none",
+                _ => "it does not exist",
             },
         ),
         None => {
-            return responder.reply(reply::error(ErrorCode::InternalError, "it cannot be kept"));
+            return responder
+                .reply(reply::error(ErrorCode::InternalError, "the change cannot be stored"));
         }
     };
     responder.reply(reply::response(partition, response));

@@ -1,4 +1,5 @@
-//! Deletes a resource together with what its instances left behind. Engines know nothing of that.
+//! Deletion of a resource together with the history of its instances, which only the search
+//! database has.
 
 use std::sync::Arc;
 
@@ -15,11 +16,11 @@ use beegate_wire::sbe::{
     CommandReply, ExecuteCommandRequest, ExecuteCommandResponse, Message as _, Reply,
 };
 
-const WANTED: &str = "deleteHistory";
+const FLAG: &str = "deleteHistory";
 
-/// Whether a command wants that.
+/// Whether a command is a resource deletion with `deleteHistory`.
 #[must_use]
-pub fn is_wanted(value_type: ValueType, record: &Bytes) -> bool {
+pub fn is_requested(value_type: ValueType, record: &Bytes) -> bool {
     value_type == ValueType::ResourceDeletion && flag(record).unwrap_or(false)
 }
 
@@ -27,25 +28,26 @@ fn flag(record: &Bytes) -> Result<bool, DecodeError> {
     let mut record = Reader::new(record);
     for _ in 0..record.map()? {
         match record.str()? {
-            WANTED => return record.bool(),
+            FLAG => return record.bool(),
             _ => record.raw().map(drop)?,
         }
     }
     Ok(false)
 }
 
-/// Has the engine delete the resource, then begins to forget the rest. `command` is the whole request.
+/// Lets the engine delete the resource, then starts deleting its history. `command` is the whole
+/// request.
 pub async fn delete(
     context: Arc<Context>,
     partition: PartitionId,
     command: Bytes,
     responder: Responder,
 ) {
-    let answer = match deleted(&context, partition, &command).await {
-        Ok(answer) => answer,
-        Err(why) => reply::error(ErrorCode::InternalError, why),
+    let payload = match deleted(&context, partition, &command).await {
+        Ok(payload) => payload,
+        Err(problem) => reply::error(ErrorCode::InternalError, problem),
     };
-    responder.reply(answer);
+    responder.reply(payload);
 }
 
 async fn deleted(
@@ -55,21 +57,21 @@ async fn deleted(
 ) -> Result<Bytes, String> {
     let unreadable = |error: DecodeError| error.to_string();
     let mut request = ExecuteCommandRequest::decode(command).map_err(unreadable)?;
-    // Else this would be asked again.
-    let not_again = [(WANTED, property_bytes(&false))];
-    request.value = with_properties(&request.value, &not_again).map_err(unreadable)?;
+    // Clear the flag, or the command would be routed here again.
+    let cleared = [(FLAG, property_bytes(&false))];
+    request.value = with_properties(&request.value, &cleared).map_err(unreadable)?;
     let resource = ResourceDeletionRecord::from_bytes(&request.value).map_err(unreadable)?;
-    let answer = context.execute(partition, &request).await.map_err(|error| error.to_string())?;
-    let done = match CommandReply::decode(&answer).map_err(unreadable)? {
+    let payload = context.execute(partition, &request).await.map_err(|error| error.to_string())?;
+    let done = match CommandReply::decode(&payload).map_err(unreadable)? {
         Reply::Response(response) if response.record_type == RecordType::Event => response,
-        _ => return Ok(answer),
+        _ => return Ok(payload),
     };
-    let Some(search) = &context.search else { return Ok(answer) };
-    let begun = search.forget_history(context.time.now(), Key(resource.resource_key)).await;
-    let Some(begun) = begun else { return Ok(answer) };
+    let Some(search) = &context.search else { return Ok(payload) };
+    let started = search.delete_history(context.time.now(), Key(resource.resource_key)).await;
+    let Some(started) = started else { return Ok(payload) };
     let batch = [
-        ("batchOperationKey", property_bytes(&begun.key.0)),
-        ("batchOperationType", property_bytes(&begun.kind.to_owned())),
+        ("batchOperationKey", property_bytes(&started.key.0)),
+        ("batchOperationType", property_bytes(&started.kind.to_owned())),
     ];
     let value = with_properties(&done.value, &batch).map_err(unreadable)?;
     Ok(reply::encode(&ExecuteCommandResponse { value, ..done }))

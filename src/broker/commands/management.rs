@@ -1,7 +1,7 @@
 //! `query-api-P`, `admin-api-P` and `backup-api-P` (command-api §1.2, §8).
 //!
-//! The embedded broker has no backup store and refuses backups like a JVM broker without one; it cannot ban
-//! instances.
+//! The embedded broker has no backup store and refuses backups like a JVM broker without one; it
+//! cannot ban instances.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use beegate_wire::sbe::{ExecuteQueryRequest, Header, Message as SbeMessage};
 const NO_BACKUP_STORE: &str = "Cannot process backup requests. No backup store is configured. To \
     use this feature, configure backup in broker configuration.";
 
-/// Which of the three subjects.
+/// The three management subjects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// `query-api-P`.
@@ -33,7 +33,7 @@ pub enum Kind {
     Backup,
 }
 
-/// What an operator sets of the limits (command-api §8); the rest is for other algorithms.
+/// The flow control settings (command-api §8). Fields of other algorithms are ignored.
 #[derive(Deserialize)]
 struct FlowControl {
     request: Option<RequestLimit>,
@@ -60,9 +60,9 @@ struct WriteLimit {
 /// Handles the management requests of one partition.
 #[derive(Debug)]
 pub struct Management {
-    /// Which subject.
+    /// The subject.
     pub kind: Kind,
-    /// Its queue length is part of an answer.
+    /// The target partition.
     pub partition: Partition,
     /// This broker.
     pub node: Arc<Node>,
@@ -72,12 +72,12 @@ pub struct Management {
 
 impl Handler for Management {
     fn handle(&self, message: Message, responder: Responder) {
-        let answer = match self.kind {
+        let response = match self.kind {
             Kind::Query => query(&message.payload),
             Kind::Admin => self.admin(&message.payload),
             Kind::Backup => backup(&message.payload),
         };
-        responder.reply(answer.unwrap_or_else(|refusal| refusal.to_bytes()));
+        responder.reply(response.unwrap_or_else(|refusal| refusal.to_bytes()));
     }
 }
 
@@ -99,14 +99,14 @@ impl Management {
         Ok(reply::encode(&AdminResponse { payload }))
     }
 
-    /// Gives the partition back to the broker whose it is at first.
+    /// Returns the partition to its primary broker.
     fn step_down(&self) -> Bytes {
         let (id, leadership) = (self.partition.id(), &self.node.leadership);
         let primary = leadership.primary(id);
         if primary != leadership.node()
-            && let Err(why) = self.node.hand_over(id, primary)
+            && let Err(problem) = self.node.hand_over(id, primary)
         {
-            log::info!("event=partition_kept partition={id} cause=\"{why}\"");
+            log::info!("event=partition_kept partition={id} cause=\"{problem}\"");
         }
         Bytes::new()
     }
@@ -117,13 +117,13 @@ impl Management {
         Bytes::new()
     }
 
-    /// Takes a fixed number of requests that may wait, or none.
+    /// Sets a fixed limit of queued commands, or restores the default.
     fn limit_requests(&self, payload: &Bytes) -> Result<Bytes, Refusal> {
-        let wanted: FlowControl = serde_json::from_slice(payload).map_err(Refusal::unreadable)?;
-        if wanted.write.is_some_and(|write| write.enabled) {
+        let settings: FlowControl = serde_json::from_slice(payload).map_err(Refusal::unreadable)?;
+        if settings.write.is_some_and(|write| write.enabled) {
             return Err(Refusal::unsupported("The embedded broker has no limit for writing"));
         }
-        match wanted.request {
+        match settings.request {
             None => {}
             Some(limit) if !limit.enabled => self.partition.limit_commands(None),
             Some(limit) if limit.algorithm == "FIXED" => {

@@ -1,12 +1,12 @@
-//! What goes into an engine and what comes out: the contract with the shell that does the IO.
+//! The inputs and outputs of an engine: its contract with the shell that does the I/O.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::cluster_wide::ClusterWide;
-use super::remote::PartitionMessage;
-pub use super::request::RequestId;
+use super::request::RequestId;
+use crate::state::PartitionMessage;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::JobRecord;
 
@@ -19,31 +19,31 @@ pub struct EngineConfig {
     pub partitions: u16,
     /// Largest command value and largest reply value, in bytes (`maxMessageSize`, 4 MiB).
     pub max_record_bytes: usize,
-    /// Largest document of variables one command may carry, in bytes. A JVM broker refuses what
-    /// does not fit twice into one batch of its log (command-api §5.2).
+    /// Maximum size of a command's variables document, in bytes. A JVM broker rejects a document
+    /// that does not fit twice into one log batch (command-api §5.2).
     pub max_document_bytes: usize,
-    /// Elements processed by one call of `handle`, fewer if their expressions take long; the rest
-    /// waits for the next tick.
+    /// Maximum number of steps per call of `handle`, fewer if expressions are expensive. The rest
+    /// is postponed to the next tick.
     pub max_steps: usize,
-    /// Elements that may wait for processing; what would exceed it ends in an incident.
+    /// Maximum number of queued steps. Exceeding it raises an incident.
     pub max_queued_steps: usize,
-    /// Active elements of one process instance, and running instances of one process that repeating
-    /// timers start; what would exceed it ends in an incident.
+    /// Maximum number of active elements in one process instance, and of running instances that a
+    /// repeating timer starts. Exceeding it raises an incident.
     pub max_instance_elements: usize,
-    /// Processes that may call each other, one inside the other.
+    /// Maximum nesting depth of call activities.
     pub max_call_depth: usize,
-    /// Active elements of all process instances; what would start further ones is refused.
+    /// Maximum number of active elements in the partition. Commands that would start more are
+    /// refused.
     pub max_elements: usize,
-    /// Timers, deadlines and back-offs fired by one tick; the rest waits for the next one.
+    /// Maximum number of timers, deadlines and back-offs that one tick fires.
     pub max_due: usize,
-    /// Milliseconds after which a message to another partition that was not acknowledged is sent
-    /// again.
+    /// Milliseconds after which an unacknowledged message to another partition is resent.
     pub resend_after_ms: i64,
-    /// Whether [`super::Engine::take_history`] tells what happened: what a journal needs.
+    /// Whether to collect events for the log; see [`super::Engine::take_history`].
     pub keep_history: bool,
-    /// Whether [`super::Engine::take_records`] tells what happened: what searches and exporters need.
+    /// Whether to collect records for search and exporters; see [`super::Engine::take_records`].
     pub keep_records: bool,
-    /// What holds for all processes.
+    /// Cluster variables and global task listeners.
     pub cluster_wide: Arc<ClusterWide>,
 }
 
@@ -70,23 +70,23 @@ impl EngineConfig {
     }
 }
 
-/// Names a registered job stream. Opaque to the engine.
+/// Identifies a registered job stream. Opaque to the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId(pub u64);
 
-/// The tenants a request may touch, from its AuthInfo (command-api §2.4).
+/// The tenants a request may access, from its AuthInfo (command-api §2.4).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Tenants {
     /// The default tenant only.
     Default,
-    /// These.
+    /// The listed tenants.
     Listed(Vec<String>),
-    /// All: what the broker itself does, and brokers without multi-tenancy.
+    /// All tenants: for the broker's own commands, and without multi-tenancy.
     All,
 }
 
 impl Tenants {
-    /// Whether `tenant` may be touched.
+    /// Whether `tenant` may be accessed.
     #[must_use]
     pub fn contains(&self, tenant: &str) -> bool {
         match self {
@@ -100,17 +100,17 @@ impl Tenants {
 /// A client's command for this partition.
 #[derive(Clone, Debug)]
 pub struct CommandInput {
-    /// Whom to answer.
+    /// The request to respond to.
     pub request: RequestId,
-    /// What the command is about.
+    /// The value type of the record.
     pub value_type: ValueType,
-    /// What it asks for.
+    /// The intent.
     pub intent: u8,
     /// The addressed entity, or [`Key::NONE`].
     pub key: Key,
-    /// The client's own reference; kept for the journal.
+    /// The client's operation reference.
     pub operation_reference: Option<i64>,
-    /// What the caller may touch.
+    /// The tenants the caller may access.
     pub tenants: Tenants,
     /// The MsgPack record.
     pub value: Bytes,
@@ -119,9 +119,9 @@ pub struct CommandInput {
 /// A job stream that a gateway registered (command-api §4.7).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobStream {
-    /// Where jobs are pushed to.
+    /// The id that pushes refer to.
     pub id: StreamId,
-    /// Which type of jobs.
+    /// The job type.
     pub job_type: String,
     /// Name of the worker, written into the jobs.
     pub worker: String,
@@ -129,22 +129,22 @@ pub struct JobStream {
     pub timeout_ms: i64,
     /// Names of the variables to fetch; empty means all.
     pub fetch_variables: Vec<String>,
-    /// Tenants to take jobs from; empty means the default tenant.
+    /// Tenants to activate jobs for; empty means the default tenant.
     pub tenants: Vec<String>,
-    /// Whether its worker wants a token with each job.
+    /// Whether each job gets a lease token.
     pub with_lease: bool,
 }
 
-/// One thing that happened outside the engine.
+/// An input to the engine.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// A client wants something. It gets exactly one [`Output::Reply`], maybe much later.
+    /// A client command. It gets exactly one [`Output::Reply`], possibly much later.
     Command(CommandInput),
-    /// Another partition's engine sent something. Duplicates and any order are harmless.
+    /// A message from another partition. Duplicates and reordering are harmless.
     FromPartition {
         /// The sender.
         from: PartitionId,
-        /// What it said.
+        /// The message.
         message: PartitionMessage,
     },
     /// A pushed job was not accepted: it becomes activatable again.
@@ -152,21 +152,21 @@ pub enum Input {
         /// The job.
         key: Key,
     },
-    /// The job streams that exist now, all of them.
+    /// The set of job streams has changed.
     StreamsChanged {
         /// The full set; replaces the previous one.
         streams: Vec<JobStream>,
     },
-    /// What holds for all processes from now on.
+    /// New cluster variables and global task listeners.
     ClusterWide(Arc<ClusterWide>),
     /// Time passed; see [`super::Engine::next_due`].
     Tick,
 }
 
-/// The answer to a command.
+/// The response to a command.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Response {
-    /// It was done.
+    /// The command was accepted.
     Event {
         /// Key of the event.
         key: Key,
@@ -177,11 +177,11 @@ pub enum Response {
         /// The MsgPack record.
         value: Bytes,
     },
-    /// It was understood and refused.
+    /// The command was rejected.
     Rejection {
-        /// Why.
+        /// The rejection type.
         rejection: RejectionType,
-        /// Why, in words.
+        /// The rejection reason.
         reason: String,
         /// The command's record.
         value: Bytes,
@@ -192,31 +192,31 @@ pub enum Response {
         /// The command's intent.
         intent: u8,
     },
-    /// It could not be read or is none of this broker's commands.
+    /// The command is malformed or unsupported.
     Error {
-        /// The kind of failure.
+        /// The error code.
         code: ErrorCode,
-        /// The failure in words.
+        /// The error message.
         message: String,
     },
 }
 
-/// One thing the shell has to do.
+/// An action for the shell to perform.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Answer a client.
+    /// Respond to a client.
     Reply {
-        /// Which request.
+        /// The request.
         request: RequestId,
-        /// The answer.
+        /// The response.
         response: Response,
     },
-    /// Deliver to another partition's engine. Losing it is harmless: it is sent again until the
-    /// peer has acknowledged it.
+    /// Deliver a message to another partition. Losing it is harmless: it is resent until
+    /// acknowledged.
     ToPartition {
         /// The receiver.
         to: PartitionId,
-        /// What to say.
+        /// The message.
         message: PartitionMessage,
     },
     /// Jobs of this type became activatable; at most once per type and `handle`.
@@ -224,9 +224,9 @@ pub enum Output {
         /// The type.
         job_type: String,
     },
-    /// Push this job, activated already, to a stream.
+    /// Push an activated job to a stream.
     PushJob {
-        /// Where.
+        /// The stream.
         stream: StreamId,
         /// The job's key.
         key: Key,
@@ -242,17 +242,17 @@ pub struct EngineStats {
     pub process_definitions: usize,
     /// Running process instances.
     pub process_instances: usize,
-    /// Running element instances, the processes' own included.
+    /// Running element instances, including those of the processes themselves.
     pub element_instances: usize,
-    /// Jobs that a worker could take.
+    /// Activatable jobs.
     pub jobs_activatable: usize,
-    /// Jobs that a worker holds.
+    /// Activated jobs.
     pub jobs_activated: usize,
     /// Jobs that wait for a back-off, new retries or an incident's resolution.
     pub jobs_failed: usize,
-    /// Open user tasks that the engine keeps.
+    /// Open native user tasks.
     pub user_tasks: usize,
-    /// The oldest of them, at most [`UserTaskView::SHOWN`].
+    /// The oldest open user tasks, at most [`UserTaskView::LIMIT`].
     pub open_user_tasks: Vec<UserTaskView>,
     /// Buffered messages.
     pub messages: usize,
@@ -262,56 +262,56 @@ pub struct EngineStats {
     pub timers: usize,
     /// Open incidents.
     pub incidents: usize,
-    /// The oldest of them, at most [`IncidentView::SHOWN`].
+    /// The oldest open incidents, at most [`IncidentView::LIMIT`].
     pub open_incidents: Vec<IncidentView>,
     /// Variables.
     pub variables: usize,
-    /// Requests held until their instance ends or their message is correlated.
+    /// Requests that wait for an instance to end or a message to be correlated.
     pub held_requests: usize,
-    /// Messages to other partitions not acknowledged yet.
+    /// Unacknowledged messages to other partitions.
     pub unacknowledged: usize,
-    /// Elements waiting to be processed.
+    /// Postponed steps.
     pub queued_steps: usize,
 }
 
-/// An open incident as the admin endpoint shows it: what a developer needs to repair and resolve it.
+/// An open incident as listed on the admin endpoint, with the keys needed to resolve it.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct IncidentView {
     /// Its key, for ResolveIncident.
     pub key: Key,
-    /// Its kind's name.
+    /// The error type.
     pub error_type: &'static str,
-    /// Why, in words.
+    /// The error message.
     pub error_message: String,
     /// The process instance.
     pub process_instance_key: Key,
-    /// The element that stopped.
+    /// The blocked element.
     pub element_id: String,
-    /// The job that stopped it, if one did.
+    /// The failed job, if any.
     pub job_key: Option<Key>,
-    /// The scope whose variables matter for the repair.
+    /// The scope whose variables may need correcting.
     pub variable_scope_key: Key,
 }
 
 impl IncidentView {
-    /// How many are shown per partition.
-    pub const SHOWN: usize = 100;
+    /// Maximum number listed per partition.
+    pub const LIMIT: usize = 100;
 }
 
-/// An open user task as the admin endpoint shows it: what a developer needs to complete it.
+/// An open user task as listed on the admin endpoint, with the key needed to complete it.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct UserTaskView {
-    /// Its key, for the commands on it.
+    /// The user task key.
     pub key: Key,
     /// The process instance.
     pub process_instance_key: Key,
     /// Its element.
     pub element_id: String,
-    /// Who has it; empty when nobody does.
+    /// The assignee; empty if unassigned.
     pub assignee: String,
 }
 
 impl UserTaskView {
-    /// How many are shown per partition.
-    pub const SHOWN: usize = 100;
+    /// Maximum number listed per partition.
+    pub const LIMIT: usize = 100;
 }

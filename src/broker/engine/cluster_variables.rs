@@ -1,16 +1,17 @@
-//! Variables of the whole cluster: what expressions see in the context `camunda`.
+//! Cluster variables, which expressions read from the `camunda` context.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-/// The context `camunda` as a MsgPack map: for some tenants one of their own, for all others the same.
-/// Evaluations are told as events, so these belong to no history.
+/// The `camunda` context as a MsgPack map, per tenant. It is not logged, because events already
+/// hold the results of evaluations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterVariables {
-    /// For tenants without variables of their own; nothing if there are none.
+    /// The context for tenants without variables of their own; `None` if there are no global
+    /// variables.
     pub common: Option<Bytes>,
-    /// For those with some.
+    /// The contexts of tenants with variables of their own.
     pub of_tenants: BTreeMap<String, Bytes>,
 }
 
@@ -18,7 +19,7 @@ impl ClusterVariables {
     /// The name of the context.
     pub const NAME: &str = "camunda";
 
-    /// What a tenant's processes see.
+    /// The context for a tenant's processes.
     #[must_use]
     pub fn of(&self, tenant: &str) -> Option<&Bytes> {
         self.of_tenants.get(tenant).or(self.common.as_ref())

@@ -1,5 +1,5 @@
-//! What holds for all processes of the cluster and belongs to no history: evaluations and tasks are told
-//! with what they had of it.
+//! Cluster-wide settings. They are not logged: events hold the results and listeners derived from
+//! them.
 
 use beegate_bpmn::{Listener, TaskEvent};
 use beegate_feel::Expression;
@@ -7,32 +7,32 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster_variables::ClusterVariables;
 
-/// All of it.
+/// Settings that apply to all processes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterWide {
-    /// What expressions see beside the variables of their process instance.
+    /// The cluster variables.
     pub variables: ClusterVariables,
-    /// Listeners of all user tasks, in their order.
+    /// Global task listeners, in call order.
     pub task_listeners: Vec<TaskListener>,
 }
 
-/// A listener of all user tasks that begin while it is there.
+/// A global task listener. It applies to the user tasks created while it exists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskListener {
-    /// Type of the jobs.
+    /// The job type.
     pub job_type: String,
-    /// How often such a job may fail.
+    /// The job's retries.
     pub retries: i32,
-    /// What is listened to.
+    /// The events it listens to.
     pub events: Vec<TaskEvent>,
-    /// Whether it comes after those of the model.
+    /// Whether it runs after the model's listeners.
     pub is_last: bool,
 }
 
 impl TaskListener {
-    /// The same as a model would have it.
+    /// Converts it to a listener as a model would define it.
     #[must_use]
-    pub fn modelled(&self) -> Listener {
+    pub fn to_model(&self) -> Listener {
         Listener {
             job_type: Expression::fixed(&self.job_type),
             retries: Expression::fixed(&self.retries.to_string()),

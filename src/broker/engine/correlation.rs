@@ -1,26 +1,26 @@
-//! Bringing messages and waiting element instances together, across partitions.
+//! Message correlation across partitions.
 //!
-//! The partition of the correlation key has the messages and the subscriptions; the partition of
-//! the process instance has the wait. A message is sent to the oldest subscription of each
-//! process, and each process gets it once; what the instance's partition answers settles it.
+//! The partition of the correlation key holds the messages and subscriptions; the partition of the
+//! process instance holds the wait. A message goes to the oldest subscription of each process, once
+//! per process. The response from the instance's partition settles the correlation.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::api::Response;
 use super::element;
-use super::event::Event;
-use super::remote::{CorrelateCommand, RemoteCommand, SubscribeCommand};
-use super::start_event;
+use super::message::settle;
 use super::state::{Address, Message, Phase, Subscription, SubscriptionId, entries};
-use super::step::Step;
 use super::suspension;
 use super::transaction::Transaction;
+use crate::state::Event;
+use crate::state::Step;
+use crate::state::{CorrelateCommand, RemoteCommand, SubscribeCommand};
 use beegate_model::intent::message_correlation;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::{MessageCorrelationRecord, Record};
 
-/// Opens a subscription and serves it from the buffer.
+/// Opens a subscription and correlates a buffered message to it, if there is one.
 pub fn subscribe(tx: &mut Transaction<'_>, from: PartitionId, command: SubscribeCommand) {
     if tx.state.messages.subscription(&command.id).is_some() {
         return;
@@ -47,7 +47,8 @@ pub fn unsubscribe(tx: &mut Transaction<'_>, id: &SubscriptionId) {
     }
 }
 
-/// Sends the oldest buffered message that its process did not get yet to a free subscription.
+/// If the subscription is free, sends it the oldest buffered message that its process has not
+/// received.
 fn serve(tx: &mut Transaction<'_>, id: &SubscriptionId) {
     let messages = &tx.state.messages;
     let Some(subscription) = messages.subscription(id).filter(|s| s.correlating.is_none()) else {
@@ -76,7 +77,7 @@ fn begin(tx: &mut Transaction<'_>, id: &SubscriptionId, message: Key) {
     tx.send(to, RemoteCommand::Correlate(Box::new(command)));
 }
 
-/// The oldest free subscription of each process that did not get the message yet.
+/// The oldest free subscription of each process that has not received the message.
 pub fn candidates(
     tx: &Transaction<'_>,
     address: &Address,
@@ -89,7 +90,7 @@ pub fn candidates(
     chosen.into_iter().map(|subscription| subscription.id.clone()).collect()
 }
 
-/// Publishes a message: buffers it and sends it to whoever waits.
+/// Publishes a message: buffers it and sends it to the matching subscriptions.
 pub fn publish(tx: &mut Transaction<'_>, message: Message) {
     let key = message.key;
     let receivers = candidates(tx, &message.address, &message.correlated);
@@ -97,32 +98,24 @@ pub fn publish(tx: &mut Transaction<'_>, message: Message) {
     for id in receivers {
         begin(tx, &id, key);
     }
-    if let Some(process_instance) = start_event::message_published(tx, key) {
-        answer(tx, key, Some(process_instance));
+    if let Some(process_instance) = element::start_by_message(tx, key) {
+        respond(tx, key, Some(process_instance));
     }
     settle(tx, key);
 }
 
-/// Drops a message that is not buffered once all who got it have answered.
-pub fn settle(tx: &mut Transaction<'_>, key: Key) {
-    let message = tx.state.messages.get(key);
-    if message.is_some_and(|message| message.expires.is_none() && message.pending == 0) {
-        tx.emit(Event::MessageExpired { key });
-    }
-}
-
-/// Brings a message to an element instance of this partition.
+/// Delivers a message to an element instance of this partition.
 pub fn deliver(tx: &mut Transaction<'_>, from: PartitionId, command: CorrelateCommand) {
     let CorrelateCommand { id, message, process_id, variables } = command;
     if let Some(process_instance) = suspension::of(tx.state, id.element_instance) {
-        let step = Box::new(Step::ListenAgain { to: from, id: id.clone() });
+        let step = Box::new(Step::ResumeSubscription { to: from, id: id.clone() });
         tx.emit(Event::StepHeld { process_instance, step });
-        return tx.send(from, RemoteCommand::NotNow { id, message, process_id });
+        return tx.send(from, RemoteCommand::PauseSubscription { id, message, process_id });
     }
     let wait = tx.state.waits.get(&id).cloned();
     let instance = tx.state.elements.get(id.element_instance);
     let waits = instance.is_some_and(|instance| instance.phase == Phase::Active);
-    // A document that cannot be read was refused when the message was published.
+    // Publishing rejects unreadable documents.
     let variables = entries(&variables).ok();
     match (wait, variables) {
         (Some(wait), Some(variables)) if waits => {
@@ -133,7 +126,7 @@ pub fn deliver(tx: &mut Transaction<'_>, from: PartitionId, command: CorrelateCo
     }
 }
 
-/// The element instance took the message.
+/// Handles the acceptance of a message by an element instance.
 pub fn accepted(tx: &mut Transaction<'_>, id: SubscriptionId, message: Key) {
     tx.emit(Event::CorrelationEnded { id: id.clone(), message });
     let subscription = tx.state.messages.subscription(&id);
@@ -143,32 +136,32 @@ pub fn accepted(tx: &mut Transaction<'_>, id: SubscriptionId, message: Key) {
     } else {
         serve(tx, &id);
     }
-    answer(tx, message, Some(process_instance));
+    respond(tx, message, Some(process_instance));
     settle(tx, message);
 }
 
-/// The element instance was gone: the message is for another instance of the process.
+/// Handles a rejected correlation: the element instance is gone, so try another instance.
 pub fn declined(tx: &mut Transaction<'_>, id: SubscriptionId, message: Key, process_id: Arc<str>) {
     tx.emit(Event::CorrelationEnded { id: id.clone(), message });
     unsubscribe(tx, &id);
     try_others(tx, message, process_id);
 }
 
-/// The element instance cannot take the message now, nor any other until it asks again.
-pub fn put_off(tx: &mut Transaction<'_>, id: SubscriptionId, message: Key, process_id: Arc<str>) {
+/// Pauses a subscription whose process instance is suspended, and tries another instance.
+pub fn pause(tx: &mut Transaction<'_>, id: SubscriptionId, message: Key, process_id: Arc<str>) {
     tx.emit(Event::SubscriptionPaused { id, message });
     try_others(tx, message, process_id);
 }
 
-/// Sends messages to a subscription again.
-pub fn listen_again(tx: &mut Transaction<'_>, id: &SubscriptionId) {
+/// Resumes a paused subscription.
+pub fn resume(tx: &mut Transaction<'_>, id: &SubscriptionId) {
     if tx.state.messages.subscription(id).is_some() {
         tx.emit(Event::SubscriptionResumed { id: id.clone() });
         serve(tx, id);
     }
 }
 
-/// Sends a message that came back to another instance of the process, if one wants it.
+/// Sends a returned message to another subscription of the same process, if there is one.
 fn try_others(tx: &mut Transaction<'_>, message: Key, process_id: Arc<str>) {
     tx.emit(Event::CorrelationUndone { message, process_id: process_id.clone() });
     let Some(content) = tx.state.messages.get(message) else { return };
@@ -182,15 +175,15 @@ fn try_others(tx: &mut Transaction<'_>, message: Key, process_id: Arc<str>) {
     match next {
         Some(next) => begin(tx, &next, message),
         None if tx.state.messages.get(message).is_some_and(|m| m.pending == 0) => {
-            answer(tx, message, None);
+            respond(tx, message, None);
         }
         None => {}
     }
     settle(tx, message);
 }
 
-/// Answers the request that waits for the message's correlation, if one does.
-fn answer(tx: &mut Transaction<'_>, key: Key, reached: Option<Key>) {
+/// Responds to the request that waits for the message's correlation, if there is one.
+fn respond(tx: &mut Transaction<'_>, key: Key, reached: Option<Key>) {
     let Some(message) = tx.state.messages.get(key) else { return };
     let Some(request) = message.request else { return };
     let mut record = MessageCorrelationRecord {
@@ -220,11 +213,11 @@ fn answer(tx: &mut Transaction<'_>, key: Key, reached: Option<Key>) {
             intent: message_correlation::CORRELATE,
         },
     };
-    tx.emit(Event::CorrelationAnswered { message: key });
+    tx.emit(Event::CorrelationResponseSent { message: key });
     tx.reply(request, response);
 }
 
-/// The rejection text for a message that nobody waits for (recorded: rest/correlate-not-found).
+/// The rejection reason for a message without subscription (recorded: rest/correlate-not-found).
 pub fn no_subscription(address: &Address) -> String {
     format!(
         "Expected to find subscription for message with name '{}' and correlation key '{}', but \

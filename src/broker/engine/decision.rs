@@ -1,4 +1,4 @@
-//! Evaluating deployed decisions: for clients and for business rule tasks.
+//! Evaluation of deployed decisions, for clients and for business rule tasks.
 
 use bytes::Bytes;
 
@@ -12,15 +12,15 @@ use beegate_wire::record::{
     MatchedRule as MatchedRuleRecord,
 };
 
-/// A value as a variable's content.
+/// Encodes a value as MsgPack.
 fn bytes(value: &Value) -> Bytes {
     let mut out = Writer::default();
     value.to_msgpack(&mut out);
     out.finish()
 }
 
-/// Evaluates a decision and describes everything that was evaluated on the way. A decision that
-/// fails leaves its reason in the record.
+/// Evaluates a decision and records every required decision too. A failure is reported in the
+/// record.
 pub fn evaluate(
     tx: &Transaction<'_>,
     deployed: &DeployedDecision,
@@ -54,8 +54,8 @@ pub fn evaluate(
 
 fn describe(deployed: &DeployedDecision, it: Evaluated) -> EvaluatedDecision {
     // Business knowledge models have no keys.
-    let place = deployed.graph.decisions.iter().position(|decision| decision.id == it.id);
-    let known = place.and_then(|at| deployed.resource.decisions.get(at));
+    let index = deployed.graph.decisions.iter().position(|decision| decision.id == it.id);
+    let known = index.and_then(|at| deployed.resource.decisions.get(at));
     let input = |input: beegate_dmn::EvaluatedInput| EvaluatedInput {
         input_id: input.id,
         input_name: input.label,
@@ -71,7 +71,7 @@ fn describe(deployed: &DeployedDecision, it: Evaluated) -> EvaluatedDecision {
         evaluated_inputs: it.inputs.into_iter().map(input).collect(),
         matched_rules: it.matched_rules.into_iter().map(matched).collect(),
         tenant_id: deployed.resource.tenant.to_string(),
-        // Newer than what this broker speaks.
+        // This broker does not assign evaluation instance keys.
         evaluation_instance_key: String::new(),
     }
 }

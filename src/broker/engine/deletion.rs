@@ -1,38 +1,38 @@
-//! Deleting a process definition: refused while an instance of it runs on any partition.
+//! Deletion of process definitions. It is rejected while any partition runs an instance.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::api::{RequestId, Response};
-use super::event::Event;
-use super::remote::RemoteCommand;
+use super::api::Response;
 use super::start_event;
 use super::state::Deletion;
 use super::transaction::Transaction;
+use crate::request::RequestId;
+use crate::state::Event;
+use crate::state::RemoteCommand;
 use beegate_model::intent::resource_deletion;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 
-/// Asks all partitions whether the definition is in use. The request is answered when all have
-/// told.
+/// Queries all partitions for running instances. The request is completed when all have reported.
 pub fn begin(tx: &mut Transaction<'_>, definition: Key, request: RequestId, value: Bytes) {
     let key = tx.new_key();
     let partitions: BTreeSet<_> = (1..=tx.config.partitions).map(PartitionId).collect();
     let deletion = Deletion { key, definition, request, value, awaited: partitions.clone() };
     tx.emit(Event::DeletionBegun { deletion: Box::new(deletion) });
     for partition in partitions {
-        tx.send(partition, RemoteCommand::AskIfRunning { deletion: key, definition });
+        tx.send(partition, RemoteCommand::QueryRunning { deletion: key, definition });
     }
 }
 
-/// Tells another partition whether the definition is in use here.
-pub fn asked(tx: &mut Transaction<'_>, from: PartitionId, deletion: Key, definition: Key) {
+/// Reports to a partition whether instances of the definition run here.
+pub fn on_query(tx: &mut Transaction<'_>, from: PartitionId, deletion: Key, definition: Key) {
     let running = tx.state.elements.instances_of(definition).is_some();
-    tx.send(from, RemoteCommand::TellIfRunning { deletion, running });
+    tx.send(from, RemoteCommand::ReportRunning { deletion, running });
 }
 
-/// Takes in what a partition told; the last one decides.
-pub fn told(tx: &mut Transaction<'_>, from: PartitionId, key: Key, running: bool) {
+/// Handles a partition's report. The definition is deleted after the last one.
+pub fn on_report(tx: &mut Transaction<'_>, from: PartitionId, key: Key, running: bool) {
     let Some(deletion) = tx.state.deletions.get(&key).cloned() else { return };
     if running {
         tx.emit(Event::DeletionEnded { key });
@@ -50,7 +50,7 @@ pub fn told(tx: &mut Transaction<'_>, from: PartitionId, key: Key, running: bool
         };
         return tx.reply(deletion.request, response);
     }
-    tx.emit(Event::UnusedTold { key, partition: from });
+    tx.emit(Event::UnusedReported { key, partition: from });
     if deletion.awaited.iter().all(|partition| *partition == from) {
         tx.emit(Event::DeletionEnded { key });
         finish(tx, deletion);

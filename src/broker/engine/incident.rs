@@ -1,16 +1,14 @@
-//! Raising incidents and going on after their resolution.
+//! Raising and discarding incidents, and their records.
 
-use super::element;
-use super::event::Event;
-use super::jobs;
-use super::overload;
-use super::state::{Definition, ElementInstance, Incident, IncidentKind, Phase, State};
-use super::step::Step;
+use crate::state::Event;
+
+use super::state::{Definition, ElementInstance, Incident, IncidentKind, State};
+
 use super::transaction::Transaction;
 use beegate_model::Key;
 use beegate_wire::record::IncidentRecord;
 
-/// Stops an element instance, or its job, until somebody acts.
+/// Raises an incident that blocks an element instance or its job.
 pub fn raise(
     tx: &mut Transaction<'_>,
     element_instance: Key,
@@ -24,34 +22,14 @@ pub fn raise(
     tx.emit(Event::IncidentCreated { incident: Box::new(incident) });
 }
 
-/// Closes an incident and tries again what failed.
-pub fn resolve(tx: &mut Transaction<'_>, key: Key) {
-    let Some(incident) = tx.state.incidents.get(key) else { return };
-    let (element_instance, job) = (incident.element_instance, incident.job);
-    tx.emit(Event::IncidentRemoved { key });
-    if let Some(job) = job {
-        return jobs::reactivate(tx, job);
-    }
-    match tx.state.elements.get(element_instance).map(|instance| instance.phase) {
-        Some(Phase::Activating) => tx.push(Step::Prepare { key: element_instance }),
-        Some(Phase::Completing) => tx.push(Step::HandOver { key: element_instance }),
-        Some(Phase::Active) => {
-            overload::release(tx, element_instance);
-            element::retry_user_task(tx, element_instance);
-        }
-        Some(Phase::Terminating) => tx.push(Step::CheckScope { key: element_instance }),
-        None => {}
-    }
-}
-
-/// Closes the incidents of an element instance that ends.
+/// Removes the incidents of a terminating element instance.
 pub fn discard(tx: &mut Transaction<'_>, element_instance: Key) {
     for key in tx.state.incidents.of_element_instance(element_instance) {
         tx.emit(Event::IncidentRemoved { key });
     }
 }
 
-/// An incident as replies show it.
+/// The record of an incident, for responses.
 pub fn record(state: &State, incident: &Incident) -> IncidentRecord {
     let mut record = IncidentRecord {
         error_type: incident.kind.name().into(),
@@ -79,8 +57,8 @@ pub fn record(state: &State, incident: &Incident) -> IncidentRecord {
     record
 }
 
-/// The process instances that call each other down to an element instance, outermost first, each
-/// with its element instance on the way.
+/// The call hierarchy of an element instance, outermost first. Each process instance is paired with
+/// its element instance on the path.
 fn calls(state: &State, element_instance: Key) -> Vec<(&ElementInstance, Key)> {
     let process_of = |key: Key| {
         let process = state.elements.get(state.elements.get(key)?.process_instance)?;
@@ -95,9 +73,7 @@ fn calls(state: &State, element_instance: Key) -> Vec<(&ElementInstance, Key)> {
 
 /// Keys from the process instance down to an element instance.
 fn path(state: &State, element_instance: Key) -> Vec<i64> {
-    let elements = &state.elements;
-    let upwards = std::iter::successors(Some(element_instance), |key| elements.get(*key)?.scope);
-    let mut keys: Vec<i64> = upwards.map(|key| key.0).collect();
+    let mut keys: Vec<i64> = state.elements.enclosing(element_instance).map(|key| key.0).collect();
     keys.reverse();
     keys
 }

@@ -1,17 +1,17 @@
-//! Handing jobs to workers.
+//! Job activation: pushes to streams and notifications for polling workers.
 
 use std::sync::Arc;
 
 use super::api::JobStream;
-use super::event::Event;
 use super::incident;
 use super::scope;
 use super::state::{IncidentKind, Job, JobState};
 use super::transaction::Transaction;
+use crate::state::Event;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{JobRecord, Property};
 
-/// Gives a job that just became activatable to a stream that wants it, or announces it.
+/// Pushes a job that just became activatable to a matching stream, or announces it.
 pub fn offer(tx: &mut Transaction<'_>, key: Key) {
     let Some((job_type, tenant)) = activatable(tx, key) else { return };
     match tx.streams.next(&job_type, &tenant).cloned() {
@@ -44,7 +44,7 @@ fn push(tx: &mut Transaction<'_>, key: Key, stream: &JobStream) {
     tx.push_job(stream.id, key, record);
 }
 
-/// The job as the worker that takes it now will see it.
+/// The record of a job as the activating worker receives it.
 pub fn activated_record(
     tx: &Transaction<'_>,
     job: &Job,
@@ -63,7 +63,8 @@ pub fn activated_record(
     record
 }
 
-/// Keeps a job that no message can carry from being activated again and again.
+/// Raises an incident for a job that exceeds the message size, so that it is not activated
+/// repeatedly.
 pub fn block_oversized(tx: &mut Transaction<'_>, key: Key, size: usize) {
     let limit = tx.config.max_record_bytes;
     let Some(job) = tx.state.jobs.get(key) else { return };
@@ -77,13 +78,13 @@ pub fn block_oversized(tx: &mut Transaction<'_>, key: Key, size: usize) {
     incident::raise(tx, element_instance, kind, message, Some(key));
 }
 
-/// Makes a job activatable again and finds it a worker.
+/// Makes a job activatable again and offers it to workers.
 pub fn reactivate(tx: &mut Transaction<'_>, key: Key) {
     tx.emit(Event::JobActivatable { key });
     offer(tx, key);
 }
 
-/// Takes a job back from a stream that did not accept it.
+/// Makes a job activatable again after its push failed.
 pub fn push_failed(tx: &mut Transaction<'_>, key: Key) {
     let job = tx.state.jobs.get(key).filter(|job| job.state == JobState::Activated);
     let Some(job_type) = job.map(|job| job.job_type.clone()) else { return };

@@ -1,18 +1,18 @@
-//! What processes may hold. A fork in an endless loop, or a timer that fires all the time, must
-//! not fill the memory: it pauses, one incident tells of it, and all else is served on.
+//! Limits on the size of processes. A fork in an endless loop or a fast repeating timer must not
+//! exhaust memory: it pauses with one incident, and everything else keeps running.
 
 use super::api::Response;
-use super::event::Event;
 use super::incident;
 use super::state::{IncidentKind, Phase, Timer};
-use super::step::Step;
 use super::transaction::Transaction;
+use crate::state::Event;
+use crate::state::Step;
 use beegate_model::{CommandKind, ErrorCode, Key, Millis};
 
-/// How long a repeating timer pauses when what it would start is too much.
+/// How long a repeating timer pauses at the limit.
 const PAUSE: Millis = Millis(60_000);
 
-/// What a command that would start further elements is answered when there are too many.
+/// The error response for a command that would start elements in a full partition.
 pub fn refuses(tx: &Transaction<'_>, kind: CommandKind) -> Option<Response> {
     let (count, limit) = (tx.state.elements.len(), tx.config.max_elements);
     let starts = matches!(
@@ -25,11 +25,11 @@ pub fn refuses(tx: &Transaction<'_>, kind: CommandKind) -> Option<Response> {
     );
     (starts && count >= limit).then(|| Response::Error {
         code: ErrorCode::ResourceExhausted,
-        message: format!("{count} elements are active in this partition, the most it may have"),
+        message: format!("{count} elements are active in this partition, which is the limit"),
     })
 }
 
-/// Why an element of this process instance must not fork now.
+/// The reason why this process instance must not fork now, if any.
 pub fn reason(tx: &Transaction<'_>, process_instance: Key) -> Option<String> {
     let queued = tx.queued();
     if queued > tx.config.max_queued_steps {
@@ -38,10 +38,11 @@ pub fn reason(tx: &Transaction<'_>, process_instance: Key) -> Option<String> {
     let size = tx.state.elements.get(process_instance).map_or(0, |process| process.size);
     let limit = tx.config.max_instance_elements;
     (size >= limit)
-        .then(|| format!("the process instance has {size} active elements, the most it may have"))
+        .then(|| format!("the process instance has {size} active elements, which is the limit"))
 }
 
-/// Lets an element that is completing, or that repeats an activity, wait until the incident of its process instance is resolved.
+/// Holds a completing element or a multi-instance body until the incident of its process instance
+/// is resolved.
 pub fn hold(tx: &mut Transaction<'_>, element: Key, process_instance: Key, message: String) {
     tx.emit(Event::ElementHeld { key: element, process_instance });
     raise_once(tx, process_instance, message);
@@ -53,7 +54,7 @@ fn raise_once(tx: &mut Transaction<'_>, process_instance: Key, message: String) 
     }
 }
 
-/// Lets the elements of a process instance go on that were held.
+/// Continues the held elements of a process instance.
 pub fn release(tx: &mut Transaction<'_>, process_instance: Key) {
     let process = tx.state.elements.get(process_instance);
     let Some(held) = process.map(|process| process.held.clone()) else { return };
@@ -65,12 +66,12 @@ pub fn release(tx: &mut Transaction<'_>, process_instance: Key) {
         tx.push(match phase {
             // The body of a multi-instance activity.
             Some(Phase::Active) => Step::Iterate { key },
-            _ => Step::HandOver { key },
+            _ => Step::Finish { key },
         });
     }
 }
 
-/// Whether a repeating timer has to pause; it is set again.
+/// Whether a repeating timer must pause. If so, reschedules it.
 pub fn pauses(tx: &mut Transaction<'_>, timer: &Timer) -> bool {
     if timer.repetition.is_none() {
         return false;
@@ -95,8 +96,7 @@ pub fn pauses(tx: &mut Transaction<'_>, timer: &Timer) -> bool {
     let Some(process_instance) = full else { return false };
     let key = tx.new_key();
     tx.emit(Event::TimerCreated { timer: Timer { key, due: tx.now + PAUSE, ..timer.clone() } });
-    let message =
-        format!("a repeating timer pauses: there are {limit} {what}, the most it may start");
+    let message = format!("a repeating timer pauses: there are {limit} {what}, which is the limit");
     raise_once(tx, process_instance, message);
     true
 }

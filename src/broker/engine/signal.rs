@@ -1,18 +1,17 @@
-//! Signals: broadcast to all partitions, taken by all who wait for them.
+//! Signal subscriptions and broadcasts.
 
 use std::sync::Arc;
 
-use super::element;
-use super::event::Event;
-use super::remote::{BroadcastCommand, RemoteCommand};
-use super::state::{SignalWait, entries};
-use super::suspension;
+use super::state::SignalWait;
+use crate::state::Event;
+use crate::state::{BroadcastCommand, RemoteCommand};
+
 use super::transaction::Transaction;
 use beegate_bpmn::ElementIndex;
 use beegate_model::{Key, PartitionId};
 use beegate_wire::record::Document;
 
-/// Begins to wait for a signal.
+/// Subscribes to a signal.
 pub fn wait(
     tx: &mut Transaction<'_>,
     owner: Key,
@@ -25,7 +24,7 @@ pub fn wait(
     tx.emit(Event::SignalAwaited { wait });
 }
 
-/// Tells all partitions, this one included.
+/// Sends a signal to all partitions, including this one.
 pub fn broadcast(tx: &mut Transaction<'_>, tenant: &str, name: &str, variables: &Document) {
     for partition in (1..=tx.config.partitions).map(PartitionId) {
         let command = BroadcastCommand {
@@ -34,18 +33,5 @@ pub fn broadcast(tx: &mut Transaction<'_>, tenant: &str, name: &str, variables: 
             variables: variables.clone(),
         };
         tx.send(partition, RemoteCommand::Broadcast(Box::new(command)));
-    }
-}
-
-/// Lets the signal happen to all of this partition who wait for it.
-pub fn receive(tx: &mut Transaction<'_>, command: &BroadcastCommand) {
-    // A document that cannot be read was refused when the signal was broadcast.
-    let Ok(variables) = entries(&command.variables) else { return };
-    for wait in tx.state.signals.waiting(&command.tenant, &command.name) {
-        // A signal is for those who can hear it now.
-        if suspension::of(tx.state, wait.owner).is_some() {
-            continue;
-        }
-        element::event_happened(tx, wait.owner, wait.event, variables.clone());
     }
 }

@@ -1,4 +1,5 @@
-//! The job streams of the moment. Not part of the state: they end with the connections.
+//! The registered job streams. They are not part of the state, because they end with their
+//! connections.
 
 use std::collections::BTreeMap;
 
@@ -19,20 +20,20 @@ impl Streams {
         }
     }
 
-    /// The stream whose turn it is to get a job of this type and tenant.
+    /// Picks the next stream for a job of this type and tenant, round robin.
     pub fn next(&mut self, job_type: &str, tenant: &str) -> Option<&JobStream> {
-        let (streams, tx) = self.by_type.get_mut(job_type)?;
+        let (streams, cursor) = self.by_type.get_mut(job_type)?;
         let count = streams.len();
-        let start = *tx;
+        let start = *cursor;
         let chosen = (0..count)
             .map(|offset| (start + offset) % count)
-            .find(|index| streams.get(*index).is_some_and(|stream| takes(stream, tenant)))?;
-        *tx = (chosen + 1) % count;
+            .find(|index| streams.get(*index).is_some_and(|stream| accepts(stream, tenant)))?;
+        *cursor = (chosen + 1) % count;
         streams.get(chosen)
     }
 }
 
-fn takes(stream: &JobStream, tenant: &str) -> bool {
+fn accepts(stream: &JobStream, tenant: &str) -> bool {
     match stream.tenants.is_empty() {
         true => tenant == beegate_model::DEFAULT_TENANT,
         false => stream.tenants.iter().any(|listed| listed == tenant),

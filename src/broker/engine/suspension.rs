@@ -1,21 +1,23 @@
-//! What waits while a process instance is suspended. Nothing in it begins or completes; what ends from
-//! outside ends, so that it can be canceled.
+//! Deferral of steps while a process instance is suspended. Nothing activates or completes, but
+//! terminations proceed so that the instance can be canceled.
 
-use super::event::Event;
 use super::state::{Phase, State};
-use super::step::Step;
 use super::transaction::Transaction;
+use crate::state::Event;
+use crate::state::Step;
 use beegate_model::Key;
 
-/// The suspended process instance that an element instance belongs to, if it is.
+/// The process instance of an element instance, if it is suspended.
 pub fn of(state: &State, element_instance: Key) -> Option<Key> {
     let process_instance = state.elements.get(element_instance)?.process_instance;
     state.suspensions.contains(process_instance).then_some(process_instance)
 }
 
-/// Keeps a step for later if its process instance is suspended; else gives it back.
+/// Defers a step if its process instance is suspended; otherwise returns it.
 pub fn pass(tx: &mut Transaction<'_>, step: Step) -> Option<Step> {
-    let Some(process_instance) = moves_on(tx.state, &step).and_then(|key| of(tx.state, key)) else {
+    let Some(process_instance) =
+        advanced_instance(tx.state, &step).and_then(|key| of(tx.state, key))
+    else {
         return Some(step);
     };
     if !tx.state.suspensions.has(&step) {
@@ -24,14 +26,14 @@ pub fn pass(tx: &mut Transaction<'_>, step: Step) -> Option<Step> {
     None
 }
 
-/// The element instance that a step moves on.
-fn moves_on(state: &State, step: &Step) -> Option<Key> {
+/// The element instance that a step advances.
+fn advanced_instance(state: &State, step: &Step) -> Option<Key> {
     match step {
         Step::Activate { scope, .. } | Step::Join { scope, .. } => Some(*scope),
         Step::CheckCondition { wait } => Some(wait.owner),
         Step::Prepare { key }
         | Step::Complete { key }
-        | Step::HandOver { key }
+        | Step::Finish { key }
         | Step::Iterate { key }
         | Step::Return { key, .. } => Some(*key),
         Step::CheckScope { key } => {
@@ -41,11 +43,11 @@ fn moves_on(state: &State, step: &Step) -> Option<Key> {
         Step::Terminate { .. }
         | Step::Execute(_)
         | Step::Offer { .. }
-        | Step::ListenAgain { .. } => None,
+        | Step::ResumeSubscription { .. } => None,
     }
 }
 
-/// Lets a process instance go on that is suspended.
+/// Resumes a process instance if it is suspended.
 pub fn end(tx: &mut Transaction<'_>, process_instance: Key) {
     if tx.state.suspensions.contains(process_instance) {
         tx.emit(Event::InstanceResumed { process_instance, at: tx.now });

@@ -1,22 +1,22 @@
-//! What happens because time passes.
+//! Firing of timers, timeouts and other deadlines.
 
-use super::element;
-use super::event::Event;
 use super::jobs;
 use super::remote;
 use super::state::Deadline;
 use super::suspension;
 use super::transaction::Transaction;
+use super::trigger;
+use crate::state::Event;
 use beegate_model::Key;
 
-/// Fires what is due, oldest first, at most as much as one transaction may.
+/// Fires the due deadlines, oldest first, up to the limit of one transaction.
 pub fn fire(tx: &mut Transaction<'_>) {
     for due in tx.state.schedule.due(tx.now, tx.config.max_due) {
         match due {
             Deadline::JobTimeout(key) | Deadline::JobBackoff(key) => jobs::reactivate(tx, key),
             Deadline::Timer(key) => match suspended(tx, key) {
                 Some(process_instance) => tx.emit(Event::TimerHeld { process_instance, key }),
-                None => element::timer_fired(tx, key),
+                None => trigger::timer(tx, key),
             },
             Deadline::MessageExpiry(key) => tx.emit(Event::MessageExpired { key }),
             Deadline::Resend(to) => remote::resend(tx, to),
@@ -24,7 +24,7 @@ pub fn fire(tx: &mut Transaction<'_>) {
     }
 }
 
-/// The suspended process instance that a timer belongs to, if it is.
+/// The process instance of a timer, if it is suspended.
 fn suspended(tx: &Transaction<'_>, key: Key) -> Option<Key> {
     suspension::of(tx.state, tx.state.timers.get(key)?.owner)
 }

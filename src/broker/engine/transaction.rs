@@ -1,26 +1,27 @@
-//! One call of `handle`: what command processors and element behaviours work with.
+//! The transaction of one input, in which command processors and element behaviours run.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 
-use super::api::{EngineConfig, Output, RequestId, Response, StreamId};
-use super::event::{Event, Moment};
-use super::export::{self, Change, Record};
-use super::remote::{PartitionMessage, RemoteCommand};
+use super::api::{EngineConfig, Output, Response, StreamId};
+use super::records::{self, Change, Record};
 use super::state::State;
-use super::step::Step;
 use super::streams::Streams;
+use crate::request::RequestId;
+use crate::state::Step;
+use crate::state::{Event, EventBatch};
+use crate::state::{PartitionMessage, RemoteCommand};
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::{DecisionEvaluationRecord, JobRecord};
 
-/// Steps of evaluations that take as long as one element does.
+/// Number of expression evaluation steps that cost as much as one engine step.
 const EVALUATION_STEPS_PER_STEP: usize = 256;
 
 /// The processing of one input. Reads state freely, changes it through [`Transaction::emit`] only.
 pub struct Transaction<'a> {
     /// Limits and identity.
     pub config: &'a EngineConfig,
-    /// What is true now, all events of this transaction included.
+    /// The current state, including the events of this transaction.
     pub state: &'a mut State,
     /// The job streams.
     pub streams: &'a mut Streams,
@@ -28,17 +29,18 @@ pub struct Transaction<'a> {
     pub now: Millis,
     next_counter: u64,
     steps: VecDeque<Step>,
-    /// Postponed steps that this transaction may take, before its own, and those that it took.
+    /// How many postponed steps this transaction may run before its own; `resumed` counts those it
+    /// ran.
     resuming: usize,
     resumed: usize,
-    /// Steps that this transaction may still take.
+    /// The remaining step budget.
     left: Cell<usize>,
     events: Vec<Event>,
     records: &'a mut Vec<Record>,
     evaluated: RefCell<Vec<(Key, DecisionEvaluationRecord)>>,
     out: &'a mut Vec<Output>,
     available: BTreeSet<String>,
-    /// How often chance was asked for.
+    /// How many random numbers were drawn.
     draws: Cell<u64>,
 }
 
@@ -73,13 +75,13 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// Bits that look random, for expressions: others for each call, each transaction and each partition,
-    /// and the same when a simulation repeats them.
+    /// Pseudo-random bits for expressions. They differ per call, transaction and partition, and are
+    /// reproducible in a simulation.
     pub fn random(&self) -> u64 {
         let draw = self.draws.get() + 1;
         self.draws.set(draw);
         let parts = [self.now.0 as u64, self.state.keys.next_counter(), draw];
-        // Each part moves all bits of the result (SplitMix64).
+        // SplitMix64: each part affects all bits of the result.
         parts.into_iter().fold(u64::from(self.config.partition.0), |seed, part| {
             let mut bits = seed.wrapping_add(part).wrapping_add(0x9e37_79b9_7f4a_7c15);
             bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -95,31 +97,31 @@ impl<'a> Transaction<'a> {
         key
     }
 
-    /// Lets `event` happen: applied at once, kept for who wants the history.
+    /// Applies an event immediately, and collects it for the log and the records.
     pub fn emit(&mut self, event: Event) {
         if self.config.keep_history {
             self.events.push(event.clone());
         }
         if self.config.keep_records {
-            export::apply(self.state, self.now, event, self.records);
+            records::apply(self.state, self.now, event, self.records);
         } else {
             self.state.apply(event);
         }
     }
 
-    /// Notes an evaluation for who keeps records. It changes nothing here.
+    /// Records a decision evaluation. It does not change the state.
     pub fn evaluated(&self, key: Key, record: &DecisionEvaluationRecord) {
         if self.config.keep_records {
             self.evaluated.borrow_mut().push((key, record.clone()));
         }
     }
 
-    /// Adds work for this transaction, or a later one.
+    /// Queues a step for this transaction or a later one.
     pub fn push(&mut self, step: Step) {
         self.steps.push_back(step);
     }
 
-    /// The next piece of work, unless the transaction has taken long enough.
+    /// The next step, unless the budget is used up.
     pub fn next_step(&mut self) -> Option<Step> {
         let left = self.left.get().checked_sub(1)?;
         self.left.set(left);
@@ -130,41 +132,41 @@ impl<'a> Transaction<'a> {
         self.state.postponed.get(self.resumed - 1).cloned()
     }
 
-    /// Shortens the transaction by what an evaluation took.
+    /// Charges an expression evaluation to the step budget.
     pub fn spend(&self, evaluation_steps: usize) {
         let taken = evaluation_steps / EVALUATION_STEPS_PER_STEP;
         self.left.set(self.left.get().saturating_sub(taken));
     }
 
-    /// Takes up work that earlier transactions did not get to.
+    /// Schedules the steps that earlier transactions postponed.
     pub fn resume(&mut self) {
         self.resuming = self.state.postponed.len();
     }
 
-    /// How much work waits.
+    /// The number of queued steps.
     pub fn queued(&self) -> usize {
         self.steps.len() + self.state.postponed.len() - self.resumed
     }
 
-    /// Answers a request.
+    /// Responds to a request.
     pub fn reply(&mut self, request: RequestId, response: Response) {
         self.out.push(Output::Reply { request, response });
     }
 
-    /// Asks something of a partition, reliably. This partition itself does it in a later step.
+    /// Sends a command to a partition reliably. A command to this partition runs in a later step.
     pub fn send(&mut self, to: PartitionId, command: RemoteCommand) {
         if to == self.config.partition {
             return self.push(Step::Execute(Box::new(command)));
         }
         let sequence = self.state.channels.next_sequence(to);
         let resend_at = self.now + Millis(self.config.resend_after_ms);
-        let kept = Box::new(command.clone());
-        self.emit(Event::CommandSent { to, command: kept, resend_at });
-        self.tell(to, PartitionMessage::Command { sequence, command });
+        let stored = Box::new(command.clone());
+        self.emit(Event::CommandSent { to, command: stored, resend_at });
+        self.send_unreliable(to, PartitionMessage::Command { sequence, command });
     }
 
-    /// Says something to another partition, once.
-    pub fn tell(&mut self, to: PartitionId, message: PartitionMessage) {
+    /// Sends a message to another partition, without retries.
+    pub fn send_unreliable(&mut self, to: PartitionId, message: PartitionMessage) {
         self.out.push(Output::ToPartition { to, message });
     }
 
@@ -180,8 +182,8 @@ impl<'a> Transaction<'a> {
         self.out.push(Output::PushJob { stream, key, job: Box::new(job) });
     }
 
-    /// Ends the transaction; tells what happened in it.
-    pub fn finish(mut self) -> Moment {
+    /// Ends the transaction and returns its events.
+    pub fn finish(mut self) -> EventBatch {
         if self.resumed > 0 {
             self.emit(Event::StepsResumed { count: self.resumed });
         }
@@ -196,6 +198,6 @@ impl<'a> Transaction<'a> {
             change: Change::DecisionEvaluated { key, record: Box::new(record) },
         }));
         out.extend(available.into_iter().map(|job_type| Output::JobsAvailable { job_type }));
-        Moment { at: now, events }
+        EventBatch { at: now, events }
     }
 }

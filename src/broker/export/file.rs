@@ -1,4 +1,4 @@
-//! A file with a line for each record.
+//! The file exporter: one line of JSON per record.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -6,35 +6,35 @@ use std::path::Path;
 
 use super::progress::Exported;
 
-/// The file. Its lines are whole, whenever the process or the disk ends.
+/// The output file. It holds only complete lines, even after a crash or a full disk.
 #[derive(Debug)]
 pub struct Lines {
     file: File,
-    /// What a terminal or a pipe has got cannot be taken back.
-    can_be_cut: bool,
+    /// False for a terminal or a pipe, which cannot be truncated.
+    is_regular_file: bool,
 }
 
 impl Lines {
-    /// Goes on with the file, or makes it.
+    /// Opens the file for appending, or creates it.
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).open(path)?;
-        let can_be_cut = file.metadata()?.is_file();
-        if can_be_cut {
-            cut_unfinished(&mut OpenOptions::new().read(true).write(true).open(path)?)?;
+        let is_regular_file = file.metadata()?.is_file();
+        if is_regular_file {
+            truncate_partial_record(&mut OpenOptions::new().read(true).write(true).open(path)?)?;
         }
-        Ok(Self { file, can_be_cut })
+        Ok(Self { file, is_regular_file })
     }
 
-    /// Writes all of these.
-    pub fn take(&mut self, records: &[Exported]) -> io::Result<usize> {
+    /// Writes all records.
+    pub fn export(&mut self, records: &[Exported]) -> io::Result<usize> {
         let lines: String =
             records.iter().map(|exported| format!("{}\n", exported.record)).collect();
         let before = self.file.metadata()?.len();
         let mut written = self.file.write_all(lines.as_bytes());
-        if self.can_be_cut {
+        if self.is_regular_file {
             written = written.and_then(|()| self.file.sync_data());
             if written.is_err() {
-                // They come again.
+                // The records will be retried.
                 self.file.set_len(before)?;
             }
         }
@@ -42,8 +42,8 @@ impl Lines {
     }
 }
 
-/// Cuts off a record that was being written when the process was killed.
-fn cut_unfinished(file: &mut File) -> io::Result<()> {
+/// Truncates a record that was partly written when the process was killed.
+fn truncate_partial_record(file: &mut File) -> io::Result<()> {
     const STEP: u64 = 64 << 10;
     let length = file.seek(SeekFrom::End(0))?;
     let mut begin = length;
@@ -64,7 +64,7 @@ fn cut_unfinished(file: &mut File) -> io::Result<()> {
     match line.first() {
         None => Ok(()),
         Some(b'{') => file.set_len(length - line.len() as u64),
-        // No record: whoever wrote it may miss it.
+        // Not a record, so keep it: something else wrote it.
         Some(_) => file.seek(SeekFrom::End(0)).and_then(|_| file.write_all(b"\n")),
     }
 }

@@ -1,21 +1,22 @@
-//! Records as Zeebe's exporters write them, so that what reads those reads these.
+//! Records in the JSON format of Zeebe's exporters, for compatibility with their consumers.
 
 use serde_json::{Value, json};
 
 use crate::version::VERSION;
 use beegate_engine::{
-    Change, Incident, Job, JobStep, Name, Place, Record, Resource, Subscription, UserTask,
+    Change, ElementRef, Incident, Job, JobStep, Name, Record, Resource, Subscription, UserTask,
 };
 use beegate_model::{Key, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{DecisionEvaluationRecord, Document, EvaluatedDecision};
 
-/// What one record says: value type, intent, key and value.
-type Said = (&'static str, &'static str, Key, Value);
+/// The value type, intent, key and value of an exported record.
+type Content = (&'static str, &'static str, Key, Value);
 
-/// The records for this one, without a position; some changes have none, and variables have several.
+/// Converts a record, without positions. Some changes produce no record, and variables produce
+/// several.
 pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
-    let told = |(value_type, intent, key, value): Said| {
+    let envelope = |(value_type, intent, key, value): Content| {
         json!({
             "sourceRecordPosition": -1,
             "key": key.0,
@@ -33,10 +34,10 @@ pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
             "value": value,
         })
     };
-    said(partition, &record.change).into_iter().map(told).collect()
+    content(partition, &record.change).into_iter().map(envelope).collect()
 }
 
-fn said(partition: PartitionId, change: &Change) -> Vec<Said> {
+fn content(partition: PartitionId, change: &Change) -> Vec<Content> {
     vec![match change {
         Change::ProcessDeployed(it) => {
             let value = json!({
@@ -54,23 +55,27 @@ fn said(partition: PartitionId, change: &Change) -> Vec<Said> {
             ("PROCESS", "CREATED", it.key, value)
         }
         Change::ResourceDeployed(it) => return resource(it),
-        Change::ElementBegan(place) => element(place, "ELEMENT_ACTIVATING"),
-        Change::ElementStepped { place, intent } => element(place, intent),
-        Change::ElementEnded { place, completed: true } => element(place, "ELEMENT_COMPLETED"),
-        Change::ElementEnded { place, completed: false } => element(place, "ELEMENT_TERMINATED"),
-        Change::ElementMigrated(place) => element(place, "ELEMENT_MIGRATED"),
-        Change::Named(place) => {
-            let value = json!({
-                "processInstanceKey": place.key.0,
-                "businessId": place.names.as_ref().map_or("", |names| &names.business_id),
-                "processDefinitionKey": place.definition.key.0,
-                "bpmnProcessId": place.definition.process_id(),
-                "tenantId": &*place.definition.tenant,
-            });
-            ("PROCESS_INSTANCE_BUSINESS_ID", "ASSIGNED", place.key, value)
+        Change::ElementBegan(element_ref) => element(element_ref, "ELEMENT_ACTIVATING"),
+        Change::ElementStepped { element_ref, intent } => element(element_ref, intent),
+        Change::ElementEnded { element_ref, completed: true } => {
+            element(element_ref, "ELEMENT_COMPLETED")
         }
-        Change::Suspended { place, resumed } => {
-            element(place, if *resumed { "RESUMED" } else { "SUSPENDED" })
+        Change::ElementEnded { element_ref, completed: false } => {
+            element(element_ref, "ELEMENT_TERMINATED")
+        }
+        Change::ElementMigrated(element_ref) => element(element_ref, "ELEMENT_MIGRATED"),
+        Change::BusinessIdAssigned(element_ref) => {
+            let value = json!({
+                "processInstanceKey": element_ref.key.0,
+                "businessId": element_ref.names.as_ref().map_or("", |names| &names.business_id),
+                "processDefinitionKey": element_ref.definition.key.0,
+                "bpmnProcessId": element_ref.definition.process_id(),
+                "tenantId": &*element_ref.definition.tenant,
+            });
+            ("PROCESS_INSTANCE_BUSINESS_ID", "ASSIGNED", element_ref.key, value)
+        }
+        Change::Suspended { element_ref, resumed } => {
+            element(element_ref, if *resumed { "RESUMED" } else { "SUSPENDED" })
         }
         Change::FlowTaken { scope, flow } => {
             let (value_type, intent, key, mut value) = element(scope, "SEQUENCE_FLOW_TAKEN");
@@ -85,7 +90,7 @@ fn said(partition: PartitionId, change: &Change) -> Vec<Said> {
                 let key = variable_key(partition, scope.key, name);
                 let value = json!({
                     "name": &*name.0,
-                    "value": text(value),
+                    "value": json_string(value),
                     "scopeKey": scope.key.0,
                     "processInstanceKey": scope.process_instance.0,
                     "processDefinitionKey": scope.definition.key.0,
@@ -98,8 +103,8 @@ fn said(partition: PartitionId, change: &Change) -> Vec<Said> {
         }
         Change::Job { job, step } => job_record(job, *step),
         Change::UserTask { task, state } => user_task(task, state),
-        Change::Incident { incident, place, resolved } => {
-            incident_record(incident, place, *resolved)
+        Change::Incident { incident, element_ref, resolved } => {
+            incident_record(incident, element_ref, *resolved)
         }
         Change::Subscription { subscription, state, message } => {
             subscription_record(subscription, state, *message)
@@ -114,10 +119,11 @@ fn said(partition: PartitionId, change: &Change) -> Vec<Said> {
     }]
 }
 
-/// Variables have no keys in the engine; here each has one that stays, as readers count them by it.
+/// Derives a stable key for a variable. The engine assigns none, but consumers identify variables
+/// by it.
 fn variable_key(partition: PartitionId, scope: Key, name: &Name) -> Key {
     const COUNTER_BITS: u32 = 51;
-    // FNV-1a: the same in every release.
+    // FNV-1a, which is stable across releases.
     let bytes = scope.0.to_le_bytes().into_iter().chain(name.0.bytes());
     let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
@@ -131,40 +137,41 @@ fn base64(bytes: &[u8]) -> String {
     base64::engine::general_purpose::STANDARD.encode(bytes)
 }
 
-/// A value as JSON text.
-fn text(bytes: &bytes::Bytes) -> String {
+/// Converts a value to a JSON string.
+fn json_string(bytes: &bytes::Bytes) -> String {
     msgpack_to_json(bytes).unwrap_or_else(|_| "null".to_owned())
 }
 
 fn object(bytes: &bytes::Bytes) -> Value {
-    serde_json::from_str(&text(bytes)).unwrap_or_else(|_| json!({}))
+    serde_json::from_str(&json_string(bytes)).unwrap_or_else(|_| json!({}))
 }
 
-fn element(place: &Place, intent: &'static str) -> Said {
-    let element = place.definition.process.element(place.element);
-    let (parent_element, parent) = place.caller.unwrap_or((Key(-1), Key(-1)));
-    let kind = if place.is_body { "MULTI_INSTANCE_BODY" } else { element.bpmn_element_type() };
+fn element(element_ref: &ElementRef, intent: &'static str) -> Content {
+    let element = element_ref.definition.process.element(element_ref.element);
+    let (parent_element, parent) = element_ref.caller.unwrap_or((Key(-1), Key(-1)));
+    let kind =
+        if element_ref.is_body { "MULTI_INSTANCE_BODY" } else { element.bpmn_element_type() };
     let value = json!({
-        "bpmnProcessId": place.definition.process_id(),
-        "version": place.definition.version,
-        "processDefinitionKey": place.definition.key.0,
-        "processInstanceKey": place.process_instance.0,
+        "bpmnProcessId": element_ref.definition.process_id(),
+        "version": element_ref.definition.version,
+        "processDefinitionKey": element_ref.definition.key.0,
+        "processInstanceKey": element_ref.process_instance.0,
         "elementId": element.id,
-        "flowScopeKey": place.scope.map_or(-1, |scope| scope.0),
+        "flowScopeKey": element_ref.scope.map_or(-1, |scope| scope.0),
         "bpmnElementType": kind,
         "bpmnEventType": element.bpmn_event_type(),
         "parentProcessInstanceKey": parent.0,
         "parentElementInstanceKey": parent_element.0,
-        "tenantId": &*place.definition.tenant,
+        "tenantId": &*element_ref.definition.tenant,
         "elementInstancePath": [],
         "processDefinitionPath": [],
         "callingElementPath": [],
-        "tags": place.names.as_ref().map_or(&[][..], |names| &names.tags),
+        "tags": element_ref.names.as_ref().map_or(&[][..], |names| &names.tags),
     });
-    ("PROCESS_INSTANCE", intent, place.key, value)
+    ("PROCESS_INSTANCE", intent, element_ref.key, value)
 }
 
-fn job_record(job: &Job, step: JobStep) -> Said {
+fn job_record(job: &Job, step: JobStep) -> Content {
     let it = job.to_record(Document::empty());
     let intent = match step {
         JobStep::Created => "CREATED",
@@ -203,7 +210,7 @@ fn job_record(job: &Job, step: JobStep) -> Said {
     ("JOB", intent, job.key, value)
 }
 
-fn user_task(task: &UserTask, state: &'static str) -> Said {
+fn user_task(task: &UserTask, state: &'static str) -> Content {
     let it = task.to_record();
     let value = json!({
         "userTaskKey": it.user_task_key,
@@ -231,26 +238,26 @@ fn user_task(task: &UserTask, state: &'static str) -> Said {
     ("USER_TASK", state, task.key, value)
 }
 
-fn incident_record(incident: &Incident, place: &Place, resolved: bool) -> Said {
+fn incident_record(incident: &Incident, element_ref: &ElementRef, resolved: bool) -> Content {
     let value = json!({
         "errorType": incident.kind.name(),
         "errorMessage": incident.message,
-        "bpmnProcessId": place.definition.process_id(),
-        "processDefinitionKey": place.definition.key.0,
-        "processInstanceKey": place.process_instance.0,
-        "elementId": place.definition.process.element(place.element).id,
-        "elementInstanceKey": place.key.0,
+        "bpmnProcessId": element_ref.definition.process_id(),
+        "processDefinitionKey": element_ref.definition.key.0,
+        "processInstanceKey": element_ref.process_instance.0,
+        "elementId": element_ref.definition.process.element(element_ref.element).id,
+        "elementInstanceKey": element_ref.key.0,
         "jobKey": incident.job.map_or(-1, |job| job.0),
         "variableScopeKey": incident.variable_scope.0,
         "elementInstancePath": [],
         "processDefinitionPath": [],
         "callingElementPath": [],
-        "tenantId": &*place.definition.tenant,
+        "tenantId": &*element_ref.definition.tenant,
     });
     ("INCIDENT", if resolved { "RESOLVED" } else { "CREATED" }, incident.key, value)
 }
 
-fn subscription_record(it: &Subscription, state: &'static str, message: Option<Key>) -> Said {
+fn subscription_record(it: &Subscription, state: &'static str, message: Option<Key>) -> Content {
     let value = json!({
         "processInstanceKey": it.process_instance.0,
         "elementInstanceKey": it.id.element_instance.0,
@@ -265,7 +272,7 @@ fn subscription_record(it: &Subscription, state: &'static str, message: Option<K
     ("MESSAGE_SUBSCRIPTION", state, it.key, value)
 }
 
-fn resource(it: &Resource) -> Vec<Said> {
+fn resource(it: &Resource) -> Vec<Content> {
     let Some(graph) = it.graph() else {
         let value = json!({
             "formId": it.id,
@@ -311,7 +318,7 @@ fn resource(it: &Resource) -> Vec<Said> {
     std::iter::once(("DECISION_REQUIREMENTS", "CREATED", it.key, file)).chain(decisions).collect()
 }
 
-fn decision(key: Key, it: &DecisionEvaluationRecord) -> Said {
+fn decision(key: Key, it: &DecisionEvaluationRecord) -> Content {
     let failed = !it.failed_decision_id.is_empty();
     let value = json!({
         "decisionKey": it.decision_key,
@@ -320,7 +327,7 @@ fn decision(key: Key, it: &DecisionEvaluationRecord) -> Said {
         "decisionVersion": it.decision_version,
         "decisionRequirementsId": it.decision_requirements_id,
         "decisionRequirementsKey": it.decision_requirements_key,
-        "decisionOutput": text(&it.decision_output.0),
+        "decisionOutput": json_string(&it.decision_output.0),
         "variables": {},
         "bpmnProcessId": it.bpmn_process_id,
         "processDefinitionKey": it.process_definition_key,
@@ -340,7 +347,7 @@ fn evaluated(it: &EvaluatedDecision) -> Value {
         json!({
             "inputId": input.input_id,
             "inputName": input.input_name,
-            "inputValue": text(&input.input_value.0),
+            "inputValue": json_string(&input.input_value.0),
         })
     });
     let rules = it.matched_rules.iter().map(|rule| {
@@ -348,7 +355,7 @@ fn evaluated(it: &EvaluatedDecision) -> Value {
             json!({
                 "outputId": output.output_id,
                 "outputName": output.output_name,
-                "outputValue": text(&output.output_value.0),
+                "outputValue": json_string(&output.output_value.0),
             })
         });
         json!({
@@ -363,7 +370,7 @@ fn evaluated(it: &EvaluatedDecision) -> Value {
         "decisionKey": it.decision_key,
         "decisionVersion": it.decision_version,
         "decisionType": it.decision_type,
-        "decisionOutput": text(&it.decision_output.0),
+        "decisionOutput": json_string(&it.decision_output.0),
         "evaluatedInputs": inputs.collect::<Vec<_>>(),
         "matchedRules": rules.collect::<Vec<_>>(),
         "tenantId": it.tenant_id,

@@ -1,8 +1,8 @@
-//! Exporters: everything that happens goes out, as records like Zeebe's.
+//! Exporters, which send all events out as records like Zeebe's.
 //!
-//! `broker.export_to` names who gets them: `file:events.jsonl` a line for each, `http://…` the same lines in
-//! requests, `opensearch:http://…` bulk requests with the index names of Zeebe's own exporter. Each has a
-//! thread. A record is sent until it is taken, so maybe twice, and never after a later one.
+//! `broker.export_to` lists the targets: `file:events.jsonl` gets one line per record, `http://…`
+//! the same lines in requests, and `opensearch:http://…` bulk requests with the index names of
+//! Zeebe's own exporter. Each target has a thread. Delivery is in order and at least once.
 
 mod file;
 mod json;
@@ -28,12 +28,12 @@ pub use mode::ExportingMode;
 use progress::Progress;
 pub use subscribers::Subscribers;
 use target::Target;
-use worker::{Shared, Told, Worker};
+use worker::{Queued, Shared, Worker};
 
-/// Records that may wait; partitions pause when there are more.
+/// Maximum number of queued records before partitions pause.
 const WAITING_MAX: usize = 100_000;
 
-/// Why there is no exporter.
+/// The reason why an exporter cannot start.
 #[derive(Debug, thiserror::Error)]
 #[error("`broker.export_to` has `{target}`: {cause}")]
 pub struct ExportError {
@@ -47,44 +47,44 @@ pub struct Exporters(Vec<Exporter>);
 
 #[derive(Debug)]
 struct Exporter {
-    queue: Mutex<Option<mpsc::Sender<Told>>>,
+    queue: Mutex<Option<mpsc::Sender<Queued>>>,
     shared: Arc<Shared>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Exporters {
-    /// Starts them. With a folder for data they remember there what was taken.
+    /// Starts the exporters. With a data directory they persist their progress there.
     ///
     /// # Errors
-    /// One of them cannot be.
+    /// A target is invalid or cannot be opened.
     pub fn start(
         targets: &[String],
         data: Option<&Path>,
         mode: &Arc<ExportingMode>,
     ) -> Result<Self, ExportError> {
-        // One for all, so that a record has the same position everywhere.
+        // One time for all exporters, so that a record has the same position in each.
         let now = Clock::system().now();
         let start = |(number, name): (usize, &String)| {
-            let wrong = |cause: String| ExportError { target: name.clone(), cause };
+            let invalid = |cause: String| ExportError { target: name.clone(), cause };
             let number = number + 1;
             let shared = Arc::new(Shared::default());
             let worker = Worker {
                 name: name.clone(),
                 number,
-                target: Target::open(name).map_err(wrong)?,
+                target: Target::open(name).map_err(invalid)?,
                 progress: match data {
-                    Some(folder) => Progress::recall(folder, number, name, now),
+                    Some(dir) => Progress::load(dir, number, name, now),
                     None => Progress::new(now),
                 },
-                memory: data.map(Path::to_owned),
+                directory: data.map(Path::to_owned),
                 mode: Arc::clone(mode),
                 shared: Arc::clone(&shared),
             };
-            let (queue, told) = mpsc::channel();
+            let (queue, queued) = mpsc::channel();
             let thread = std::thread::Builder::new()
                 .name(format!("exporter-{number}"))
-                .spawn(move || worker.run(&told))
-                .map_err(|error| wrong(error.to_string()))?;
+                .spawn(move || worker.run(&queued))
+                .map_err(|error| invalid(error.to_string()))?;
             Ok(Exporter {
                 queue: Mutex::new(Some(queue)),
                 shared,
@@ -94,31 +94,31 @@ impl Exporters {
         targets.iter().enumerate().map(start).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Takes what happened at a partition.
+    /// Queues the records of a partition for every exporter.
     pub fn publish(&self, partition: PartitionId, records: &[Record]) {
         for exporter in &self.0 {
             exporter.shared.waiting.fetch_add(records.len(), Ordering::Relaxed);
             let queue = exporter.queue.lock().unwrap_or_else(PoisonError::into_inner);
-            let told = (partition, records.to_vec());
-            if queue.as_ref().is_none_or(|queue| queue.send(told).is_err()) {
+            let queued = (partition, records.to_vec());
+            if queue.as_ref().is_none_or(|queue| queue.send(queued).is_err()) {
                 log::debug!("event=exporter_ended");
             }
         }
     }
 
-    /// Whether so much waits that partitions should pause.
+    /// Whether so many records are queued that partitions should pause.
     #[must_use]
     pub fn is_behind(&self) -> bool {
-        self.most_waiting() > WAITING_MAX
+        self.max_waiting() > WAITING_MAX
     }
 
-    /// Whether all was taken that happened.
+    /// Whether all queued records were exported.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.most_waiting() == 0
+        self.max_waiting() == 0
     }
 
-    fn most_waiting(&self) -> usize {
+    fn max_waiting(&self) -> usize {
         let waiting = self.0.iter().map(|exporter| exporter.shared.waiting.load(Ordering::Relaxed));
         waiting.max().unwrap_or_default()
     }

@@ -1,24 +1,25 @@
-//! Records as OpenSearch and Elasticsearch take them, where dashboards for Zeebe's exporters look for them.
+//! Records for OpenSearch and Elasticsearch, in the indices that dashboards for Zeebe's exporters
+//! use.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::progress::Exported;
 
-/// Longer texts are kept, but found by other fields only: an indexed one has at most 32,766 bytes.
+/// Longer strings are stored but not indexed: an indexed term has at most 32,766 bytes.
 const TEXT_MAX: u32 = 8191;
 /// Zeebe's own templates have 20 and so take precedence.
 const PRIORITY: u32 = 10;
 
-fn in_names(value_type: &str) -> String {
+fn index_name(value_type: &str) -> String {
     value_type.to_lowercase().replace('_', "-")
 }
 
 /// The path and the template for all indices of a value type.
 pub fn template(value_type: &str) -> (String, Value) {
-    let name = in_names(value_type);
+    let name = index_name(value_type);
     let text = json!({"type": "keyword", "ignore_above": TEXT_MAX});
-    // What users name freely may be a text here and an object there.
+    // A user-defined field may be a string in one record and an object in another.
     let unsearched = json!({"type": "object", "enabled": false});
     let template = json!({
         "index_patterns": [format!("zeebe-record_{name}_*")],
@@ -47,15 +48,15 @@ pub fn template(value_type: &str) -> (String, Value) {
     (format!("/_index_template/beegate-{name}"), template)
 }
 
-/// What a bulk request says of a record.
+/// The action and document lines of a record in a bulk request.
 pub fn lines(exported: &Exported) -> String {
-    /// Bits of the count in a sequence, which begins with the partition.
+    /// The bits of a sequence that hold the count. The partition is in the bits above.
     const COUNT_BITS: u32 = 51;
     let Exported { record, count } = exported;
     let text = |name: &str| record[name].as_str().unwrap_or_default();
     let at = jiff::Timestamp::from_millisecond(record["timestamp"].as_i64().unwrap_or_default());
     let day = at.map(|at| at.strftime("%Y-%m-%d").to_string()).unwrap_or_default();
-    let (kind, version) = (in_names(text("valueType")), text("brokerVersion"));
+    let (kind, version) = (index_name(text("valueType")), text("brokerVersion"));
     let partition = record["partitionId"].as_u64().unwrap_or_default();
     let action = json!({"index": {
         "_index": format!("zeebe-record_{kind}_{version}_{day}"),
@@ -64,7 +65,7 @@ pub fn lines(exported: &Exported) -> String {
     }});
     let mut document = record.clone();
     if let Some(document) = document.as_object_mut() {
-        // Zeebe's templates refuse fields that they do not name.
+        // Zeebe's templates reject unknown fields.
         document.remove("authorizations");
         document.insert("sequence".to_owned(), ((partition << COUNT_BITS) + count).into());
     }
@@ -92,18 +93,18 @@ struct Done {
     error: Value,
 }
 
-/// Why records were refused for what they hold, if any were.
+/// The reasons for the records that were rejected permanently.
 ///
 /// # Errors
-/// Some may be taken later.
-pub fn refused(answer: &[u8]) -> Result<Vec<String>, String> {
-    let answer: BulkResponse = serde_json::from_slice(answer)
-        .map_err(|error| format!("an answer that no OpenSearch gives: {error}"))?;
-    if !answer.errors {
+/// The request should be retried.
+pub fn refused(response: &[u8]) -> Result<Vec<String>, String> {
+    let response: BulkResponse = serde_json::from_slice(response)
+        .map_err(|error| format!("not an OpenSearch bulk response: {error}"))?;
+    if !response.errors {
         return Ok(Vec::new());
     }
     let mut refused = Vec::new();
-    for Item { index: Done { id, status, error } } in answer.items {
+    for Item { index: Done { id, status, error } } in response.items {
         let reason = error["reason"].as_str().unwrap_or("no reason").replace('"', "'");
         match status {
             200..300 => {}

@@ -1,7 +1,7 @@
-//! How far an exporter is with each partition, and the numbers of the records that come next.
+//! An exporter's progress per partition, and the numbering of its records.
 //!
-//! Positions and counts of a partition only rise. Those of a broker that keeps nothing begin at the time of
-//! its start, so that what it tells does not take the place of what it told before.
+//! Positions and counts only increase. Without a data directory they start from the broker's start
+//! time, so that new records do not overwrite those of an earlier run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,46 +16,47 @@ use crate::time::since_2024;
 use beegate_engine::Record;
 use beegate_model::{Millis, PartitionId};
 
-/// Raise it when older releases cannot read what is written, and read the older one, too. The first one had no
-/// number: a list with the name, and the last position of each partition.
+/// The format version. Increase it when older releases cannot read the file, and keep reading the
+/// old format. Version 1 had no number: it was a list of the name and each partition's last
+/// position.
 const FORMAT: u32 = 2;
 
-/// A record as it goes out.
+/// A record that is ready for export.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Exported {
     /// The record, with its position.
     pub record: Value,
-    /// Grows with every record of its partition and value type.
+    /// Increases with every record of its partition and value type.
     pub count: u64,
 }
 
-/// How far an exporter is.
+/// The progress of an exporter.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Progress {
-    /// Where numbers begin.
+    /// The base of all positions and counts.
     first: u64,
     partitions: BTreeMap<u16, Partition>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Partition {
-    /// The engine's position up to which all was taken.
+    /// The engine position up to which all records were exported.
     taken: u64,
-    /// That of the last record.
+    /// The position of the last exported record.
     position: u64,
-    /// The last one of each value type.
+    /// The last count of each value type.
     counts: BTreeMap<String, u64>,
 }
 
 impl Progress {
-    /// Nothing was told yet. A million records a second can be told before the next start would give the same
-    /// numbers.
+    /// Starts without progress. A million records per second can be exported before a restart would
+    /// repeat a number.
     #[must_use]
     pub fn new(now: Millis) -> Self {
         Self { first: since_2024(now) << 10, partitions: BTreeMap::new() }
     }
 
-    /// What is new of these, with numbers.
+    /// Skips the records that were already exported, and numbers the rest.
     pub fn number(&mut self, partition: PartitionId, records: &[Record]) -> Vec<Exported> {
         let Self { first, partitions } = self;
         let nothing = || Partition { position: *first, ..Partition::default() };
@@ -70,24 +71,24 @@ impl Progress {
         exported
     }
 
-    /// What the exporter of this name wrote into this folder; nothing where there is none, or where it cannot
-    /// be read, which is told.
+    /// Loads the progress of the exporter with this name. Starts over if there is none, with a
+    /// warning if the file is unreadable.
     #[must_use]
-    pub fn recall(folder: &Path, number: usize, name: &str, now: Millis) -> Self {
-        let own = path(folder, number);
-        let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    pub fn load(dir: &Path, number: usize, name: &str, now: Millis) -> Self {
+        let own = path(dir, number);
+        let files = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
         let is_exporters = |path: &PathBuf| {
             let file = path.file_name().unwrap_or_default().to_string_lossy();
             file.starts_with("exporter-") && file.ends_with(".json") && *path != own
         };
-        // It had another number when something before it in the configuration came or went since.
+        // Its number changes when an earlier entry of the configuration is added or removed.
         let others = files.filter(is_exporters);
         for file in std::iter::once(own.clone()).chain(others) {
             let known = fs::read(&file).map_err(|error| error.to_string());
             match known.and_then(|bytes| read(&bytes)) {
-                Ok(kept) if kept.to == name => {
-                    let first = if kept.first > 0 { kept.first } else { Self::new(now).first };
-                    return Self { first, partitions: kept.partitions };
+                Ok(stored) if stored.to == name => {
+                    let first = if stored.first > 0 { stored.first } else { Self::new(now).first };
+                    return Self { first, partitions: stored.partitions };
                 }
                 Err(problem) if file.exists() => {
                     let file = file.display();
@@ -99,16 +100,16 @@ impl Progress {
         Self::new(now)
     }
 
-    /// Writes it for [`Self::recall`].
+    /// Saves the progress for [`Self::load`].
     ///
     /// # Errors
-    /// The disk refuses.
-    pub fn remember(&self, folder: &Path, number: usize, name: &str) -> io::Result<()> {
-        let file = path(folder, number);
+    /// The file cannot be written.
+    pub fn save(&self, dir: &Path, number: usize, name: &str) -> io::Result<()> {
+        let file = path(dir, number);
         let draft = file.with_extension("draft");
         let (to, partitions) = (name.to_owned(), self.partitions.clone());
-        let kept = ProgressFile { format: FORMAT, to, first: self.first, partitions };
-        fs::write(&draft, serde_json::to_vec(&kept)?).and_then(|()| fs::rename(&draft, file))
+        let stored = ProgressFile { format: FORMAT, to, first: self.first, partitions };
+        fs::write(&draft, serde_json::to_vec(&stored)?).and_then(|()| fs::rename(&draft, file))
     }
 }
 
@@ -126,15 +127,15 @@ impl Partition {
     }
 }
 
-fn path(folder: &Path, number: usize) -> PathBuf {
-    folder.join(format!("exporter-{number}.json"))
+fn path(dir: &Path, number: usize) -> PathBuf {
+    dir.join(format!("exporter-{number}.json"))
 }
 
 #[derive(Serialize, Deserialize)]
 struct ProgressFile {
     format: u32,
     to: String,
-    /// What is told again has the same numbers as before.
+    /// Stored so that replayed records get the same numbers as before.
     #[serde(default)]
     first: u64,
     partitions: BTreeMap<u16, Partition>,
@@ -142,23 +143,18 @@ struct ProgressFile {
 
 fn read(bytes: &[u8]) -> Result<ProgressFile, String> {
     if let Ok((to, positions)) = serde_json::from_slice(bytes) {
-        return Ok(ProgressFile {
-            format: 1,
-            to,
-            first: 0,
-            partitions: of_first_format(positions),
-        });
+        return Ok(ProgressFile { format: 1, to, first: 0, partitions: from_format_1(positions) });
     }
-    let kept: ProgressFile = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
-    let format = kept.format;
+    let stored: ProgressFile = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    let format = stored.format;
     if format != FORMAT {
         return Err(format!("format {format} is of a later release; this one reads {FORMAT}"));
     }
-    Ok(kept)
+    Ok(stored)
 }
 
-fn of_first_format(positions: BTreeMap<u16, u64>) -> BTreeMap<u16, Partition> {
-    /// What told the records of one event apart.
+fn from_format_1(positions: BTreeMap<u16, u64>) -> BTreeMap<u16, Partition> {
+    /// The bits that distinguished the records of one event.
     const RECORD_BITS: u32 = 16;
     let partition = |(id, position): (u16, u64)| {
         let taken = position >> RECORD_BITS;

@@ -1,4 +1,4 @@
-//! What happens at the partitions, for who looks on: each record as a line of JSON.
+//! The live event stream: each record as a line of JSON.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use super::json::records;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
-/// Records that wait for a reader; a slower one misses some, and is told how many.
+/// Records buffered per subscriber. A slower one misses some and receives their count.
 const WAITING_MAX: usize = 10_000;
 
-/// Who looks on. Costs nothing while nobody does.
+/// The subscribers of the event stream. Without any, publishing is free.
 #[derive(Clone, Debug)]
 pub struct Subscribers(broadcast::Sender<Arc<str>>);
 
@@ -23,23 +23,23 @@ impl Default for Subscribers {
 }
 
 impl Subscribers {
-    /// Tells them what happened at a partition.
+    /// Sends the records of a partition to all subscribers.
     pub fn publish(&self, partition: PartitionId, events: &[Record]) {
         if self.0.receiver_count() == 0 {
             return;
         }
         for record in events.iter().flat_map(|record| records(partition, record)) {
-            // An error only means that the last one has gone.
+            // An error means that the last subscriber has left.
             self.0.send(format!("{record}\n").into()).ok();
         }
     }
 
-    /// The lines from now on.
+    /// Subscribes to all future lines.
     pub fn lines(&self) -> impl Stream<Item = String> + Send + 'static {
-        stream::unfold(self.0.subscribe(), |mut told| async {
-            match told.recv().await {
-                Ok(line) => Some((line.to_string(), told)),
-                Err(RecvError::Lagged(count)) => Some((format!("{{\"lost\":{count}}}\n"), told)),
+        stream::unfold(self.0.subscribe(), |mut queued| async {
+            match queued.recv().await {
+                Ok(line) => Some((line.to_string(), queued)),
+                Err(RecvError::Lagged(count)) => Some((format!("{{\"lost\":{count}}}\n"), queued)),
                 Err(RecvError::Closed) => None,
             }
         })

@@ -1,19 +1,19 @@
-//! Who takes records: a file or a server.
+//! Export targets: a file or a server.
 
 use super::file::Lines;
 use super::progress::Exported;
 use super::server::Server;
 
-/// Who takes records.
+/// An export target.
 pub enum Target {
     /// A line for each record.
     File(Lines),
-    /// Requests with some of them.
+    /// Requests with batches of records.
     Server(Box<Server>),
 }
 
 impl Target {
-    /// What a name of the configuration means.
+    /// Opens the target that an entry of `broker.export_to` names.
     pub fn open(name: &str) -> Result<Self, String> {
         match name.strip_prefix("file:") {
             Some(path) => Lines::open(path.as_ref()).map(Self::File).map_err(|e| e.to_string()),
@@ -21,11 +21,11 @@ impl Target {
         }
     }
 
-    /// Hands over the first of these records; tells how many they were.
-    pub fn take(&mut self, records: &[Exported]) -> Result<usize, String> {
+    /// Exports a prefix of these records and returns its length.
+    pub fn export(&mut self, records: &[Exported]) -> Result<usize, String> {
         match self {
-            Self::File(file) => file.take(records).map_err(|error| error.to_string()),
-            Self::Server(server) => server.take(records),
+            Self::File(file) => file.export(records).map_err(|error| error.to_string()),
+            Self::Server(server) => server.export(records),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What exporters get to see, with servers and files that note it.
+//! Tests of exporters against files and mock servers.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
@@ -15,7 +15,7 @@ use beegate_model::{Key, Millis, PartitionId};
 const NOW: Millis = Millis(1_800_000_000_000);
 const ONE: PartitionId = PartitionId(1);
 
-/// One that is exported as one record.
+/// An event that is exported as one record.
 fn event(position: u64) -> Record {
     Record {
         position,
@@ -34,7 +34,7 @@ fn numbered(progress: &mut Progress, count: u64) -> Vec<Exported> {
 }
 
 #[test]
-fn records_of_one_event_have_positions_of_their_own() {
+fn records_of_one_event_have_distinct_positions() {
     let mut progress = Progress::new(NOW);
     let exported = progress.number(ONE, &[event(1), event(1), event(2)]);
     let positions = positions(&exported);
@@ -44,7 +44,7 @@ fn records_of_one_event_have_positions_of_their_own() {
 }
 
 #[test]
-fn a_broker_that_keeps_nothing_goes_on_with_higher_positions() {
+fn a_broker_without_data_directory_restarts_with_higher_positions() {
     let earlier = numbered(&mut Progress::new(NOW), 1000);
     let later = numbered(&mut Progress::new(Millis(NOW.0 + 1)), 1);
     assert!(positions(&earlier).last() < positions(&later).first());
@@ -52,32 +52,32 @@ fn a_broker_that_keeps_nothing_goes_on_with_higher_positions() {
 }
 
 #[test]
-fn an_exporter_goes_on_where_it_was_also_at_another_place_of_the_configuration() {
-    let folder = tempfile::tempdir().unwrap();
-    let recall = |number, name| Progress::recall(folder.path(), number, name, NOW);
-    let mut progress = recall(1, "file:a");
+fn progress_survives_a_reordered_configuration() {
+    let dir = tempfile::tempdir().unwrap();
+    let load = |number, name| Progress::load(dir.path(), number, name, NOW);
+    let mut progress = load(1, "file:a");
     let last = *positions(&numbered(&mut progress, 3)).last().unwrap();
-    progress.remember(folder.path(), 1, "file:a").unwrap();
+    progress.save(dir.path(), 1, "file:a").unwrap();
     for number in [1, 2] {
-        let next = recall(number, "file:a").number(ONE, &[event(3), event(4)]);
+        let next = load(number, "file:a").number(ONE, &[event(3), event(4)]);
         assert_eq!(positions(&next), [last + 1]);
     }
-    assert_eq!(numbered(&mut recall(1, "file:b"), 3).len(), 3);
+    assert_eq!(numbered(&mut load(1, "file:b"), 3).len(), 3);
 }
 
 #[test]
-fn what_the_first_release_remembered_is_known() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("exporter-1.json"), r#"["file:a",{"1":196609}]"#).unwrap();
-    let mut progress = Progress::recall(folder.path(), 1, "file:a", NOW);
+fn progress_of_the_first_release_is_loaded() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("exporter-1.json"), r#"["file:a",{"1":196609}]"#).unwrap();
+    let mut progress = Progress::load(dir.path(), 1, "file:a", NOW);
     // The second record of event 3.
     assert_eq!(positions(&progress.number(ONE, &[event(3), event(4)])), [196_610]);
 }
 
 #[test]
-fn lines_of_a_file_are_whole() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("events.jsonl");
+fn a_file_holds_only_complete_lines() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("events.jsonl");
     let record = Exported { record: json!({"position": 1}), count: 1 };
     let long = format!("{{\"resource\":\"{}", "x".repeat(200_000));
     for (before, after) in [
@@ -88,14 +88,14 @@ fn lines_of_a_file_are_whole() {
     ] {
         std::fs::write(&path, before).unwrap();
         let mut target = Target::open(&format!("file:{}", path.display())).unwrap();
-        assert_eq!(target.take(std::slice::from_ref(&record)), Ok(1));
+        assert_eq!(target.export(std::slice::from_ref(&record)), Ok(1));
         let text = std::fs::read_to_string(&path).unwrap();
         assert_eq!(text, format!("{after}{{\"position\":1}}\n"));
     }
 }
 
 #[test]
-fn a_document_is_where_dashboards_look_and_has_no_field_that_their_templates_lack() {
+fn documents_match_the_indices_and_templates_of_zeebe() {
     let exported = &numbered(&mut Progress::new(NOW), 1)[0];
     let lines = opensearch::lines(exported);
     let lines: Vec<Value> = lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -107,13 +107,13 @@ fn a_document_is_where_dashboards_look_and_has_no_field_that_their_templates_lac
     assert_eq!(lines[1].get("authorizations"), None);
 }
 
-/// Gives one answer after the other, and tells what it was asked.
-fn server(answers: &'static [(u16, &'static str)]) -> (String, mpsc::Receiver<(String, String)>) {
+/// A mock server that sends these responses in order and reports the requests.
+fn server(responses: &'static [(u16, &'static str)]) -> (String, mpsc::Receiver<(String, String)>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let (tell, asked) = mpsc::channel();
+    let (sender, requests) = mpsc::channel();
     std::thread::spawn(move || {
-        for (status, answer) in answers {
+        for (status, response) in responses {
             let (mut stream, _) = listener.accept().unwrap();
             let mut reader = BufReader::new(stream.try_clone().unwrap());
             let (mut first, mut length) = (String::new(), 0);
@@ -130,13 +130,13 @@ fn server(answers: &'static [(u16, &'static str)]) -> (String, mpsc::Receiver<(S
             let mut body = vec![0; length];
             reader.read_exact(&mut body).unwrap();
             let head = format!("HTTP/1.1 {status} -\r\nconnection: close\r\n");
-            let head = format!("{head}content-length: {}\r\n\r\n", answer.len());
-            stream.write_all(format!("{head}{answer}").as_bytes()).unwrap();
-            let asked = first.rsplit_once(' ').unwrap().0.to_owned();
-            tell.send((asked, String::from_utf8(body).unwrap())).unwrap();
+            let head = format!("{head}content-length: {}\r\n\r\n", response.len());
+            stream.write_all(format!("{head}{response}").as_bytes()).unwrap();
+            let requests = first.rsplit_once(' ').unwrap().0.to_owned();
+            sender.send((requests, String::from_utf8(body).unwrap())).unwrap();
         }
     });
-    (url, asked)
+    (url, requests)
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn opensearch_gets_a_template_first_and_again_after_it_failed() {
         {"index":{"_id":"1-2","status":429,"error":{"reason":"too much"}}}]}"#;
     const ODD: &str = r#"{"errors":true,"items":[{"index":{"_id":"1-1","status":400,
         "error":{"reason":"no such field"}}}]}"#;
-    let (url, asked) = server(&[
+    let (url, requests) = server(&[
         TEMPLATE,
         (503, "closed"),
         TEMPLATE,
@@ -157,26 +157,26 @@ fn opensearch_gets_a_template_first_and_again_after_it_failed() {
     ]);
     let mut target = Target::open(&format!("opensearch:{url}")).unwrap();
     let records = numbered(&mut Progress::new(NOW), 2);
-    let mut take = || target.take(&records);
+    let mut take = || target.export(&records);
     let away = take().unwrap_err();
     assert!(away.starts_with("status 503") && away.ends_with("closed"), "{away}");
     assert_eq!(take(), Err("status 429 for record 1-2: too much".to_owned()));
-    // What will never be taken does not hold up the rest.
+    // A permanently rejected record does not block the rest.
     assert_eq!((take(), take()), (Ok(2), Ok(2)));
-    let asked: Vec<_> = asked.try_iter().collect();
-    let paths: Vec<&str> = asked.iter().map(|(path, _)| path.as_str()).collect();
+    let requests: Vec<_> = requests.try_iter().collect();
+    let paths: Vec<&str> = requests.iter().map(|(path, _)| path.as_str()).collect();
     let (template, bulk) = ("PUT /_index_template/beegate-decision-evaluation", "POST /_bulk");
     assert_eq!(paths, [template, bulk, template, bulk, template, bulk, bulk]);
-    assert_eq!(asked[1].1, asked[6].1);
+    assert_eq!(requests[1].1, requests[6].1);
 }
 
 #[test]
 fn any_server_gets_lines_in_requests_of_at_most_a_thousand() {
-    let (url, asked) = server(&[(204, ""), (200, "thanks")]);
+    let (url, requests) = server(&[(204, ""), (200, "thanks")]);
     let mut target = Target::open(&url).unwrap();
     let records = numbered(&mut Progress::new(NOW), 1001);
-    assert_eq!(target.take(&records), Ok(1000));
-    assert_eq!(target.take(&records[1000..]), Ok(1));
-    let lines: Vec<usize> = asked.iter().map(|(_, body)| body.lines().count()).collect();
+    assert_eq!(target.export(&records), Ok(1000));
+    assert_eq!(target.export(&records[1000..]), Ok(1));
+    let lines: Vec<usize> = requests.iter().map(|(_, body)| body.lines().count()).collect();
     assert_eq!(lines, [1000, 1]);
 }

@@ -1,4 +1,4 @@
-//! The thread of an exporter: hands over what waits, until it is taken.
+//! The thread of an exporter: delivers queued records and retries until they are accepted.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -11,84 +11,84 @@ use super::target::Target;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
-/// Time before something is tried again.
+/// Delay between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
-/// Engine's records that are handed over together, if so many wait.
-const TOGETHER: usize = 1000;
+/// Number of queued engine records that are exported together.
+const BATCH: usize = 1000;
 
-/// What happened at a partition.
-pub type Told = (PartitionId, Vec<Record>);
+/// Records of one partition.
+pub type Queued = (PartitionId, Vec<Record>);
 
-/// What the broker sees of it.
+/// The state that an exporter shares with the broker.
 #[derive(Debug, Default)]
 pub struct Shared {
-    /// Records that were told and not taken.
+    /// Records that are queued and not exported yet.
     pub waiting: AtomicUsize,
-    /// Nothing more will be told.
+    /// Set when the broker shuts down.
     pub closing: AtomicBool,
 }
 
 /// An exporter.
 pub struct Worker {
-    /// What the configuration calls it.
+    /// Its entry in the configuration.
     pub name: String,
-    /// Its place in the configuration.
+    /// Its one-based index in the configuration.
     pub number: usize,
-    /// Who takes records.
+    /// The target.
     pub target: Target,
-    /// How far it is.
+    /// Its progress.
     pub progress: Progress,
-    /// The folder where it remembers that.
-    pub memory: Option<PathBuf>,
-    /// Whether it may.
+    /// The directory in which the progress is saved.
+    pub directory: Option<PathBuf>,
+    /// Whether exporting is paused.
     pub mode: Arc<ExportingMode>,
-    /// What the broker sees of it.
+    /// The state shared with the broker.
     pub shared: Arc<Shared>,
 }
 
 impl Worker {
-    /// Works until nothing more is told, or until the broker stops and nobody takes what is left.
-    pub fn run(mut self, told: &mpsc::Receiver<Told>) {
-        // Also where numbers begin, before anybody gets one.
-        self.remember();
-        while let Ok(first) = told.recv() {
+    /// Runs until the queue is closed and drained, or until delivery fails during shutdown.
+    pub fn run(mut self, queue: &mpsc::Receiver<Queued>) {
+        // Persist the base of the numbers before any record uses it.
+        self.save();
+        while let Ok(first) = queue.recv() {
             let mut count = first.1.len();
             let mut all = vec![first];
-            while count < TOGETHER
-                && let Ok(more) = told.try_recv()
+            while count < BATCH
+                && let Ok(more) = queue.try_recv()
             {
                 count += more.1.len();
                 all.push(more);
             }
             let mut progress = self.progress.clone();
-            let number = |(partition, records): &Told| progress.number(*partition, records);
+            let number = |(partition, records): &Queued| progress.number(*partition, records);
             let records: Vec<Exported> = all.iter().flat_map(number).collect();
             if !records.is_empty() {
                 if !self.deliver(&records) {
                     return;
                 }
                 self.progress = progress;
-                self.remember();
+                self.save();
             }
             self.shared.waiting.fetch_sub(count, Ordering::Relaxed);
         }
     }
 
-    /// Tries until the records are taken, or the broker is being stopped.
+    /// Retries until the records are accepted or the broker shuts down.
     fn deliver(&mut self, mut records: &[Exported]) -> bool {
-        let mut told = false;
+        let mut failing = false;
         while !records.is_empty() {
             let closing = self.shared.closing.load(Ordering::Relaxed);
             if !self.mode.is_paused() {
-                match self.target.take(records) {
+                match self.target.export(records) {
                     Ok(taken) => {
                         records = &records[taken..];
-                        if std::mem::take(&mut told) {
+                        if std::mem::take(&mut failing) {
                             log::info!("event=export_goes_on to={}", self.name);
                         }
                         continue;
                     }
-                    Err(cause) if !std::mem::replace(&mut told, true) => {
+                    Err(cause) if !std::mem::replace(&mut failing, true) => {
                         log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name);
                     }
                     Err(_) => {}
@@ -102,9 +102,9 @@ impl Worker {
         true
     }
 
-    fn remember(&self) {
-        let Some(folder) = &self.memory else { return };
-        if let Err(error) = self.progress.remember(folder, self.number, &self.name) {
+    fn save(&self) {
+        let Some(dir) = &self.directory else { return };
+        if let Err(error) = self.progress.save(dir, self.number, &self.name) {
             log::warn!("event=exporter_forgets to={} cause=\"{error}\"", self.name);
         }
     }

@@ -1,4 +1,4 @@
-//! Jobs on their way to gateways: registrations of job streams, pushes, and the event that jobs are
+//! Delivery of jobs to gateways: stream registrations, pushes and the notification that jobs are
 //! available (cluster-protocol §7, §8).
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -34,7 +34,7 @@ const PUSH_SUBJECT: &str = "stream-push";
 /// How long a gateway may take to accept a job.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Everything between the engines' jobs and the gateways.
+/// Delivers the engines' jobs to gateways.
 #[derive(Debug)]
 pub struct Jobs {
     streams: Mutex<Streams>,
@@ -45,7 +45,7 @@ pub struct Jobs {
     subscribers: ArcSwap<Vec<Address>>,
 }
 
-/// Why a consumer did not take a job.
+/// The reason why a consumer did not accept a job.
 #[derive(Debug, thiserror::Error)]
 enum PushError {
     #[error("{0} is not a member")]
@@ -59,7 +59,7 @@ enum PushError {
 }
 
 impl Jobs {
-    /// No registrations yet.
+    /// Creates it without registrations.
     #[must_use]
     pub fn new(
         partitions: Partitions,
@@ -152,7 +152,7 @@ impl Jobs {
         members.by_address(&message.sender).map(|known| known.member.id.clone())
     }
 
-    /// Finds out anew who wants to hear of available jobs.
+    /// Recomputes which members subscribe to job notifications.
     pub fn refresh_subscribers(&self) {
         let members = self.membership.members();
         let subscribed = members
@@ -171,7 +171,7 @@ impl Jobs {
         self.subscribers.store(Arc::new(addresses));
     }
 
-    /// Tells the subscribers that there are jobs of this type.
+    /// Notifies the subscribers that jobs of this type are available.
     pub fn available(&self, job_type: &str) {
         let subscribers = self.subscribers.load();
         if subscribers.is_empty() {
@@ -185,8 +185,8 @@ impl Jobs {
         }
     }
 
-    /// Pushes a job to one of the stream's consumers, in random order until one takes it. When none
-    /// does, the partition hears of it.
+    /// Pushes a job to the stream's consumers in random order until one accepts it. If none does,
+    /// the partition is notified.
     pub fn push(
         self: &Arc<Self>,
         from: PartitionId,
@@ -196,7 +196,7 @@ impl Jobs {
     ) {
         let Some(partition) = self.partitions.get(from).cloned() else { return };
         let Ok(permit) = Arc::clone(&self.pushes).try_acquire_owned() else {
-            log::debug!("event=job_push_refused key={key} reason=\"too many pushes under way\"");
+            log::debug!("event=job_push_refused key={key} reason=\"too many pushes in flight\"");
             return partition.push_failed(key);
         };
         let mut consumers = self.streams().consumers(stream);
@@ -230,7 +230,7 @@ impl Jobs {
             reply::encode(&PushStreamRequest { id: consumer.id, payload: payload.clone() });
         let response =
             self.messenger.request(&address, PUSH_SUBJECT, request, PUSH_TIMEOUT).await?;
-        // No bytes at all are a success, too (cluster-protocol §8.1).
+        // An empty response is a success too (cluster-protocol §8.1).
         if response.is_empty() {
             return Ok(());
         }

@@ -1,7 +1,7 @@
-//! The job streams that gateways registered, grouped as the engine sees them. Pure bookkeeping.
+//! The registry of job streams, grouped as the engines see them. It does no I/O.
 //!
-//! Registrations with equal type and metadata form one *logical* stream; each registration is a
-//! *consumer* of it, named by the gateway's id and the gateway (cluster-protocol §8).
+//! Registrations with the same type and metadata form one *logical* stream. Each registration is a
+//! *consumer* of it, identified by the gateway and its stream id (cluster-protocol §8).
 
 use std::collections::BTreeMap;
 
@@ -12,15 +12,15 @@ use beegate_model::{MemberId, StreamErrorCode};
 use beegate_wire::record::{JobStreamMetadata, Leasing, Record};
 use beegate_wire::sbe::stream::{AddStreamRequest, StreamError};
 
-/// The id that means "none": both halves are the smallest number (cluster-protocol §8.1).
+/// The nil id: both halves are the minimum `i64` (cluster-protocol §8.1).
 const NIL: Uuid = Uuid::from_u64_pair(i64::MIN as u64, i64::MIN as u64);
 
-/// Who receives jobs of a logical stream.
+/// A consumer of a logical stream.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Consumer {
     /// The gateway.
     pub member: MemberId,
-    /// Its name for the stream.
+    /// The gateway's id for the stream.
     pub id: Uuid,
 }
 
@@ -39,18 +39,18 @@ struct Logical {
     consumers: Vec<Consumer>,
 }
 
-/// Whether the set of logical streams is another one now.
+/// Whether the set of logical streams changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Change {
-    /// The engines have to know.
+    /// It changed, so the engines must be updated.
     Set,
     /// At most the consumers changed.
     None,
 }
 
 impl Streams {
-    /// No registrations, and room for `limit`.
+    /// Creates an empty registry with a capacity of `limit` registrations.
     #[must_use]
     pub const fn new(limit: usize) -> Self {
         Self { logical: BTreeMap::new(), next_id: 1, registrations: 0, limit }
@@ -59,7 +59,7 @@ impl Streams {
     /// Registers a stream of `member`. Registering the same id again changes nothing.
     ///
     /// # Errors
-    /// What the gateway gets: the request is not acceptable, or there are too many registrations.
+    /// The error response: the request is invalid, or the registry is full.
     pub fn add(
         &mut self,
         member: &MemberId,
@@ -71,7 +71,7 @@ impl Streams {
             return Ok(Change::None);
         }
         if self.registrations >= self.limit {
-            let message = format!("this broker takes at most {} job streams", self.limit);
+            let message = format!("this broker accepts at most {} job streams", self.limit);
             return Err(error(StreamErrorCode::Exhausted, message));
         }
         self.registrations += 1;
@@ -87,7 +87,7 @@ impl Streams {
         Ok(Change::Set)
     }
 
-    /// Takes one registration back. An unknown one is fine.
+    /// Removes a registration. An unknown one is ignored.
     ///
     /// # Errors
     /// The id is nil.
@@ -96,7 +96,7 @@ impl Streams {
         Ok(self.retain(|consumer| !(consumer.id == id && consumer.member == *member)))
     }
 
-    /// Takes all registrations of a member back.
+    /// Removes all registrations of a member.
     pub fn remove_all(&mut self, member: &MemberId) -> Change {
         self.retain(|consumer| consumer.member != *member)
     }
@@ -119,7 +119,7 @@ impl Streams {
         self.logical.values().map(|logical| logical.stream.clone()).collect()
     }
 
-    /// Who may receive a job of this logical stream, in order of registration.
+    /// The consumers of a logical stream, in order of registration.
     #[must_use]
     pub fn consumers(&self, id: StreamId) -> Vec<Consumer> {
         self.logical.get(&id).map(|logical| logical.consumers.clone()).unwrap_or_default()
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_streams_are_one_for_the_engine() {
+    fn equal_registrations_form_one_logical_stream() {
         let (one, two) = (MemberId::new("gateway-1"), MemberId::new("gateway-2"));
         let mut streams = Streams::new(10);
         assert_eq!(streams.add(&one, &request(1, "pay", "w")).unwrap(), Change::Set);
@@ -243,7 +243,7 @@ mod tests {
         assert_eq!(code_of(streams.add(&member, &bad)), StreamErrorCode::Invalid);
         assert_eq!(code_of(streams.remove(&member, NIL)), StreamErrorCode::Invalid);
         assert_eq!(streams.registrations(), 0);
-        // The all-zero id and empty metadata are fine.
+        // The all-zero id and empty metadata are valid.
         bad = AddStreamRequest { metadata: Bytes::from_static(&[0x80]), ..request(0, "a", "") };
         assert_eq!(streams.add(&member, &bad).unwrap(), Change::Set);
         assert_eq!(

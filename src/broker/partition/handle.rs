@@ -12,12 +12,12 @@ use beegate_model::intent::{deployment, job, process_instance};
 use beegate_model::{BrokerId, ErrorCode, Key, PartitionId, ValueType};
 use beegate_net::Responder;
 
-/// A command as it came in, before it has a number.
+/// A received command that has no request id yet.
 #[derive(Debug)]
 pub struct Submission {
     /// The command; its `request` is set by the partition.
     pub input: CommandInput,
-    /// Where the answer goes.
+    /// Receives the response.
     pub responder: Responder,
 }
 
@@ -34,7 +34,7 @@ pub(super) enum Request {
     Purge(Arc<Barrier>),
 }
 
-/// How the rest of the broker talks to a partition. Cheap to clone.
+/// The handle through which the rest of the broker reaches a partition. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Partition {
     id: PartitionId,
@@ -45,7 +45,7 @@ pub struct Partition {
 
 #[derive(Debug, Default)]
 pub(super) struct Shared {
-    /// Commands that may wait for the engine.
+    /// Maximum number of queued commands.
     pub(super) command_limit: AtomicUsize,
     pub(super) queued_commands: AtomicUsize,
     pub(super) queued_bytes: AtomicUsize,
@@ -56,18 +56,18 @@ pub(super) struct Shared {
     pub(super) stats: Mutex<PartitionStats>,
 }
 
-/// What is known of a partition from outside.
+/// The published statistics of a partition.
 #[derive(Clone, Debug, Default, serde::Serialize)]
 pub struct PartitionStats {
-    /// Commands taken since the start.
+    /// Commands accepted since the start.
     pub commands: u64,
-    /// Commands refused because of a limit, or because the journal cannot be written.
+    /// Commands refused because of a limit, or because the log cannot be written.
     pub refused: u64,
-    /// Requests whose answer waits for something to happen.
+    /// Requests whose response waits for an event.
     pub held_requests: usize,
-    /// Why the engine ended, if it did.
+    /// The cause of the engine's failure, if it failed.
     pub failure: Option<String>,
-    /// The engine's own counts, at most 100 ms old.
+    /// The engine's statistics, at most 100 ms old.
     pub engine: EngineStats,
 }
 
@@ -87,13 +87,13 @@ impl Partition {
         (Self { id, limits, work, shared: Arc::clone(&shared) }, Inbox { id, queue, shared })
     }
 
-    /// Its number.
+    /// The partition's id.
     #[must_use]
     pub const fn id(&self) -> PartitionId {
         self.id
     }
 
-    /// Whether its engine works.
+    /// Whether its engine has not failed.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         !self.shared.dead.load(Ordering::Relaxed)
@@ -105,31 +105,31 @@ impl Partition {
         Some(self.shared.term.load(Ordering::Relaxed)).filter(|term| *term > 0)
     }
 
-    /// Commands that wait for the engine.
+    /// The number of queued commands.
     #[must_use]
     pub fn queued_commands(&self) -> usize {
         self.shared.queued_commands.load(Ordering::Relaxed)
     }
 
-    /// How many commands may wait for the engine.
+    /// The maximum number of queued commands.
     #[must_use]
     pub fn command_limit(&self) -> usize {
         self.shared.command_limit.load(Ordering::Relaxed)
     }
 
-    /// Sets [`Partition::command_limit`], or the one it began with.
-    pub fn limit_commands(&self, most: Option<usize>) {
-        let most = most.unwrap_or(self.limits.queued_commands);
-        self.shared.command_limit.store(most, Ordering::Relaxed);
+    /// Sets [`Partition::command_limit`]; `None` restores the default.
+    pub fn limit_commands(&self, limit: Option<usize>) {
+        let limit = limit.unwrap_or(self.limits.queued_commands);
+        self.shared.command_limit.store(limit, Ordering::Relaxed);
     }
 
-    /// Its counts.
+    /// Its statistics.
     #[must_use]
     pub fn stats(&self) -> PartitionStats {
         self.shared.stats().clone()
     }
 
-    /// Queues a command, or answers it at once when a limit is reached.
+    /// Queues a command, or refuses it immediately if a limit is reached.
     pub fn submit(&self, submission: Submission) {
         let bytes = submission.input.value.len();
         let commands = self.shared.queued_commands.load(Ordering::Relaxed);
@@ -148,7 +148,7 @@ impl Partition {
         submission.responder.reply(exhausted(self.id, limit));
     }
 
-    /// Queues a message of another partition; drops it when too many wait.
+    /// Queues a message from another partition, or drops it if the queue is full.
     pub fn deliver(&self, from: PartitionId, message: PartitionMessage) {
         if self.shared.queued_messages.load(Ordering::Relaxed) >= self.limits.queued_messages {
             log::warn!("event=partition_message_dropped partition={} from={from}", self.id);
@@ -158,37 +158,37 @@ impl Partition {
         self.send(Request::Remote { from, message });
     }
 
-    /// Nobody took the pushed job.
+    /// Reports that no stream accepted a pushed job.
     pub fn push_failed(&self, key: Key) {
         self.send(Request::PushFailed(key));
     }
 
-    /// The job streams are these now.
+    /// Replaces the job streams.
     pub fn streams_changed(&self, streams: Vec<JobStream>) {
         self.send(Request::Streams(streams));
     }
 
-    /// This holds for all processes now.
+    /// Replaces the cluster variables and global task listeners.
     pub fn cluster_wide_changed(&self, all: Arc<ClusterWide>) {
         self.send(Request::ClusterWide(all));
     }
 
-    /// This broker leads it from now on, with these job streams.
+    /// Makes this broker the leader, with these job streams.
     pub fn lead(&self, streams: Vec<JobStream>) {
         self.send(Request::Lead(streams));
     }
 
-    /// Another broker leads it from now on, with all that it knows.
+    /// Transfers the leadership to another broker.
     pub fn hand_over(&self, to: BrokerId) {
         self.send(Request::HandOver(to));
     }
 
-    /// Looks at what is due.
+    /// Wakes the task to check its deadlines.
     pub fn wake(&self) {
         self.send(Request::Wake);
     }
 
-    /// Forgets everything: once all wait at the barrier, and before all do so again.
+    /// Deletes the partition's state, between two waits at the barrier.
     pub fn purge(&self, barrier: Arc<Barrier>) {
         self.send(Request::Purge(barrier));
     }
@@ -206,7 +206,7 @@ impl Shared {
     }
 }
 
-/// Commands that lighten the load pass the request limit (command-api §5.2).
+/// Commands that reduce load bypass the request limit (command-api §5.2).
 pub(super) fn finishes_work(input: &CommandInput) -> bool {
     matches!(
         (input.value_type, input.intent),
@@ -217,9 +217,9 @@ pub(super) fn finishes_work(input: &CommandInput) -> bool {
 }
 
 pub(super) fn exhausted(partition: PartitionId, limit: &str) -> bytes::Bytes {
-    let text = format!(
+    let message = format!(
         "Failed to write client request to partition '{partition}', because the {limit} limit is \
          exhausted."
     );
-    reply::error(ErrorCode::ResourceExhausted, text)
+    reply::error(ErrorCode::ResourceExhausted, message)
 }

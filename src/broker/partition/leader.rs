@@ -1,4 +1,4 @@
-//! A partition that this broker leads: its engine, and the journal of what that does, where one is kept.
+//! The state of a partition that this broker leads: its engine and its log writer.
 
 use std::io;
 
@@ -8,33 +8,33 @@ use super::processor::Processor;
 use super::store::{Store, StoreError};
 use beegate_model::{Millis, PartitionId};
 
-/// Why a partition cannot be led.
+/// The reason why this broker cannot lead a partition.
 #[derive(Debug, thiserror::Error)]
 pub enum LeadError {
-    /// Who leads it cannot be read, or there is no thread for its journal.
+    /// The leader file cannot be read, or the log writer cannot be spawned.
     #[error(transparent)]
     System(#[from] io::Error),
-    /// What it did so far cannot be read.
+    /// The log cannot be read.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
-/// An engine and its journal.
+/// An engine and its log writer.
 #[derive(Debug)]
 pub struct LeaderState<P> {
     /// The engine.
     pub processor: P,
     /// The term in which this broker leads.
     pub term: i64,
-    /// Where what it does is kept.
+    /// The log writer; `None` without a data directory.
     pub log: Option<LogWriter>,
 }
 
 impl<P: Processor> LeaderState<P> {
-    /// Leads the partition, if that is this broker's turn; with what was done before.
+    /// Recovers the partition from its log if this broker is the leader; otherwise returns `None`.
     ///
     /// # Errors
-    /// [`LeadError`]
+    /// See [`LeadError`].
     pub fn open(
         partition: PartitionId,
         mut processor: P,

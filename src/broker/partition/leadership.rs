@@ -1,8 +1,8 @@
-//! Who leads which partition.
+//! Assignment of partitions to brokers.
 //!
-//! A broker that is alone leads all. Brokers that share a folder lead those that are theirs by node id,
-//! until one is handed over: a file in the folder then names its leader. Only the leader of a partition
-//! writes that file, so two never lead the same one.
+//! A single broker leads all partitions. Brokers that share a data directory are assigned
+//! partitions by node id. After a hand-over, a file in the directory names the leader. Only the
+//! current leader writes that file, so a partition never has two leaders.
 
 use std::fs;
 use std::io;
@@ -16,7 +16,7 @@ use beegate_model::{BrokerId, PartitionId};
 pub struct Leader {
     /// Its node id.
     pub node: BrokerId,
-    /// Grows whenever another one leads.
+    /// Increases with every change of leader.
     pub term: i64,
 }
 
@@ -30,7 +30,7 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// By the configuration of this broker.
+    /// Creates it from this broker's configuration.
     #[must_use]
     pub fn new(config: &config::Broker) -> Self {
         Self {
@@ -47,13 +47,13 @@ impl Leadership {
         self.node
     }
 
-    /// How many brokers the cluster has.
+    /// The number of brokers.
     #[must_use]
     pub const fn cluster_size(&self) -> u16 {
         self.cluster_size
     }
 
-    /// How many partitions the cluster has.
+    /// The number of partitions.
     #[must_use]
     pub const fn partitions(&self) -> u16 {
         self.partitions
@@ -78,10 +78,10 @@ impl Leadership {
         BrokerId(i32::from((partition.0 - 1) % self.cluster_size))
     }
 
-    /// Who leads a partition.
+    /// The current leader of a partition.
     ///
     /// # Errors
-    /// The folder cannot be read.
+    /// The leader file cannot be read.
     pub fn leader(&self, partition: PartitionId) -> io::Result<Leader> {
         let primary = Leader { node: self.primary(partition), term: 1 };
         let Some(file) = self.leader_file(partition) else { return Ok(primary) };
@@ -97,13 +97,13 @@ impl Leadership {
         leader.ok_or_else(|| named(&file, &"it names no leader"))
     }
 
-    /// Has another broker lead a partition that this one led.
+    /// Records another broker as the leader of a partition that this one leads.
     ///
     /// # Errors
-    /// The folder cannot be written; this broker leads on.
+    /// The leader file cannot be written. This broker remains the leader.
     pub fn hand_over(&self, partition: PartitionId, to: BrokerId) -> io::Result<()> {
         let Some(file) = self.leader_file(partition) else {
-            return Err(io::Error::other("this broker is alone"));
+            return Err(io::Error::other("the cluster has only one broker"));
         };
         let term = self.leader(partition)?.term + 1;
         let draft = file.with_extension("draft");
@@ -111,7 +111,7 @@ impl Leadership {
         fs::rename(&draft, &file).map_err(|error| named(&file, &error))
     }
 
-    /// The file that keeps a partition, where they are kept.
+    /// The path of a partition's log; `None` without a data directory.
     #[must_use]
     pub fn store(&self, partition: PartitionId) -> Option<PathBuf> {
         Some(self.data.as_ref()?.join(format!("partition-{partition}.db")))
@@ -131,20 +131,20 @@ fn named(file: &std::path::Path, cause: &dyn std::fmt::Display) -> io::Error {
 mod tests {
     use super::*;
 
-    fn leadership(node: i32, folder: &std::path::Path) -> Leadership {
+    fn leadership(node: i32, dir: &std::path::Path) -> Leadership {
         let mut config = config::Config::defaults().broker;
         (config.node_id, config.cluster_size) = (node, 3);
-        config.data = folder.display().to_string();
+        config.data = dir.display().to_string();
         Leadership::new(&config)
     }
 
     #[test]
-    fn partitions_are_spread_and_stay_where_they_were_handed() {
-        let folder = tempfile::tempdir().unwrap();
-        let brokers = [0, 1, 2].map(|node| leadership(node, folder.path()));
+    fn partitions_are_distributed_and_hand_overs_persist() {
+        let dir = tempfile::tempdir().unwrap();
+        let brokers = [0, 1, 2].map(|node| leadership(node, dir.path()));
         let leaders = |partition| {
-            let told = brokers.each_ref().map(|broker| broker.leader(PartitionId(partition)));
-            told.map(|leader| leader.map(|leader| (leader.node.0, leader.term)).unwrap())
+            let leaders = brokers.each_ref().map(|broker| broker.leader(PartitionId(partition)));
+            leaders.map(|leader| leader.map(|leader| (leader.node.0, leader.term)).unwrap())
         };
         assert_eq!(
             [leaders(1), leaders(2), leaders(3), leaders(4)],
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_that_is_alone_leads_all() {
+    fn a_single_broker_leads_all_partitions() {
         let mut config = config::Config::defaults().broker;
         config.node_id = 7;
         let alone = Leadership::new(&config);

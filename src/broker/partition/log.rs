@@ -1,7 +1,7 @@
-//! Writes down what a partition does, on a thread of its own: disks are slow.
+//! The writer of a partition's log. It has its own thread, because disk writes block.
 //!
-//! What came in while the disk was busy is written together. While it cannot be written, it is kept and
-//! tried again, and the partition takes no more.
+//! Batches that arrive during a write are committed together. A failed write is retried, and the
+//! partition refuses commands meanwhile.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
@@ -11,22 +11,22 @@ use std::time::Duration;
 use super::store::Store;
 use beegate_model::PartitionId;
 
-/// Time between two attempts to write.
+/// Delay between write attempts.
 const PAUSE: Duration = Duration::from_millis(250);
-/// Attempts once nobody waits for them any more.
+/// Maximum number of attempts during shutdown.
 const LAST_ATTEMPTS: u32 = 8;
 
-/// What is written as one.
+/// Data that is written atomically.
 pub struct Batch {
-    /// What happened.
+    /// The encoded events.
     pub history: Vec<u8>,
-    /// All that is known after it.
+    /// A snapshot of the state after these events.
     pub snapshot: Option<Vec<u8>>,
-    /// Told once it is on the disk.
+    /// Called once the batch is on disk.
     pub written: Box<dyn FnOnce() + Send>,
 }
 
-/// The way to the writer. Dropping it waits until everything is written.
+/// The handle of the writer thread. Dropping it waits until everything is written.
 #[derive(Debug)]
 pub struct LogWriter {
     batches: Option<mpsc::Sender<Batch>>,
@@ -45,7 +45,7 @@ impl LogWriter {
     /// Starts the writer.
     ///
     /// # Errors
-    /// The system has no thread for it.
+    /// The thread cannot be spawned.
     pub fn start(partition: PartitionId, store: Store) -> std::io::Result<Self> {
         let (batches, queue) = mpsc::channel();
         let shared = Arc::new(Shared::default());
@@ -56,31 +56,31 @@ impl LogWriter {
         Ok(Self { batches: Some(batches), writer: Some(thread), shared })
     }
 
-    /// Hands over a batch.
+    /// Queues a batch.
     pub fn write(&self, batch: Batch) {
         if self.batches.as_ref().is_none_or(|batches| batches.send(batch).is_err()) {
             log::error!("event=journal_ended");
         }
     }
 
-    /// Why nothing can be written now, if that is so.
+    /// The current write error, if any.
     #[must_use]
     pub fn failure(&self) -> Option<String> {
         self.shared.failure().clone()
     }
 
-    /// Whether the next batch should have a snapshot; says so once.
+    /// Whether a snapshot is due. Reading the flag clears it.
     #[must_use]
     pub fn wants_snapshot(&self) -> bool {
         self.shared.wants_snapshot.swap(false, Ordering::Relaxed)
     }
 
-    /// Waits until all that was handed over is written.
+    /// Blocks until all queued batches are written.
     pub fn flush(&self) {
         let (done, written) = mpsc::sync_channel(1);
-        let tell = Box::new(move || done.send(()).unwrap_or_default());
-        self.write(Batch { history: Vec::new(), snapshot: None, written: tell });
-        // An error only means that the writer has ended, which it told.
+        let notify = Box::new(move || done.send(()).unwrap_or_default());
+        self.write(Batch { history: Vec::new(), snapshot: None, written: notify });
+        // An error means that the writer has exited, which it has logged.
         written.recv().unwrap_or_default();
     }
 }
@@ -122,7 +122,7 @@ impl Writer {
         }
     }
 
-    /// Tries until it is done, or until there is no use in it.
+    /// Retries until the write succeeds, or gives up during shutdown.
     fn write(&mut self, batches: &[Batch]) -> bool {
         let last = batches.iter().rposition(|batch| batch.snapshot.is_some());
         let snapshot = last.and_then(|last| batches[last].snapshot.as_deref());
@@ -160,31 +160,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_is_told_and_loses_nothing() {
+    fn a_full_disk_is_reported_and_loses_nothing() {
         const ONE: PartitionId = PartitionId(1);
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("partition-1.db");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("partition-1.db");
         let (store, _) = Store::open(&path, ONE, 1).unwrap();
         let disk = Arc::clone(&store.disk);
         disk.store(8, Ordering::Relaxed);
-        let journal = LogWriter::start(ONE, store).unwrap();
-        let (told, written) = mpsc::channel();
+        let log = LogWriter::start(ONE, store).unwrap();
+        let (sender, written) = mpsc::channel();
         for number in 0..3 {
-            let told = told.clone();
-            let written = Box::new(move || told.send(number).unwrap());
-            journal.write(Batch { history: vec![number; 30_000], snapshot: None, written });
+            let sender = sender.clone();
+            let written = Box::new(move || sender.send(number).unwrap());
+            log.write(Batch { history: vec![number; 30_000], snapshot: None, written });
         }
-        while journal.failure().is_none() {
+        while log.failure().is_none() {
             std::thread::yield_now();
         }
-        let reason = journal.failure().unwrap_or_default();
+        let reason = log.failure().unwrap_or_default();
         assert!(reason.contains("disk is full"), "{reason}");
         disk.store(u32::MAX, Ordering::Relaxed);
-        journal.flush();
+        log.flush();
         assert_eq!(written.try_iter().collect::<Vec<_>>(), [0, 1, 2]);
-        assert_eq!(journal.failure(), None);
-        drop(journal);
-        let (_, kept) = Store::open(&path, ONE, 1).unwrap();
-        assert_eq!(kept.history, [0, 1, 2].map(|number| vec![number; 30_000]));
+        assert_eq!(log.failure(), None);
+        drop(log);
+        let (_, stored) = Store::open(&path, ONE, 1).unwrap();
+        assert_eq!(stored.history, [0, 1, 2].map(|number| vec![number; 30_000]));
     }
 }

@@ -9,39 +9,39 @@ use beegate_engine::{
 };
 use beegate_model::{Millis, PartitionId};
 
-/// Makes the engine of a partition, without any history.
+/// Creates the engine of a partition, with an empty state.
 pub type Engines<P> = Arc<dyn Fn(PartitionId) -> P + Send + Sync>;
 
 /// What a partition runs: an [`Engine`], or a script in tests.
 pub trait Processor: Sized + Send + 'static {
     /// Processes one input.
     fn handle(&mut self, now: Millis, input: Input, out: &mut Vec<Output>);
-    /// When a tick is due.
+    /// When the next tick is due.
     fn next_due(&self) -> Option<Millis>;
     /// Counts for the admin endpoint.
     fn observe(&self) -> EngineStats;
-    /// The same with this past.
+    /// Restores the stored state.
     ///
     /// # Errors
-    /// It is no past of such an engine.
-    fn restore(self, kept: &StoredState) -> Result<Self, CodecError>;
-    /// Begins to work at this time.
+    /// The data cannot be decoded.
+    fn restore(self, stored: &StoredState) -> Result<Self, CodecError>;
+    /// Prepares for processing that starts at this time.
     fn begin(&mut self, now: Millis);
-    /// What happened since the last call; no bytes if nothing did.
+    /// Encodes the events since the last call; empty if there were none.
     ///
     /// # Errors
-    /// It cannot be written down.
+    /// They cannot be encoded.
     fn history(&mut self) -> Result<Vec<u8>, CodecError>;
-    /// Forgets all but which keys it gave.
+    /// Deletes all state except the key counter.
     fn purge(&mut self);
-    /// What happened since the last call, for searches.
+    /// Takes the records since the last call.
     fn records(&mut self) -> Vec<Record>;
-    /// Has [`Processor::records`] tell all that is there.
+    /// Queues records of the whole state for [`Processor::records`].
     fn record_all(&mut self, now: Millis);
-    /// All that it knows.
+    /// Encodes the whole state.
     ///
     /// # Errors
-    /// It cannot be written down.
+    /// It cannot be encoded.
     fn snapshot(&self) -> Result<Vec<u8>, CodecError>;
 }
 
@@ -58,15 +58,15 @@ impl Processor for Engine {
         Engine::observe(self)
     }
 
-    fn restore(self, kept: &StoredState) -> Result<Self, CodecError> {
+    fn restore(self, stored: &StoredState) -> Result<Self, CodecError> {
         let mut restoration = Restoration::new(self);
-        restoration.snapshot(&kept.snapshot)?;
-        kept.history.iter().try_for_each(|bytes| restoration.history(bytes))?;
+        restoration.snapshot(&stored.snapshot)?;
+        stored.history.iter().try_for_each(|bytes| restoration.history(bytes))?;
         Ok(restoration.finish())
     }
 
-    /// A million keys a second can be given before the next start would repeat one; the 51 bits of a
-    /// key's counter last until 2092.
+    /// Derives the first key from the time. A million keys per second can be assigned before a
+    /// restart would repeat one, and the 51 bits of the counter last until 2092.
     fn begin(&mut self, now: Millis) {
         let seconds = since_2024(now) / 1000;
         self.begin_keys((seconds << 20) + 1);

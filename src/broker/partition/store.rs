@@ -1,7 +1,7 @@
-//! The file that keeps a partition: what its engine did, and now and then all that it knows instead.
+//! The file of a partition's log: an optional snapshot and the events since.
 //!
-//! It is an SQLite database, which sees to it that a commit is there whole or not at all, whenever the
-//! process or the machine ends. `user_version` is the number of the format.
+//! It is an SQLite database, so commits are atomic even if the process or the machine crashes.
+//! `user_version` holds the format version.
 
 use std::fs;
 use std::io;
@@ -13,65 +13,66 @@ use rusqlite::{Connection, ErrorCode, TransactionBehavior, params};
 use beegate_engine::CodecError;
 use beegate_model::PartitionId;
 
-/// Raise it when older releases cannot read what is written, and teach [`Store::open`] the older one.
+/// The format version. Increase it when older releases cannot read the file, and keep reading the
+/// old format in [`Store::open`].
 const FORMAT: u32 = 1;
-/// Says that a database is a broker's (`bgat`).
+/// The SQLite application id of a broker's database (`bgat`).
 const APPLICATION: u32 = 0x6267_6174;
 const TABLES: &str = "
     CREATE TABLE about (partition INTEGER NOT NULL, partitions INTEGER NOT NULL) STRICT;
     CREATE TABLE snapshot (number INTEGER PRIMARY KEY, entities BLOB NOT NULL) STRICT;
     CREATE TABLE history (number INTEGER PRIMARY KEY, moments BLOB NOT NULL) STRICT;";
-/// Another process may be about to close the file.
+/// How long to wait for the lock: another process may be about to close the file.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of a snapshot in one row.
+/// Maximum size of one row of a snapshot.
 const ROW_BYTES: usize = 16 << 20;
 
-/// Why a partition's file cannot be used.
+/// The reason why a database file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The system refused something.
+    /// An I/O error.
     #[error("{}: {source}", path.display())]
     Io {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// The system's reason.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The database refused something.
+    /// An SQLite error.
     #[error("{}: {source}", path.display())]
     Database {
         /// The file.
         path: PathBuf,
-        /// Its reason.
+        /// The underlying error.
         source: rusqlite::Error,
     },
-    /// Another process has it.
+    /// Another process holds the lock.
     #[error("{} is in use by another process", .0.display())]
     InUse(PathBuf),
-    /// It is something else, or of a later release.
+    /// The file belongs to something else, or to a later release.
     #[error("{} {problem}", path.display())]
     Foreign {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// A description of the mismatch.
         problem: String,
     },
-    /// It holds what no engine did.
+    /// The content cannot be decoded.
     #[error("{}: {source}", path.display())]
     Content {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The underlying error.
         source: CodecError,
     },
 }
 
-/// What was kept: to be given to an engine in this order.
+/// The content of a log, in the order in which it is replayed.
 #[derive(Debug, Default)]
 pub struct StoredState {
-    /// All that it knew at some time; empty if that was never written.
+    /// The last snapshot; empty if there is none.
     pub snapshot: Vec<u8>,
-    /// What it did since.
+    /// The events since the snapshot.
     pub history: Vec<Vec<u8>>,
 }
 
@@ -79,7 +80,7 @@ pub struct StoredState {
 #[derive(Debug)]
 pub struct Store {
     database: Connection,
-    /// How large the disk is, in pages of the database.
+    /// The simulated disk size, in database pages.
     #[cfg(test)]
     pub disk: std::sync::Arc<std::sync::atomic::AtomicU32>,
     history_bytes: usize,
@@ -87,7 +88,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the file or makes it, and reads it.
+    /// Opens or creates the file and reads it.
     ///
     /// # Errors
     /// See [`StoreError`].
@@ -96,22 +97,22 @@ impl Store {
         partition: PartitionId,
         partitions: u16,
     ) -> Result<(Self, StoredState), StoreError> {
-        let folder = path.parent().unwrap_or(path);
-        fs::create_dir_all(folder)
-            .map_err(|source| StoreError::Io { path: folder.to_owned(), source })?;
+        let dir = path.parent().unwrap_or(path);
+        fs::create_dir_all(dir)
+            .map_err(|source| StoreError::Io { path: dir.to_owned(), source })?;
         let was_stopped = !path.with_extension("db-wal").exists();
         let mut database = Connection::open(path).map_err(|error| failed(path, error))?;
         prepare(&mut database).map_err(|error| failed(path, error))?;
         check(&database, partition, partitions)
             .map_err(|error| failed(path, error))?
             .map_err(|problem| StoreError::Foreign { path: path.to_owned(), problem })?;
-        let kept = read(&database).map_err(|error| failed(path, error))?;
+        let stored = read(&database).map_err(|error| failed(path, error))?;
         let store = Self {
             database,
             #[cfg(test)]
             disk: std::sync::Arc::new(u32::MAX.into()),
-            history_bytes: kept.history.iter().map(Vec::len).sum(),
-            snapshot_bytes: kept.snapshot.len(),
+            history_bytes: stored.history.iter().map(Vec::len).sum(),
+            snapshot_bytes: stored.snapshot.len(),
         };
         log::info!(
             "event=partition_read partition={partition} snapshot_bytes={} history_bytes={} \
@@ -119,13 +120,14 @@ impl Store {
             store.snapshot_bytes,
             store.history_bytes
         );
-        Ok((store, kept))
+        Ok((store, stored))
     }
 
-    /// Keeps all of this or nothing: a snapshot in place of everything before it, and what happened since.
+    /// Atomically writes an optional snapshot, which replaces all earlier content, and the events
+    /// after it.
     ///
     /// # Errors
-    /// The disk is full, or worse.
+    /// The write failed, for example because the disk is full.
     pub fn write<'a>(
         &mut self,
         snapshot: Option<&[u8]>,
@@ -158,7 +160,7 @@ impl Store {
         Ok(())
     }
 
-    /// Whether a snapshot would make the next start much quicker.
+    /// Whether a snapshot would make the next start much faster.
     #[must_use]
     pub fn is_long(&self) -> bool {
         const HISTORY_BYTES: usize = 32 << 20;
@@ -171,25 +173,25 @@ fn failed(path: &Path, source: rusqlite::Error) -> StoreError {
     match source.sqlite_error_code() {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => StoreError::InUse(path),
         Some(ErrorCode::NotADatabase) => {
-            StoreError::Foreign { path, problem: "is no file of a broker".to_owned() }
+            StoreError::Foreign { path, problem: "is not a broker database".to_owned() }
         }
         _ => StoreError::Database { path, source },
     }
 }
 
-/// Takes the file for this process alone, and has each commit wait for the disk.
+/// Locks the file exclusively and makes each commit sync to disk.
 fn prepare(database: &mut Connection) -> rusqlite::Result<()> {
     database.busy_timeout(TIMEOUT)?;
     database.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
     database.pragma_update(None, "journal_mode", "WAL")?;
     database.pragma_update(None, "synchronous", "FULL")?;
     database.pragma_update(None, "journal_size_limit", 64 << 20)?;
-    // Pages that wait before they are copied into the file: 32 MiB.
+    // Checkpoint the WAL at 32 MiB.
     database.pragma_update(None, "wal_autocheckpoint", 8192)?;
     database.transaction_with_behavior(TransactionBehavior::Immediate)?.commit()
 }
 
-/// Sees that the file is this partition's; makes the tables of a new one.
+/// Checks that the file belongs to this partition, or creates the tables of a new one.
 fn check(
     database: &Connection,
     partition: PartitionId,
@@ -209,7 +211,7 @@ fn check(
         return Ok(Ok(()));
     }
     if application != APPLICATION {
-        return Ok(Err("is no file of a broker".to_owned()));
+        return Ok(Err("is not a broker database".to_owned()));
     }
     if format != FORMAT {
         return Ok(Err(format!(
@@ -223,7 +225,7 @@ fn check(
         Err(format!("is partition {of}, not {partition}"))
     } else if made != partitions {
         Err(format!(
-            "was made with {made} partitions, and `broker.partitions` is {partitions}: their number \
+            "was created with {made} partitions, and `broker.partitions` is {partitions}: their number \
              cannot be changed"
         ))
     } else {

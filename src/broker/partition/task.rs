@@ -1,4 +1,5 @@
-//! What runs a partition: takes work from its queue, has the engine do it, and lets out what comes of it.
+//! The task that runs a partition: feeds queued inputs to the engine, logs its events and releases
+//! its outputs.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,11 +24,11 @@ use crate::time::Time;
 use beegate_model::{BrokerId, ErrorCode, Millis, PartitionId};
 use beegate_net::Responder;
 
-/// Inputs handled before other tasks get a turn.
+/// Maximum number of inputs between two yields to other tasks.
 const BATCH: usize = 128;
-/// Pause when a tick did not move the next due time on.
+/// Delay after a tick that did not advance the next due time.
 const TICK_PAUSE: Duration = Duration::from_millis(5);
-/// Least time between two publications of the engine's counts.
+/// Minimum interval between two publications of the engine's statistics.
 const STATS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The dependencies that all partition tasks of a broker share.
@@ -51,22 +52,22 @@ pub struct PartitionTask<P> {
     id: PartitionId,
     env: Arc<Environment<P>>,
     queue: mpsc::UnboundedReceiver<Request>,
-    /// None once it panicked, and while another broker leads.
+    /// `None` after a panic, and while another broker leads.
     leader: Option<LeaderState<P>>,
     requests: BTreeMap<u64, Responder>,
-    /// Lower numbers are of earlier processes, whose clients were told that it ended.
+    /// Lower request ids belong to earlier processes, whose connections are closed.
     first_request: u64,
     next_request: u64,
     shared: Arc<Shared>,
     outputs: Vec<Output>,
     written: mpsc::UnboundedSender<()>,
     writes: mpsc::UnboundedReceiver<()>,
-    /// What waits for each batch on its way to the journal, oldest first.
+    /// The pending output of each batch that is being written, oldest first.
     unwritten: VecDeque<PendingOutput>,
     purge: Option<Arc<Barrier>>,
 }
 
-/// What a batch brought about.
+/// The records and outputs that wait for a batch to be written.
 #[derive(Debug, Default)]
 struct PendingOutput {
     records: Vec<Record>,
@@ -74,10 +75,10 @@ struct PendingOutput {
 }
 
 impl<P: Processor> PartitionTask<P> {
-    /// A partition and the task that runs it; it leads the partition, if that is this broker's turn.
+    /// Creates the task, and recovers the partition if this broker leads it.
     ///
     /// # Errors
-    /// This broker leads it, but cannot read what it did so far.
+    /// This broker leads it, but cannot read its log.
     pub fn new(inbox: Inbox, env: Arc<Environment<P>>) -> Result<Self, LeadError> {
         let Inbox { id, queue, shared } = inbox;
         let (written, writes) = mpsc::unbounded_channel();
@@ -106,12 +107,12 @@ impl<P: Processor> PartitionTask<P> {
             unwritten: VecDeque::new(),
             purge: None,
         };
-        // What it was led with is there before the first input.
+        // The recovered state is visible before the first input.
         task.publish_stats();
         Ok(task)
     }
 
-    /// Runs until every handle is gone.
+    /// Runs until every handle of the partition is dropped.
     pub async fn run(mut self) {
         let mut batch = Vec::with_capacity(BATCH);
         let mut stats_due: Option<Instant> = None;
@@ -140,7 +141,7 @@ impl<P: Processor> PartitionTask<P> {
             for work in batch.drain(..) {
                 self.process(work);
             }
-            // Also under constant load, when the sleep above never ends.
+            // Checked every iteration: under constant load the sleep above never completes.
             pause = self.tick();
             self.write();
             if let Some(barrier) = self.purge.take() {
@@ -158,7 +159,7 @@ impl<P: Processor> PartitionTask<P> {
         self.leader.as_ref().and_then(|leader| leader.processor.next_due())
     }
 
-    /// Ticks if it is due; gives the least time to wait for the next one.
+    /// Ticks if a tick is due. Returns the minimum delay before the next one.
     fn tick(&mut self) -> Duration {
         let Some(due) = self.due().filter(|due| *due <= self.env.clock.now()) else {
             return Duration::ZERO;
@@ -243,9 +244,9 @@ impl<P: Processor> PartitionTask<P> {
         log::info!("event=partition_handed_over partition={} to={to}", self.id);
         self.leader = None;
         self.shared.term.store(0, Ordering::Relaxed);
-        // They were executed: what they wait for will happen elsewhere.
+        // These commands were executed, but their results will occur on the new leader.
         let message =
-            format!("Partition '{}' moved to broker {to} before the result was there", self.id);
+            format!("Partition '{}' moved to broker {to} before the result was available", self.id);
         let response = reply::error(ErrorCode::InternalError, message);
         for responder in std::mem::take(&mut self.requests).into_values() {
             responder.reply(response.clone());
@@ -266,7 +267,7 @@ impl<P: Processor> PartitionTask<P> {
             }
         }
         self.flush();
-        let message = format!("Partition '{}' was purged before the result was there", self.id);
+        let message = format!("Partition '{}' was purged before the result was available", self.id);
         let response = reply::error(ErrorCode::InternalError, message);
         for responder in std::mem::take(&mut self.requests).into_values() {
             responder.reply(response.clone());
@@ -300,7 +301,7 @@ impl<P: Processor> PartitionTask<P> {
         }
     }
 
-    /// Has the journal keep what happened since the last call; what came of it waits for that.
+    /// Logs the events since the last call. Their outputs are held until the write completes.
     fn write(&mut self) {
         let Some(LeaderState { processor, log: Some(log), .. }) = &mut self.leader else { return };
         let outputs = std::mem::take(&mut self.outputs);
@@ -309,12 +310,13 @@ impl<P: Processor> PartitionTask<P> {
                 let written = notifier(&self.written);
                 log.write(Batch { history, snapshot: None, written });
                 self.unwritten.push_back(PendingOutput { records: processor.records(), outputs });
-                // What exporters still wait for can only be told again from the history.
+                // Records that exporters have not consumed can only be replayed from events, not
+                // from a snapshot.
                 if self.env.sink.is_exported() && log.wants_snapshot() {
                     self.write_snapshot();
                 }
             }
-            // An answer may tell of something that is not written yet.
+            // A response without events may still reveal state that is not written yet.
             Ok(_) => match self.unwritten.back_mut() {
                 Some(before) => before.outputs.extend(outputs),
                 None => outputs.into_iter().for_each(|output| self.emit(output)),
@@ -323,8 +325,8 @@ impl<P: Processor> PartitionTask<P> {
         }
     }
 
-    /// Has the journal keep all that is known in place of what happened. Searches must have heard of that
-    /// before, for nobody can tell them again.
+    /// Replaces the log with a snapshot. Search is flushed first, because the records cannot be
+    /// replayed afterwards.
     fn write_snapshot(&mut self) {
         self.flush();
         self.env.sink.flush();
@@ -339,7 +341,7 @@ impl<P: Processor> PartitionTask<P> {
         }
     }
 
-    /// Waits until the journal has everything, and lets what waited for that go.
+    /// Blocks until the log is written, and releases the pending outputs.
     fn flush(&mut self) {
         if let Some(log) = self.leader.as_ref().and_then(|leader| leader.log.as_ref()) {
             log.flush();
@@ -355,7 +357,7 @@ impl<P: Processor> PartitionTask<P> {
         outputs.into_iter().for_each(|output| self.emit(output));
     }
 
-    /// Searches know of something before who asked for it does.
+    /// Called before responses are sent, so that a search sees every acknowledged command.
     fn publish(&self, records: Vec<Record>) {
         if !records.is_empty() {
             self.env.sink.publish(self.id, records);
@@ -400,7 +402,7 @@ impl<P: Processor> PartitionTask<P> {
         self.env.output.status_changed();
     }
 
-    /// Why there is no engine.
+    /// The error response for a partition without an engine.
     fn unavailable(&self) -> bytes::Bytes {
         let id = self.id;
         if self.shared.dead.load(Ordering::Relaxed) {
@@ -423,18 +425,18 @@ impl<P: Processor> PartitionTask<P> {
 
 fn not_written(partition: PartitionId, reason: &str) -> bytes::Bytes {
     let message = format!(
-        "Failed to write client request to partition '{partition}', because its journal cannot be \
+        "Failed to write client request to partition '{partition}', because its log cannot be \
          written: {reason}"
     );
     reply::error(ErrorCode::ResourceExhausted, message)
 }
 
-/// No process that begins later gives a number that this one gives.
+/// Derives the first request id from the time, so that ids are unique across restarts.
 fn first_request(now: Millis) -> u64 {
     u64::try_from(now.0).unwrap_or_default() << 20
 }
 
-/// Tells the partition that a batch is written; it may have ended meanwhile.
+/// A callback that notifies the task of a written batch. The task may have exited by then.
 fn notifier(written: &mpsc::UnboundedSender<()>) -> Box<dyn FnOnce() + Send> {
     let written = written.clone();
     Box::new(move || written.send(()).unwrap_or_default())
@@ -452,5 +454,5 @@ fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
         .downcast_ref::<&str>()
         .map(|message| (*message).to_owned())
         .or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "a panic without text".to_owned())
+        .unwrap_or_else(|| "a panic without a message".to_owned())
 }

@@ -1,6 +1,6 @@
-//! Batch operations: the same change of many items, which a filter finds.
+//! Creation of batch operations, which apply one change to all items that match a filter.
 //!
-//! Here they begin: which items there are is decided once. `progress` has what becomes of each.
+//! The items are selected once, here. `progress` tracks their outcomes.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params, params_from_iter};
@@ -11,8 +11,8 @@ use super::change::{Change, ElementMove, JobChanges, Migration};
 use super::columns::Table;
 use super::filter::condition;
 use super::keys;
-use super::progress::end_done;
-use super::query::{Condition, Failure, Found, Wrong};
+use super::progress::complete_finished;
+use super::query::{Condition, Failure, Invalid, QueryResult};
 use super::request::ApiRequest;
 use super::retention;
 use super::tables::{DECISION_INSTANCES, JOBS, PROCESS_INSTANCES};
@@ -20,7 +20,7 @@ use beegate_model::{Key, Millis};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Request {
+struct BatchRequest {
     filter: Option<Map<String, Json>>,
     operation_reference: Option<i64>,
     migration_plan: Option<Migration>,
@@ -29,7 +29,7 @@ struct Request {
 }
 
 impl Change {
-    /// What the API calls it.
+    /// The operation type in the API.
     const fn name(&self) -> &'static str {
         match self {
             Self::Cancel => "CANCEL_PROCESS_INSTANCE",
@@ -39,16 +39,16 @@ impl Change {
             Self::Suspend => "SUSPEND_PROCESS_INSTANCE",
             Self::Resume => "RESUME_PROCESS_INSTANCE",
             Self::UpdateJob(_) => "UPDATE_JOB",
-            Self::ForgetInstance => "DELETE_PROCESS_INSTANCE",
-            Self::ForgetDecision => "DELETE_DECISION_INSTANCE",
+            Self::DeleteInstance => "DELETE_PROCESS_INSTANCE",
+            Self::DeleteDecision => "DELETE_DECISION_INSTANCE",
         }
     }
 
-    /// The one that a path asks for with these members.
-    fn asked(verb: &str, request: &mut Request) -> Result<Option<Self>, Wrong> {
-        let plan = request.migration_plan.take();
-        let steps = request.move_instructions.take();
-        if request.changeset.is_some() {
+    /// The change that a path and a request body specify.
+    fn parse(verb: &str, parsed: &mut BatchRequest) -> Result<Option<Self>, Invalid> {
+        let plan = parsed.migration_plan.take();
+        let steps = parsed.move_instructions.take();
+        if parsed.changeset.is_some() {
             return Err("`changeset` belongs to an update of jobs".to_owned());
         }
         Ok(Some(match (verb, plan, steps) {
@@ -67,12 +67,13 @@ impl Change {
             ("suspension", ..) => Self::Suspend,
             ("resumption", ..) => Self::Resume,
             ("incident-resolution", ..) => Self::Resolve,
-            ("deletion", ..) => Self::ForgetInstance,
+            ("deletion", ..) => Self::DeleteInstance,
             _ => return Ok(None),
         }))
     }
 
-    /// The items among what a filter finds: the key of each, its process instance and the root of that.
+    /// The SQL that selects eligible items: the key of each, its process instance and its root
+    /// instance.
     fn items(&self) -> &'static str {
         match self {
             Self::Cancel => {
@@ -100,129 +101,133 @@ impl Change {
                  \"process-instances\" t ON n.processInstanceKey = t.processInstanceKey WHERE \
                  n.state = 'ACTIVE' AND t.endDate IS NULL"
             }
-            Self::ForgetInstance => {
+            Self::DeleteInstance => {
                 "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
                  AS root FROM \
                  \"process-instances\" t WHERE t.endDate IS NOT NULL"
             }
-            Self::ForgetDecision => {
+            Self::DeleteDecision => {
                 "DISTINCT t.decisionEvaluationKey AS item, NULL AS instance, NULL AS root FROM \"decision-instances\" t WHERE 1"
             }
         }
     }
 
-    /// Members of a filter that the change itself decides.
+    /// The filter fields that the change overrides.
     const fn decides(&self) -> &'static [&'static str] {
         match self {
             Self::Cancel => &["state", "parentProcessInstanceKey"],
             Self::Suspend | Self::Resume | Self::Resolve | Self::Migrate(_) | Self::Move(_) => {
                 &["state"]
             }
-            Self::UpdateJob(_) | Self::ForgetInstance | Self::ForgetDecision => &[],
+            Self::UpdateJob(_) | Self::DeleteInstance | Self::DeleteDecision => &[],
         }
     }
 }
 
-/// A batch operation that has begun.
+/// A started batch operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Begun {
+pub struct StartedBatch {
     /// Its key.
     pub key: Key,
-    /// What the API calls it.
+    /// The operation type in the API.
     pub kind: &'static str,
 }
 
-impl Begun {
-    fn shown(self) -> Json {
+impl StartedBatch {
+    fn to_json(self) -> Json {
         json!({"batchOperationKey": self.key.to_string(), "batchOperationType": self.kind})
     }
 }
 
-/// Begins a batch operation on process instances; `None` if there is no such one.
+/// Starts a batch operation on process instances; `None` if `verb` is unknown.
 ///
 /// # Errors
-/// The request cannot be.
-pub fn begin(database: &Connection, question: &ApiRequest, verb: &str) -> Found<Option<Json>> {
-    let mut request = read(question)?;
-    match Change::asked(verb, &mut request)? {
-        Some(change) => filtered(database, question, change, request, &PROCESS_INSTANCES).map(Some),
+/// The request is invalid.
+pub fn begin(database: &Connection, request: &ApiRequest, verb: &str) -> QueryResult<Option<Json>> {
+    let mut parsed = read(request)?;
+    match Change::parse(verb, &mut parsed)? {
+        Some(change) => filtered(database, request, change, parsed, &PROCESS_INSTANCES).map(Some),
         None => Ok(None),
     }
 }
 
-/// Begins to forget evaluations of decisions.
+/// Starts deleting decision instances.
 ///
 /// # Errors
-/// The request cannot be.
-pub fn forget_decisions(database: &Connection, question: &ApiRequest) -> Found<Json> {
-    let mut request = read(question)?;
-    // Refuses what belongs to other changes.
-    Change::asked("deletion", &mut request)?;
-    filtered(database, question, Change::ForgetDecision, request, &DECISION_INSTANCES)
+/// The request is invalid.
+pub fn delete_decisions(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
+    let mut parsed = read(request)?;
+    // Rejects the fields of other operations.
+    Change::parse("deletion", &mut parsed)?;
+    filtered(database, request, Change::DeleteDecision, parsed, &DECISION_INSTANCES)
 }
 
-/// Begins to change jobs.
+/// Starts updating jobs.
 ///
 /// # Errors
-/// The request cannot be.
-pub fn update_jobs(database: &Connection, question: &ApiRequest) -> Found<Json> {
-    let mut request = read(question)?;
-    let changes = request.changeset.take().ok_or_else(|| "No changeset provided.".to_owned())?;
+/// The request is invalid.
+pub fn update_jobs(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
+    let mut parsed = read(request)?;
+    let changes = parsed.changeset.take().ok_or_else(|| "No changeset provided.".to_owned())?;
     if matches!(changes, JobChanges { retries: None, timeout: None, priority: None }) {
         return Err("At least one of [retries, timeout, priority] is required".to_owned().into());
     }
     if changes.retries.is_some_and(|retries| retries < 1) {
         return Err("The value for retries must be > 0.".to_owned().into());
     }
-    // Refuses what belongs to other changes.
-    Change::asked("", &mut request)?;
-    filtered(database, question, Change::UpdateJob(changes), request, &JOBS)
+    // Rejects the fields of other operations.
+    Change::parse("", &mut parsed)?;
+    filtered(database, request, Change::UpdateJob(changes), parsed, &JOBS)
 }
 
-/// Begins to resolve the incidents of a process instance; `None` if it is not there.
+/// Starts resolving the incidents of a process instance; `None` if it does not exist.
 ///
 /// # Errors
-/// The tables cannot be used.
-pub fn resolve(database: &Connection, question: &ApiRequest, instance: i64) -> Found<Option<Json>> {
+/// A database error.
+pub fn resolve(
+    database: &Connection,
+    request: &ApiRequest,
+    instance: i64,
+) -> QueryResult<Option<Json>> {
     let known = "SELECT 1 FROM \"process-instances\" WHERE processInstanceKey = ?";
     if database.query_row(known, params![instance], |_| Ok(())).optional()?.is_none() {
         return Ok(None);
     }
     let own = Condition::new("t.processInstanceKey = ?", [Value::Integer(instance)]);
-    Ok(Some(start(database, By::of(question), &Change::Resolve, &own, None)?.shown()))
+    Ok(Some(start(database, Origin::of(request), &Change::Resolve, &own, None)?.to_json()))
 }
 
-/// Begins to forget what ended instances of a resource left behind; `None` for what has no instances.
+/// Starts deleting the finished instances of a resource; `None` for a resource without instances.
 ///
 /// # Errors
-/// The tables cannot be used.
-pub fn forget_history(
+/// A database error.
+pub fn delete_history(
     database: &Connection,
     now: Millis,
     resource: Key,
-) -> rusqlite::Result<Option<Begun>> {
+) -> rusqlite::Result<Option<StartedBatch>> {
     let collections = [
-        ("process-definitions", "processDefinitionKey", Change::ForgetInstance),
-        ("decision-requirements", "decisionRequirementsKey", Change::ForgetDecision),
+        ("process-definitions", "processDefinitionKey", Change::DeleteInstance),
+        ("decision-requirements", "decisionRequirementsKey", Change::DeleteDecision),
     ];
     for (name, column, change) in collections {
         let sql = format!("SELECT 1 FROM \"{name}\" WHERE {column} = ?");
         if database.query_row(&sql, params![resource.0], |_| Ok(())).optional()?.is_some() {
             let own = Condition::new(format!("t.{column} = ?"), [Value::Integer(resource.0)]);
-            return start(database, By { now, caller: None }, &change, &own, None).map(Some);
+            return start(database, Origin { now, caller: None }, &change, &own, None).map(Some);
         }
     }
     Ok(None)
 }
 
-/// Forgets a process instance that has ended; `None` if it is not there.
+/// Deletes a finished process instance; `None` if it does not exist.
 ///
 /// # Errors
-/// It has not ended.
-pub fn forget_instance(database: &Connection, instance: i64) -> Found<Option<()>> {
+/// It is still running.
+pub fn delete_instance(database: &Connection, instance: i64) -> QueryResult<Option<()>> {
     let sql = "SELECT endDate IS NOT NULL FROM \"process-instances\" WHERE processInstanceKey = ?";
     match database.query_row(sql, params![instance], |row| row.get(0)).optional()? {
-        Some(true) => Ok(Some(retention::forget(database, instance)?)),
+        Some(true) => Ok(Some(retention::delete_instance(database, instance)?)),
         Some(false) => Err(Failure::Conflict(format!(
             "Process instance {instance} has not ended, so it cannot be deleted"
         ))),
@@ -230,61 +235,63 @@ pub fn forget_instance(database: &Connection, instance: i64) -> Found<Option<()>
     }
 }
 
-/// Forgets an evaluation of decisions; `None` if it is not there.
+/// Deletes a decision evaluation; `None` if it does not exist.
 ///
 /// # Errors
-/// The tables cannot be used.
-pub fn forget_decision(database: &Connection, evaluation: i64) -> Found<Option<()>> {
-    Ok(retention::forget_decision(database, evaluation)?.then_some(()))
+/// A database error.
+pub fn delete_decision(database: &Connection, evaluation: i64) -> QueryResult<Option<()>> {
+    Ok(retention::delete_decision(database, evaluation)?.then_some(()))
 }
 
-fn read(ApiRequest { body, .. }: &ApiRequest) -> Result<Request, Wrong> {
-    let request: Request = serde_json::from_slice(if body.is_empty() { b"{}" } else { &body[..] })
-        .map_err(|error| format!("the request cannot be read: {error}"))?;
-    match request.operation_reference {
+fn read(ApiRequest { body, .. }: &ApiRequest) -> Result<BatchRequest, Invalid> {
+    let parsed: BatchRequest =
+        serde_json::from_slice(if body.is_empty() { b"{}" } else { &body[..] })
+            .map_err(|error| format!("the request cannot be read: {error}"))?;
+    match parsed.operation_reference {
         Some(reference) if reference < 1 => {
             Err(format!("The value for operationReference is '{reference}' but must be > 0."))
         }
-        _ => Ok(request),
+        _ => Ok(parsed),
     }
 }
 
 fn filtered(
     database: &Connection,
-    question: &ApiRequest,
+    request: &ApiRequest,
     change: Change,
-    request: Request,
+    parsed: BatchRequest,
     table: &Table,
-) -> Found<Json> {
-    let mut filter = request.filter.unwrap_or_default();
+) -> QueryResult<Json> {
+    let mut filter = parsed.filter.unwrap_or_default();
     if filter.is_empty() {
-        // Nobody means everything by saying nothing.
+        // An empty filter is more likely an error than a request to change everything.
         return Err("No filter provided.".to_owned().into());
     }
     filter.retain(|name, _| !change.decides().contains(&name.as_str()));
-    let wanted = condition(table, &filter)?;
-    Ok(start(database, By::of(question), &change, &wanted, request.operation_reference)?.shown())
+    let requested = condition(table, &filter)?;
+    Ok(start(database, Origin::of(request), &change, &requested, parsed.operation_reference)?
+        .to_json())
 }
 
-/// When a batch operation begins, and by whom.
-struct By<'a> {
+/// The start time and the actor of a batch operation.
+struct Origin<'a> {
     now: Millis,
     caller: Option<&'a str>,
 }
 
-impl<'a> By<'a> {
-    fn of(question: &'a ApiRequest) -> Self {
-        Self { now: question.now, caller: question.caller.as_deref() }
+impl<'a> Origin<'a> {
+    fn of(request: &'a ApiRequest) -> Self {
+        Self { now: request.now, caller: request.caller.as_deref() }
     }
 }
 
 fn start(
     database: &Connection,
-    By { now, caller }: By<'_>,
+    Origin { now, caller }: Origin<'_>,
     change: &Change,
-    wanted: &Condition,
+    requested: &Condition,
     reference: Option<i64>,
-) -> rusqlite::Result<Begun> {
+) -> rusqlite::Result<StartedBatch> {
     let transaction = database.unchecked_transaction()?;
     let key = keys::next(&transaction)?;
     let sql = format!(
@@ -292,12 +299,12 @@ fn start(
          processInstanceKey, rootProcessInstanceKey) SELECT ?1 || '-' || item, ?1, ?2, 'ACTIVE', item, \
          instance, root FROM (SELECT {} AND ({}))",
         change.items(),
-        wanted.sql
+        requested.sql
     );
     let own = [Value::Integer(key.0), Value::Text(change.name().to_owned())];
     let total = transaction
         .prepare_cached(&sql)?
-        .execute(params_from_iter(own.iter().chain(&wanted.values)))?;
+        .execute(params_from_iter(own.iter().chain(&requested.values)))?;
     let plan = serde_json::to_string(change)
         .map_err(|error| rusqlite::Error::ToSqlConversionFailure(Box::new(error)))?;
     let insert = "INSERT INTO \"batch-operations\" (batchOperationKey, state, batchOperationType, startDate, \
@@ -311,7 +318,7 @@ fn start(
         reference,
         caller
     ])?;
-    end_done(&transaction, now)?;
+    complete_finished(&transaction, now)?;
     transaction.commit()?;
-    Ok(Begun { key, kind: change.name() })
+    Ok(StartedBatch { key, kind: change.name() })
 }

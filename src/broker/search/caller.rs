@@ -1,4 +1,5 @@
-//! Who asks, as their login says. The gateway has checked it, where it checks any.
+//! The caller's name from the `Authorization` header, which the gateway has already verified if
+//! authentication is on.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -12,7 +13,7 @@ struct Claims {
     sub: Option<String>,
 }
 
-/// The caller's name: that of a password, or of a token.
+/// The user name of Basic credentials, or the name in a token.
 #[must_use]
 pub fn name(headers: &HeaderMap) -> Option<String> {
     let (scheme, login) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
@@ -38,7 +39,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_and_tokens_have_names() {
+    fn names_come_from_basic_credentials_and_tokens() {
         assert_eq!(of("Basic ZGVtbzpzZWNyZXQ=").as_deref(), Some("demo"));
         let token = |claims: &str| format!("Bearer e30.{}.x", URL_SAFE_NO_PAD.encode(claims));
         assert_eq!(of(&token(r#"{"sub":"7","preferred_username":"ann"}"#)).as_deref(), Some("ann"));

@@ -1,66 +1,69 @@
-//! What batch operations do with each of their items.
+//! The changes that batch operations apply. They are stored as JSON, so serialized names must not
+//! change.
 
 use serde::{Deserialize, Serialize};
 
 use beegate_model::Key;
 
-/// What is done with each item.
+/// The change applied to each item.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Change {
-    /// The process instance is canceled.
+    /// Cancel the process instance.
     Cancel,
-    /// The incident is resolved.
+    /// Resolve the incident.
     Resolve,
-    /// The process instance goes on with another definition.
+    /// Migrate the process instance.
     Migrate(Migration),
-    /// Tokens of the process instance are moved.
+    /// Move tokens of the process instance.
     Move(Vec<ElementMove>),
-    /// The process instance is suspended.
+    /// Suspend the process instance.
     Suspend,
-    /// It goes on.
+    /// Resume the process instance.
     Resume,
-    /// The job is changed.
+    /// Update the job.
     UpdateJob(JobChanges),
-    /// The process instance is forgotten.
-    ForgetInstance,
-    /// The evaluation of a decision is forgotten.
-    ForgetDecision,
+    /// Delete the process instance from the history.
+    #[serde(rename = "ForgetInstance")]
+    DeleteInstance,
+    /// Delete the decision evaluation from the history.
+    #[serde(rename = "ForgetDecision")]
+    DeleteDecision,
 }
 
-/// What is set of jobs; the rest stays.
+/// The job attributes to update.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct JobChanges {
-    /// How many attempts are left.
+    /// The remaining retries.
     pub retries: Option<i32>,
-    /// For how long workers have them from now on, in milliseconds.
+    /// The new timeout from now, in milliseconds.
     pub timeout: Option<i64>,
-    /// Workers get jobs with a higher one first.
+    /// Jobs with a higher priority are activated first.
     pub priority: Option<i32>,
 }
 
-/// To which definition process instances go, and how.
+/// A migration plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Migration {
-    /// The other definition.
+    /// The target definition.
     #[serde(with = "key")]
     pub target_process_definition_key: Key,
-    /// From which of its elements to which.
+    /// The mapping from source to target elements.
     pub mapping_instructions: Vec<ElementMove>,
 }
 
-/// From one element to another.
+/// A pair of source and target elements.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ElementMove {
-    /// Where it is.
+    /// The source element.
     pub source_element_id: String,
-    /// Where it goes.
+    /// The target element.
     pub target_element_id: String,
 }
 
-/// Keys are text or numbers.
+/// Keys are strings or numbers in JSON.
 mod key {
     use serde::{Deserialize as _, Deserializer, Serializer, de::Error as _};
     use serde_json::Value as Json;
@@ -77,6 +80,6 @@ mod key {
             Json::String(text) => text.parse().ok(),
             other => other.as_i64(),
         };
-        key.map(Key).ok_or_else(|| D::Error::custom(format!("{given} is no key")))
+        key.map(Key).ok_or_else(|| D::Error::custom(format!("{given} is not a key")))
     }
 }

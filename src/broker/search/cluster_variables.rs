@@ -1,4 +1,4 @@
-//! Variables of the whole cluster, and those of a tenant, which go before them.
+//! Cluster variables: global ones, and those of a tenant, which take precedence.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use serde_json::{Map, Value as Json, json};
 
 use super::directory::{DirectoryError, Operation};
 use super::paging;
-use super::query::Found;
+use super::query::QueryResult;
 use super::tables::CLUSTER_VARIABLES;
 use beegate_engine::ClusterVariables;
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 
-/// A variable; without a tenant it is everybody's.
+/// A cluster variable. Without a tenant it is global.
 #[derive(Clone, Debug)]
 pub struct ClusterVariable {
     /// Its name.
     pub name: String,
-    /// Whose it is.
+    /// Its tenant.
     pub tenant: Option<String>,
     /// Its value as JSON.
     pub value: String,
@@ -27,22 +27,22 @@ pub struct ClusterVariable {
     pub metadata: String,
 }
 
-/// What identifies it in the table.
-fn place(tenant: Option<&str>, name: &str) -> String {
+/// The variable's id in the table.
+fn row_id(tenant: Option<&str>, name: &str) -> String {
     json!([tenant, name]).to_string()
 }
 
-/// Makes, changes or deletes one.
+/// Creates, updates or deletes a variable.
 ///
 /// # Errors
-/// The tables cannot be written.
+/// A database error.
 pub fn change(
     database: &Connection,
     operation: Operation,
     variable: &ClusterVariable,
 ) -> rusqlite::Result<Result<(), DirectoryError>> {
     let ClusterVariable { name, tenant, value, metadata } = variable;
-    let place = place(tenant.as_deref(), name);
+    let id = row_id(tenant.as_deref(), name);
     let changed = match operation {
         Operation::Create => {
             let scope = if tenant.is_some() { "TENANT" } else { "GLOBAL" };
@@ -50,37 +50,37 @@ pub fn change(
                 metadataJson) VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING";
             database
                 .prepare_cached(sql)?
-                .execute(params![place, name, scope, tenant, value, metadata])?
+                .execute(params![id, name, scope, tenant, value, metadata])?
         }
         Operation::Delete => {
             let sql = "DELETE FROM \"cluster-variables\" WHERE place = ?";
-            database.prepare_cached(sql)?.execute(params![place])?
+            database.prepare_cached(sql)?.execute(params![id])?
         }
         _ => {
             let sql =
                 "UPDATE \"cluster-variables\" SET value = ?2, metadataJson = ?3 WHERE place = ?1";
-            database.prepare_cached(sql)?.execute(params![place, value, metadata])?
+            database.prepare_cached(sql)?.execute(params![id, value, metadata])?
         }
     };
     Ok(match (changed, operation) {
         (1.., _) => Ok(()),
-        (0, Operation::Create) => Err(DirectoryError::Known),
-        (0, _) => Err(DirectoryError::Unknown),
+        (0, Operation::Create) => Err(DirectoryError::AlreadyExists),
+        (0, _) => Err(DirectoryError::NotFound),
     })
 }
 
-/// The one with this name; none if it is not there.
+/// The variable with this name, if it exists.
 ///
 /// # Errors
-/// The tables cannot be read.
-pub fn one(database: &Connection, tenant: Option<&str>, name: &str) -> Found<Option<Json>> {
-    paging::one(database, &CLUSTER_VARIABLES, Value::Text(place(tenant, name)))
+/// A database error.
+pub fn one(database: &Connection, tenant: Option<&str>, name: &str) -> QueryResult<Option<Json>> {
+    paging::one(database, &CLUSTER_VARIABLES, Value::Text(row_id(tenant, name)))
 }
 
-/// All of them, as expressions see them.
+/// All variables, as expressions see them.
 ///
 /// # Errors
-/// The tables cannot be read.
+/// A database error.
 pub fn all(database: &Connection) -> rusqlite::Result<ClusterVariables> {
     let mut common = Map::new();
     let mut tenants: BTreeMap<String, Map<String, Json>> = BTreeMap::new();
@@ -105,11 +105,11 @@ pub fn all(database: &Connection) -> rusqlite::Result<ClusterVariables> {
     Ok(ClusterVariables { common: any.flatten(), of_tenants })
 }
 
-/// `{vars: {cluster, tenant, env}}`: in `env` a tenant's own go before those of all.
+/// Builds `{vars: {cluster, tenant, env}}`. In `env`, tenant variables override global ones.
 fn context(common: &Map<String, Json>, own: Map<String, Json>) -> Option<Bytes> {
     let mut both = common.clone();
     both.extend(own.clone());
     let context = json!({"vars": {"cluster": common, "tenant": own, "env": both}});
-    // What is kept as JSON can be read again.
+    // Stored JSON is always valid.
     json_to_msgpack(&context.to_string(), JsonDialect::Strict).ok()
 }

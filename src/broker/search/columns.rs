@@ -1,96 +1,96 @@
-//! What the columns of a table are, how they are shown, and the SQL that makes them.
+//! Descriptions of tables and columns, and their SQL schema.
 
-/// How a value is kept, filtered and shown.
+/// The type of a column, which determines how it is stored, filtered and rendered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// A key: a number that is text in JSON.
+    /// A key: a number that is a string in JSON.
     Key,
-    /// Text.
+    /// A string.
     Text,
     /// A number.
     Number,
-    /// True or false.
+    /// A boolean.
     Flag,
-    /// A point in time, in milliseconds.
+    /// A timestamp, in milliseconds.
     Date,
-    /// A list or an object, kept as JSON.
+    /// A list or an object, stored as JSON.
     Json,
 }
 
-/// Where a column is shown.
+/// The responses in which a column appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shown {
+pub enum Visibility {
     /// In searches and lookups.
     Always,
-    /// Where one is asked for by its key.
-    Alone,
-    /// Nowhere: it is for filters and for sorting.
-    Asked,
-    /// Nowhere: it is for filters.
+    /// In lookups by key only.
+    Lookup,
+    /// In none; it can be filtered and sorted by.
+    SortAndFilter,
+    /// In none; it can be filtered by.
     Never,
 }
 
-/// One member of a collection's items.
+/// One field of a collection's items.
 #[derive(Clone, Copy, Debug)]
 pub struct Column {
     /// Its name in the API.
     pub name: &'static str,
-    /// What it holds.
+    /// Its type.
     pub kind: Kind,
-    /// Where it is shown.
-    pub shown: Shown,
-    /// What it follows from, in SQL, if it is not kept: `t` is the row.
-    pub made_of: Option<&'static str>,
+    /// Its visibility.
+    pub visibility: Visibility,
+    /// The SQL expression of a computed column, in which `t` is the row.
+    pub computed: Option<&'static str>,
 }
 
 const fn column(kind: Kind, name: &'static str) -> Column {
-    Column { name, kind, shown: Shown::Always, made_of: None }
+    Column { name, kind, visibility: Visibility::Always, computed: None }
 }
 
-/// A key.
+/// A key column.
 pub const fn key(name: &'static str) -> Column {
     column(Kind::Key, name)
 }
 
-/// Text.
+/// A string column.
 pub const fn text(name: &'static str) -> Column {
     column(Kind::Text, name)
 }
 
-/// A number.
+/// A number column.
 pub const fn number(name: &'static str) -> Column {
     column(Kind::Number, name)
 }
 
-/// True or false.
+/// A boolean column.
 pub const fn flag(name: &'static str) -> Column {
     column(Kind::Flag, name)
 }
 
-/// A point in time.
+/// A timestamp column.
 pub const fn date(name: &'static str) -> Column {
     column(Kind::Date, name)
 }
 
-/// A list or an object.
+/// A JSON column.
 pub const fn json(name: &'static str) -> Column {
     column(Kind::Json, name)
 }
 
 impl Column {
-    /// The same, shown elsewhere.
+    /// Sets the visibility.
     #[must_use]
-    pub const fn shown(self, shown: Shown) -> Self {
-        Self { shown, ..self }
+    pub const fn visibility(self, visibility: Visibility) -> Self {
+        Self { visibility, ..self }
     }
 
-    /// The same, made of others in SQL, where `t` is the row.
+    /// Makes it a computed column. In `sql`, `t` is the row.
     #[must_use]
-    pub const fn made_of(self, sql: &'static str) -> Self {
-        Self { made_of: Some(sql), ..self }
+    pub const fn computed(self, sql: &'static str) -> Self {
+        Self { computed: Some(sql), ..self }
     }
 
-    /// What makes it, in a table.
+    /// Its definition in `CREATE TABLE`.
     #[must_use]
     pub fn schema(&self) -> String {
         let kind = match self.kind {
@@ -100,10 +100,10 @@ impl Column {
         format!("\"{}\" {kind}", self.name)
     }
 
-    /// What stands for it in a query.
+    /// Its expression in a query.
     #[must_use]
     pub fn sql(&self) -> String {
-        self.made_of.map_or_else(|| format!("t.\"{}\"", self.name), |sql| format!("({sql})"))
+        self.computed.map_or_else(|| format!("t.\"{}\"", self.name), |sql| format!("({sql})"))
     }
 }
 
@@ -116,7 +116,7 @@ pub struct Table {
     pub key: &'static str,
     /// All columns.
     pub columns: &'static [Column],
-    /// Columns that are often filtered by: one, or several that are asked for together.
+    /// The indices, each a comma-separated list of columns.
     pub indices: &'static [&'static str],
 }
 
@@ -127,15 +127,15 @@ impl Table {
         self.columns.iter().find(|column| column.name == name)
     }
 
-    /// The columns that are not made of others.
-    pub fn kept(&self) -> impl Iterator<Item = &Column> {
-        self.columns.iter().filter(|column| column.made_of.is_none())
+    /// The columns that are not computed.
+    pub fn stored_columns(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| column.computed.is_none())
     }
 
-    /// What makes it, if it is not there.
+    /// The SQL that creates it if it is missing.
     #[must_use]
     pub fn schema(&self) -> String {
-        let columns = self.kept().map(|column| {
+        let columns = self.stored_columns().map(|column| {
             let is_key = if column.name == self.key { " PRIMARY KEY" } else { "" };
             format!("{}{is_key}", column.schema())
         });
@@ -151,7 +151,7 @@ impl Table {
     }
 }
 
-/// Rows that are made when somebody asks: their columns, and the one that identifies them.
-pub const fn made(key: &'static str, columns: &'static [Column]) -> Table {
+/// Describes rows that a query computes: their key column and all their columns.
+pub const fn derived(key: &'static str, columns: &'static [Column]) -> Table {
     Table { name: "", key, columns, indices: &[] }
 }

@@ -1,56 +1,56 @@
-//! Filters: most properties are columns; these are not.
+//! Translation of filters to SQL, including the properties that are not columns.
 
 use rusqlite::types::Value;
 use serde_json::{Map, Value as Json};
 
 use super::columns::{Kind, Table};
-use super::query::{Condition, Wrong, property};
+use super::query::{Condition, Invalid, property};
 
-/// That an item is as a filter says.
+/// The condition for a filter.
 ///
 /// # Errors
-/// It has a property that does not exist, or a value that does not fit.
-pub fn condition(table: &Table, filter: &Map<String, Json>) -> Result<Condition, Wrong> {
+/// It has an unknown property, or a value of the wrong type.
+pub fn condition(table: &Table, filter: &Map<String, Json>) -> Result<Condition, Invalid> {
     let mut parts = Vec::new();
-    for (name, wanted) in filter {
-        let part = match (name.as_str(), wanted) {
+    for (name, requested) in filter {
+        let part = match (name.as_str(), requested) {
             ("$or", Json::Array(groups)) if groups.is_empty() => continue,
             ("$or", Json::Array(groups)) => {
                 let group = |group: &Json| {
-                    condition(table, group.as_object().ok_or("`$or` takes a list of filters")?)
+                    condition(table, group.as_object().ok_or("`$or` requires a list of filters")?)
                 };
                 Ok(Condition::or(groups.iter().map(group).collect::<Result<Vec<_>, _>>()?))
             }
-            _ => one(table, name, wanted),
+            _ => one(table, name, requested),
         };
-        parts.push(part.map_err(|wrong| format!("filter.{name}: {wrong}"))?);
+        parts.push(part.map_err(|invalid| format!("filter.{name}: {invalid}"))?);
     }
     parts.extend(of_one_element(table, filter)?);
     Ok(Condition::and(parts))
 }
 
-/// A member that a filter must have.
+/// A required field of a filter.
 ///
 /// # Errors
-/// It is not there.
-pub fn needed<'a>(filter: &'a Map<String, Json>, name: &str) -> Result<&'a Json, Wrong> {
+/// It is missing.
+pub fn required<'a>(filter: &'a Map<String, Json>, name: &str) -> Result<&'a Json, Invalid> {
     filter.get(name).filter(|value| !value.is_null()).ok_or_else(|| format!("No {name} provided."))
 }
 
-fn one(table: &Table, name: &str, wanted: &Json) -> Result<Condition, Wrong> {
-    if let ("tags", Json::Array(tags)) = (name, wanted) {
+fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid> {
+    if let ("tags", Json::Array(tags)) = (name, requested) {
         let all = tags.iter().map(|tag| listed("t.tags", tag)).collect::<Result<Vec<_>, _>>()?;
         return Ok(Condition::and(all));
     }
     if let Some(column) = table.column(name) {
-        return property(&column.sql(), column.kind, wanted);
+        return property(&column.sql(), column.kind, requested);
     }
     match (table.name, name) {
-        ("process-instances", "variables") => variables("t.processInstanceKey", wanted),
-        ("user-tasks", "processInstanceVariables") => variables("t.processInstanceKey", wanted),
-        ("user-tasks", "localVariables") => variables("t.elementInstanceKey", wanted),
-        ("user-tasks", "candidateGroup") => listed("t.candidateGroups", wanted),
-        ("user-tasks", "candidateUser") => listed("t.candidateUsers", wanted),
+        ("process-instances", "variables") => variables("t.processInstanceKey", requested),
+        ("user-tasks", "processInstanceVariables") => variables("t.processInstanceKey", requested),
+        ("user-tasks", "localVariables") => variables("t.elementInstanceKey", requested),
+        ("user-tasks", "candidateGroup") => listed("t.candidateGroups", requested),
+        ("user-tasks", "candidateUser") => listed("t.candidateUsers", requested),
         (
             "process-instances",
             "elementId" | "elementInstanceState" | "hasElementInstanceIncident",
@@ -58,25 +58,27 @@ fn one(table: &Table, name: &str, wanted: &Json) -> Result<Condition, Wrong> {
             Ok(Condition::new("1", [])) // See `of_one_element`.
         }
         ("process-instances", "errorMessage") => {
-            let message = property("i.errorMessage", Kind::Text, wanted)?;
+            let message = property("i.errorMessage", Kind::Text, requested)?;
             Ok(exists("incidents i", "i.processInstanceKey = t.processInstanceKey", message))
         }
         ("process-instances", "hasRetriesLeft") => {
-            let left = property("j.hasFailedWithRetriesLeft", Kind::Flag, wanted)?;
+            let left = property("j.hasFailedWithRetriesLeft", Kind::Flag, requested)?;
             Ok(exists("jobs j", "j.processInstanceKey = t.processInstanceKey", left))
         }
         ("process-instances", "batchOperationId" | "batchOperationKey") => {
-            let operation = property("b.batchOperationKey", Kind::Key, wanted)?;
+            let operation = property("b.batchOperationKey", Kind::Key, requested)?;
             let joined = "b.processInstanceKey = t.processInstanceKey";
             Ok(exists("\"batch-operation-items\" b", joined, operation))
         }
         ("process-instances", "incidentErrorHashCode") => {
-            let hash = property("error_hash(i.errorMessage)", Kind::Number, wanted)?;
+            let hash = property("error_hash(i.errorMessage)", Kind::Number, requested)?;
             Ok(exists("incidents i", "i.processInstanceKey = t.processInstanceKey", hash))
         }
-        ("process-definitions", "isLatestVersion") => latest(table, "processDefinitionId", wanted),
+        ("process-definitions", "isLatestVersion") => {
+            latest(table, "processDefinitionId", requested)
+        }
         ("decision-definitions", "isLatestVersion") => {
-            latest(table, "decisionDefinitionId", wanted)
+            latest(table, "decisionDefinitionId", requested)
         }
         _ => Err("there is no such property".to_owned()),
     }
@@ -87,8 +89,8 @@ fn exists(table: &str, joined: &str, condition: Condition) -> Condition {
     Condition::new(sql, condition.values)
 }
 
-/// What a filter of process instances says of elements holds for one and the same.
-fn of_one_element(table: &Table, filter: &Map<String, Json>) -> Result<Option<Condition>, Wrong> {
+/// The element properties of a process instance filter, which must all match the same element.
+fn of_one_element(table: &Table, filter: &Map<String, Json>) -> Result<Option<Condition>, Invalid> {
     if table.name != "process-instances" {
         return Ok(None);
     }
@@ -99,43 +101,44 @@ fn of_one_element(table: &Table, filter: &Map<String, Json>) -> Result<Option<Co
         ("elementInstanceState", "e.state", Kind::Text),
         ("hasElementInstanceIncident", incident, Kind::Flag),
     ];
-    let wanted = names.into_iter().filter_map(|(name, sql, kind)| {
+    let requested = names.into_iter().filter_map(|(name, sql, kind)| {
         Some(
             property(sql, kind, filter.get(name)?)
-                .map_err(|wrong| format!("filter.{name}: {wrong}")),
+                .map_err(|invalid| format!("filter.{name}: {invalid}")),
         )
     });
-    let wanted = wanted.collect::<Result<Vec<_>, _>>()?;
+    let requested = requested.collect::<Result<Vec<_>, _>>()?;
     let joined = "e.processInstanceKey = t.processInstanceKey";
-    let any = !wanted.is_empty();
-    Ok(any.then(|| exists("\"element-instances\" e", joined, Condition::and(wanted))))
+    let any = !requested.is_empty();
+    Ok(any.then(|| exists("\"element-instances\" e", joined, Condition::and(requested))))
 }
 
-/// That a scope has variables with these values, given as JSON.
-fn variables(scope: &str, wanted: &Json) -> Result<Condition, Wrong> {
+/// The condition that a scope has variables with these JSON values.
+fn variables(scope: &str, requested: &Json) -> Result<Condition, Invalid> {
     let one = |variable: &Json| {
-        let name = variable.get("name").and_then(Json::as_str).ok_or("a variable has a name")?;
-        let value = variable.get("value").ok_or("a variable has a value")?;
+        let name =
+            variable.get("name").and_then(Json::as_str).ok_or("a variable requires a name")?;
+        let value = variable.get("value").ok_or("a variable requires a value")?;
         let mut condition = property("v.value", Kind::Text, value)?;
         condition.sql = format!("v.name = ? AND ({})", condition.sql);
         condition.values.insert(0, Value::Text(name.to_owned()));
         Ok(exists("variables v", &format!("v.scopeKey = {scope}"), condition))
     };
-    let all = wanted.as_array().ok_or("variables are a list")?;
-    Ok(Condition::and(all.iter().map(one).collect::<Result<Vec<_>, Wrong>>()?))
+    let all = requested.as_array().ok_or("variables must be a list")?;
+    Ok(Condition::and(all.iter().map(one).collect::<Result<Vec<_>, Invalid>>()?))
 }
 
-/// That a list has such an item.
-fn listed(list: &str, wanted: &Json) -> Result<Condition, Wrong> {
-    let item = property("l.value", Kind::Text, wanted)?;
+/// The condition that a list contains a matching item.
+fn listed(list: &str, requested: &Json) -> Result<Condition, Invalid> {
+    let item = property("l.value", Kind::Text, requested)?;
     Ok(exists(&format!("json_each({list}) l"), "1", item))
 }
 
-fn latest(table: &Table, id: &str, wanted: &Json) -> Result<Condition, Wrong> {
+fn latest(table: &Table, id: &str, requested: &Json) -> Result<Condition, Invalid> {
     let newest = format!(
         "t.version = (SELECT max(o.version) FROM \"{}\" o WHERE o.{id} = t.{id} AND \
          o.tenantId = t.tenantId)",
         table.name
     );
-    property(&format!("({newest})"), Kind::Flag, wanted)
+    property(&format!("({newest})"), Kind::Flag, requested)
 }

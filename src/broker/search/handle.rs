@@ -9,10 +9,10 @@ use std::thread::JoinHandle;
 use rusqlite::Connection;
 use tokio::sync::{Notify, oneshot};
 
-use super::batches::{self, Begun};
+use super::batches::{self, StartedBatch};
 use super::cluster_variables::{self, ClusterVariable};
 use super::directory::{self, DirectoryError, Fields, Operation};
-use super::progress::{self, BatchAction, Item, Outcome, Refused};
+use super::progress::{self, ActionError, BatchAction, Item, Outcome};
 use super::request::{ApiRequest, ApiResponse};
 use super::schema::{FORMAT, prepare};
 use super::writer::{Retention, Task, Writer};
@@ -21,20 +21,20 @@ use crate::partition::store::StoreError;
 use beegate_engine::{ClusterWide, Record};
 use beegate_model::{Key, Millis, PartitionId};
 
-/// Records that may wait; partitions pause when there are more.
+/// Maximum number of queued records before partitions pause.
 const WAITING_MAX: usize = 100_000;
 
-/// The way to the tables.
+/// The handle of the search database.
 #[derive(Debug)]
 pub struct Search {
     pub(super) queue: Mutex<Option<mpsc::Sender<Task>>>,
     pub(super) waiting: Arc<AtomicUsize>,
-    /// The last position that each partition had told when it was opened.
-    pub(super) known: BTreeMap<PartitionId, u64>,
-    /// Whether the tables are of a release that did not note what events wait for.
+    /// The last indexed position of each partition when the database was opened.
+    pub(super) positions: BTreeMap<PartitionId, u64>,
+    /// Whether the tables come from a release that did not index wait states.
     lacks_waits: bool,
     retention: Retention,
-    /// That batch operations may have something to do.
+    /// Signals that batch operations may have work.
     batches: Notify,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
@@ -45,116 +45,117 @@ impl Search {
     /// # Errors
     /// The file cannot be used.
     pub fn open(path: Option<&Path>, retention: Retention) -> Result<Self, StoreError> {
-        let shown = path.unwrap_or(Path::new(":memory:"));
-        if let Some(folder) = path.and_then(Path::parent) {
-            std::fs::create_dir_all(folder)
-                .map_err(|source| StoreError::Io { path: folder.to_owned(), source })?;
+        let location = path.unwrap_or(Path::new(":memory:"));
+        if let Some(dir) = path.and_then(Path::parent) {
+            std::fs::create_dir_all(dir)
+                .map_err(|source| StoreError::Io { path: dir.to_owned(), source })?;
         }
-        let failed = |source| StoreError::Database { path: shown.to_owned(), source };
-        let database = Connection::open(shown).map_err(failed)?;
+        let failed = |source| StoreError::Database { path: location.to_owned(), source };
+        let database = Connection::open(location).map_err(failed)?;
         let lacks_waits = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'awaited')";
         let lacks_waits = database.query_row(lacks_waits, [], |row| row.get(0)).map_err(failed)?;
-        let known = prepare(&database).map_err(failed)?.map_err(|format| StoreError::Foreign {
-            path: shown.to_owned(),
-            problem: format!(
-                "has format {format}, of a later release; this one reads up to {FORMAT}"
-            ),
-        })?;
+        let positions =
+            prepare(&database).map_err(failed)?.map_err(|format| StoreError::Foreign {
+                path: location.to_owned(),
+                problem: format!(
+                    "has format {format}, of a later release; this one reads up to {FORMAT}"
+                ),
+            })?;
         let (queue, work) = mpsc::channel();
         let waiting = Arc::new(AtomicUsize::new(0));
         let writer = Writer::new(database, Arc::clone(&waiting), retention);
         let thread = std::thread::Builder::new()
             .name("search".to_owned())
             .spawn(move || writer.run(&work))
-            .map_err(|source| StoreError::Io { path: shown.to_owned(), source })?;
+            .map_err(|source| StoreError::Io { path: location.to_owned(), source })?;
         let thread = Mutex::new(Some(thread));
         let queue = Mutex::new(Some(queue));
         let batches = Notify::new();
-        Ok(Self { queue, waiting, known, lacks_waits, retention, batches, thread })
+        Ok(Self { queue, waiting, positions, lacks_waits, retention, batches, thread })
     }
 
-    /// Whether anything is known of a partition.
+    /// Whether the database had data of a partition when it was opened.
     #[must_use]
     pub fn contains(&self, partition: PartitionId) -> bool {
-        self.known.contains_key(&partition)
+        self.positions.contains_key(&partition)
     }
 
-    /// Whether so much waits that partitions should pause.
+    /// Whether so many records are queued that partitions should pause.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > WAITING_MAX
     }
 
-    /// Takes what happened at a partition.
+    /// Queues the records of a partition.
     pub fn publish(&self, partition: PartitionId, records: Vec<Record>) {
         let count = records.len();
         self.waiting.fetch_add(count, Ordering::Relaxed);
         if !self.send(Task::Records(partition, records)) {
-            // Nobody will take them, and partitions must not wait for that.
+            // The writer has exited, and partitions must not wait for it.
             self.waiting.fetch_sub(count, Ordering::Relaxed);
         }
     }
 
-    /// Takes what is told once more after a restart.
-    pub fn replay(&self, partition: PartitionId, mut again: Vec<Record>) {
-        let known = self.known.get(&partition).copied().unwrap_or_default();
-        again.retain(|record| {
-            record.position > known || self.lacks_waits && waits::concerns(&record.change)
+    /// Queues the replayed records that are not indexed yet.
+    pub fn replay(&self, partition: PartitionId, mut replayed: Vec<Record>) {
+        let positions = self.positions.get(&partition).copied().unwrap_or_default();
+        replayed.retain(|record| {
+            record.position > positions || self.lacks_waits && waits::concerns(&record.change)
         });
-        self.publish(partition, again);
+        self.publish(partition, replayed);
     }
 
-    /// Answers a question about all that it was told before; `None` when it ends.
-    pub async fn query(&self, question: ApiRequest) -> Option<ApiResponse> {
-        let (answer, answered) = oneshot::channel();
-        let changes = question.changes();
-        self.send(Task::Query(question, answer));
-        let answer = answered.await.ok();
+    /// Executes a request after all records queued so far; `None` during shutdown.
+    pub async fn query(&self, request: ApiRequest) -> Option<ApiResponse> {
+        let (sender, receiver) = oneshot::channel();
+        let changes = request.modifies();
+        self.send(Task::Query(request, sender));
+        let response = receiver.await.ok();
         if changes {
             self.batches.notify_one();
         }
-        answer
+        response
     }
 
-    /// Waits until batch operations may have something to do.
+    /// Waits until batch operations may have work.
     pub async fn batches_changed(&self) {
         self.batches.notified().await;
     }
 
-    /// The next changes of batch operations, at most this many; `None` when nothing is to be done.
-    pub async fn next_changes(&self, now: Millis, most: usize) -> Option<Vec<Item>> {
-        let kept = self.retention.finished;
-        let next = move |database: &Connection| match progress::next(database, now, most)? {
-            None => progress::forget_old(database, kept).map(|()| None),
+    /// The next items of batch operations, at most `limit`; `None` if there is no work.
+    pub async fn next_items(&self, now: Millis, limit: usize) -> Option<Vec<Item>> {
+        let retained = self.retention.finished;
+        let next = move |database: &Connection| match progress::next(database, now, limit)? {
+            None => progress::prune_old(database, retained).map(|()| None),
             some => Ok(some),
         };
         self.with(next).await.flatten()
     }
 
-    /// Notes what became of changes; false if that cannot be written.
-    pub async fn changed(&self, now: Millis, outcomes: Vec<(String, Outcome)>) -> bool {
+    /// Stores the outcomes of items. Returns false if the write failed.
+    pub async fn store_outcomes(&self, now: Millis, outcomes: Vec<(String, Outcome)>) -> bool {
         self.with(move |database| progress::done(database, now, &outcomes)).await.is_some()
     }
 
-    /// Begins to forget what ended instances of a resource left behind.
-    pub async fn forget_history(&self, now: Millis, resource: Key) -> Option<Begun> {
-        let forget = move |database: &Connection| batches::forget_history(database, now, resource);
-        let begun = self.with(forget).await.flatten();
+    /// Starts a batch operation that deletes the history of a resource's finished instances.
+    pub async fn delete_history(&self, now: Millis, resource: Key) -> Option<StartedBatch> {
+        let delete = move |database: &Connection| batches::delete_history(database, now, resource);
+        let begun = self.with(delete).await.flatten();
         self.batches.notify_one();
         begun
     }
 
-    /// Does something with an entry of the directory, and gives its key if it has one; `None` if that cannot be written.
+    /// Changes a directory entry and returns its key, if it has one; `None` if the write failed.
     pub async fn change_directory(
         &self,
         kind: &'static str,
         operation: Operation,
-        members: Fields,
+        fields: Fields,
     ) -> Option<Result<Key, DirectoryError>> {
-        self.with(move |database| directory::change(database, kind, operation, &members)).await
+        self.with(move |database| directory::change(database, kind, operation, &fields)).await
     }
 
-    /// Makes, changes or deletes a variable of the cluster; `None` if that cannot be written.
+    /// Creates, updates or deletes a cluster variable; `None` if the write failed.
     pub async fn change_cluster_variable(
         &self,
         operation: Operation,
@@ -163,7 +164,7 @@ impl Search {
         self.with(move |database| cluster_variables::change(database, operation, &variable)).await
     }
 
-    /// What holds for all processes; `None` if it cannot be read.
+    /// The cluster variables and global task listeners; `None` if the read failed.
     pub async fn cluster_wide(&self) -> Option<ClusterWide> {
         let read = |database: &Connection| {
             let variables = cluster_variables::all(database)?;
@@ -175,22 +176,27 @@ impl Search {
     /// Cancels, suspends or resumes a batch operation.
     ///
     /// # Errors
-    /// It is not there, or its state does not allow it.
-    pub async fn steer(&self, now: Millis, batch: Key, action: BatchAction) -> Result<(), Refused> {
-        let steered =
-            self.with(move |database| progress::steer(database, now, batch, action)).await;
+    /// It does not exist, or its state does not allow the action.
+    pub async fn apply_action(
+        &self,
+        now: Millis,
+        batch: Key,
+        action: BatchAction,
+    ) -> Result<(), ActionError> {
+        let result =
+            self.with(move |database| progress::apply_action(database, now, batch, action)).await;
         self.batches.notify_one();
-        steered.unwrap_or(Err(Refused::Unknown))
+        result.unwrap_or(Err(ActionError::NotFound))
     }
 
-    /// Does something with the tables; `None` if that cannot be.
+    /// Runs `work` on the writer thread; `None` if it fails.
     async fn with<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Option<T> {
         let (result, done) = oneshot::channel();
         self.send(Task::Other(Box::new(move |database| {
-            // Who wants it may have left.
+            // The caller may have gone away.
             result.send(work(database)).unwrap_or_default();
         })));
         done.await
@@ -199,20 +205,20 @@ impl Search {
             .ok()
     }
 
-    /// Waits until all that it was told is on the disk.
+    /// Blocks until all queued records are on disk.
     pub fn flush(&self) {
         let (done, flushed) = mpsc::sync_channel(1);
         self.send(Task::Flush(done));
-        // An error only means that it has ended.
+        // An error means that the writer has exited.
         flushed.recv().unwrap_or_default();
     }
 
-    /// Forgets everything.
+    /// Deletes all data.
     pub fn clear(&self) {
         self.send(Task::Clear);
     }
 
-    /// False if the thread has ended.
+    /// Returns false if the writer has exited.
     fn send(&self, work: Task) -> bool {
         let queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
         let sent = queue.as_ref().is_some_and(|queue| queue.send(work).is_ok());

@@ -1,5 +1,5 @@
-//! Serves the answers over HTTP on loopback, as the REST API of a newer cluster does: to the gateway, which
-//! alone knows the secret that their paths begin with.
+//! The HTTP server of the search API, on loopback, modelled on a cluster's REST API. Its paths
+//! start with a secret that only the gateway knows.
 
 use std::convert::Infallible;
 use std::io;
@@ -24,10 +24,10 @@ use crate::time::Time;
 use beegate_model::{Millis, TENANTS_HEADER};
 use beegate_runtime::{random, task};
 
-/// Serves until the runtime ends; gives the address before all paths. What changes is dated by `time`.
+/// Serves until the runtime ends, and returns the base URL. `time` dates the changes.
 ///
 /// # Errors
-/// There is no port.
+/// No port can be bound.
 pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
     let secret = format!("/{}", random_secret());
@@ -44,12 +44,12 @@ pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
             };
             let (search, secret, time) = (Arc::clone(&search), secret.clone(), time.clone());
             task::spawn(async move {
-                let answer = |request| {
+                let handler = |request| {
                     let (search, secret, now) = (Arc::clone(&search), secret.clone(), time.now());
                     async move { Ok::<_, Infallible>(respond(&search, &secret, now, request).await) }
                 };
                 // An error only means that the gateway closed the connection.
-                http1::Builder::new().serve_connection(stream, service_fn(answer)).await.ok();
+                http1::Builder::new().serve_connection(stream, service_fn(handler)).await.ok();
             });
         }
     });
@@ -69,11 +69,17 @@ async fn respond(
     let query = request.uri().query().unwrap_or_default();
     let query = query.split('&').filter_map(|one| one.split_once('='));
     let query = query.map(|(name, value)| (name.to_owned(), decode_parameter(value))).collect();
-    let posts = match *request.method() {
+    let is_write = match *request.method() {
         Method::GET => false,
-        // What is changed by a PUT has a path of its own.
+        // Updates by PUT have their own paths, so they can be routed like POST.
         Method::POST | Method::PUT => true,
-        _ => return problem(405, "INVALID_ARGUMENT", "The embedded broker has nothing like it"),
+        _ => {
+            return problem(
+                405,
+                "INVALID_ARGUMENT",
+                "The embedded broker does not support this method",
+            );
+        }
     };
     let caller = caller::name(request.headers());
     let tenants = request.headers().get(TENANTS_HEADER).and_then(|names| names.to_str().ok());
@@ -82,13 +88,13 @@ async fn respond(
         Ok(body) => body.to_bytes().to_vec(),
         Err(error) => return problem(400, "INVALID_ARGUMENT", &error.to_string()),
     };
-    match search.query(ApiRequest { posts, path, query, body, now, caller, tenants }).await {
+    match search.query(ApiRequest { is_write, path, query, body, now, caller, tenants }).await {
         Some(ApiResponse::Json(json)) => response(200, "application/json", json.to_string()),
         Some(ApiResponse::Created(json)) => response(201, "application/json", json.to_string()),
         Some(ApiResponse::Xml(xml)) => response(200, "text/xml", xml),
         Some(ApiResponse::Nothing) => response(204, "application/json", String::new()),
         Some(ApiResponse::Problem(status, title, detail)) => problem(status, title, &detail),
-        None => problem(503, "UNAVAILABLE", "The embedded broker is being stopped"),
+        None => problem(503, "UNAVAILABLE", "The embedded broker is shutting down"),
     }
 }
 
@@ -114,7 +120,7 @@ fn response(status: u16, kind: &'static str, body: String) -> Response<Full<Byte
     response
 }
 
-/// Text that nobody guesses.
+/// An unguessable string.
 fn random_secret() -> String {
     let bits: u128 = random::rng().random();
     format!("{bits:032x}")

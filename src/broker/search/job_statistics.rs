@@ -1,39 +1,39 @@
-//! How many jobs were created, completed and failed within a time.
+//! Job statistics: how many jobs were created, completed and failed in a time range.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
-use super::columns::{Kind, Shown, Table, date, json as object, made, number, text};
-use super::filter::needed;
+use super::columns::{Kind, Table, Visibility, date, derived, json as object, number, text};
+use super::filter::required;
 use super::paging::Rows;
-use super::query::{Condition, Found, Wrong, property};
+use super::query::{Condition, Invalid, QueryResult, property};
 use super::request::{ApiRequest, BODY_BYTES};
 
-/// Each time that something happened to a job.
+/// One row per job event.
 const STEPS: &str = "(SELECT type AS jobType, worker, 'created' AS step, creationTime AS date FROM jobs \
     UNION ALL SELECT type, worker, 'completed', endTime FROM jobs WHERE state = 'COMPLETED' \
     UNION ALL SELECT type, worker, 'failed', date FROM \"job-failures\")";
 
-static BY_TYPE: Table = made(
+static BY_TYPE: Table = derived(
     "jobType",
     &[text("jobType"), object("created"), object("completed"), object("failed"), number("workers")],
 );
 static BY_WORKER: Table =
-    made("worker", &[text("worker"), object("created"), object("completed"), object("failed")]);
+    derived("worker", &[text("worker"), object("created"), object("completed"), object("failed")]);
 static BY_TIME: Table =
-    made("time", &[date("time"), object("created"), object("completed"), object("failed")]);
-static BY_ERROR: Table = made(
+    derived("time", &[date("time"), object("created"), object("completed"), object("failed")]);
+static BY_ERROR: Table = derived(
     "place",
     &[
-        text("place").shown(Shown::Never),
+        text("place").visibility(Visibility::Never),
         text("errorCode"),
         text("errorMessage"),
         number("workers"),
     ],
 );
 
-/// How often each step was done, and when last.
+/// The SQL for the count and the latest time of each kind of event.
 fn counts() -> String {
     let one = |step: &str| {
         format!(
@@ -45,28 +45,29 @@ fn counts() -> String {
     ["created", "completed", "failed"].map(one).join(", ")
 }
 
-/// From when to when, as given in members with these names.
+/// Reads a time range from the fields with these names.
 ///
 /// # Errors
-/// One is missing, or is no time.
+/// A field is missing or not a timestamp.
 pub fn window<'a>(
     given: impl Fn(&str) -> Option<&'a str>,
     names: [&str; 2],
-) -> Result<[i64; 2], Wrong> {
-    let at = |name: &str| -> Result<i64, Wrong> {
+) -> Result<[i64; 2], Invalid> {
+    let at = |name: &str| -> Result<i64, Invalid> {
         let text = given(name).ok_or_else(|| format!("No {name} provided."))?;
-        let at: jiff::Timestamp =
-            text.parse().map_err(|_| format!("The value for {name}, '{text}', is no time"))?;
+        let at: jiff::Timestamp = text
+            .parse()
+            .map_err(|_| format!("The value for {name}, '{text}', is not a timestamp"))?;
         Ok(at.as_millisecond())
     };
     Ok([at(names[0])?, at(names[1])?])
 }
 
-/// The rows of a statistic of jobs; `None` if there is none with this name.
+/// The rows of a job statistic; `None` if `by` is unknown.
 ///
 /// # Errors
-/// The filter lacks something.
-pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'static>>, Wrong> {
+/// The filter lacks a required field.
+pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'static>>, Invalid> {
     if !["by-types", "by-workers", "time-series", "errors"].contains(&by) {
         return Ok(None);
     }
@@ -76,10 +77,10 @@ pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'sta
     let mut values = vec![Value::Integer(from), Value::Integer(to)];
     let mut of_type = String::new();
     if by != "by-types" {
-        let wanted = property("jobType", Kind::Text, needed(filter, "jobType")?)?;
+        let requested = property("jobType", Kind::Text, required(filter, "jobType")?)?;
         filter.remove("jobType");
-        of_type = format!(" AND ({})", wanted.sql);
-        values.extend(wanted.values);
+        of_type = format!(" AND ({})", requested.sql);
+        values.extend(requested.values);
     }
     let counts = counts();
     let within = format!("WHERE date BETWEEN ? AND ?{of_type}");
@@ -119,11 +120,12 @@ pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'sta
     Ok(Some(Rows { table, from, within: Condition::new("1", []) }))
 }
 
-/// How many milliseconds belong together: what is asked for, or whole minutes that make at most a hundred rows.
-fn resolution(given: Option<Json>, whole: i64) -> Result<i64, Wrong> {
+/// The bucket size in milliseconds: the requested one, or whole minutes that yield at most 100
+/// rows.
+fn resolution(given: Option<Json>, range: i64) -> Result<i64, Invalid> {
     const MINUTE: i64 = 60_000;
     let Some(given) = given.filter(|given| !given.is_null()) else {
-        return Ok((whole.max(0) / 100 / MINUTE + 1) * MINUTE);
+        return Ok((range.max(0) / 100 / MINUTE + 1) * MINUTE);
     };
     let span = given.as_str().and_then(|text| text.parse::<jiff::Span>().ok());
     let duration =
@@ -131,20 +133,20 @@ fn resolution(given: Option<Json>, whole: i64) -> Result<i64, Wrong> {
     let millis = duration.and_then(|duration| i64::try_from(duration.as_millis()).ok());
     millis
         .filter(|millis| *millis > 0)
-        .ok_or_else(|| format!("filter.resolution: {given} is no duration"))
+        .ok_or_else(|| format!("filter.resolution: {given} is not a duration"))
 }
 
-/// All jobs, or those of a type, within a time.
+/// The totals of all jobs, or of one type, in a time range.
 ///
 /// # Errors
-/// There is no time.
-pub fn all(database: &Connection, question: &ApiRequest) -> Found<Json> {
-    let [from, to] = window(|name| question.given(name), ["from", "to"])?;
+/// The time range is missing or invalid.
+pub fn all(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
+    let [from, to] = window(|name| request.parameter(name), ["from", "to"])?;
     let sql = format!(
         "SELECT {} FROM {STEPS} WHERE date BETWEEN ?1 AND ?2 AND (?3 IS NULL OR jobType = ?3)",
         counts()
     );
-    let job_type = question.given("jobType").map(str::to_owned);
+    let job_type = request.parameter("jobType").map(str::to_owned);
     let values = [Value::Integer(from), Value::Integer(to), job_type.into()];
     let counts = database.prepare_cached(&sql)?.query_row(params_from_iter(values), |row| {
         Ok([row.get::<_, String>(0)?, row.get(1)?, row.get(2)?])
@@ -154,7 +156,7 @@ pub fn all(database: &Connection, question: &ApiRequest) -> Found<Json> {
     Ok(json!({"created": created, "completed": completed, "failed": failed, "isIncomplete": false}))
 }
 
-/// What the API tells of the cluster. Jobs are counted at once, and all of them.
+/// The system configuration that the API reports. Job metrics have no delay and no limits.
 #[must_use]
 pub fn configuration() -> Json {
     json!({"components": {"active": []},

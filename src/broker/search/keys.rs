@@ -1,4 +1,4 @@
-//! Keys of what only the tables know.
+//! Keys of entities that exist only in the search database.
 
 use rusqlite::Connection;
 
@@ -6,10 +6,10 @@ use crate::time::since_2024;
 use beegate_model::{Key, PartitionId};
 use beegate_runtime::clock;
 
-/// A key that nothing else has: the engine's have not these two bits.
+/// A new unique key. Two high bits distinguish it from the engine's keys.
 ///
 /// # Errors
-/// The tables cannot be read.
+/// A database error.
 pub fn next(database: &Connection) -> rusqlite::Result<Key> {
     let newest = "SELECT max((SELECT coalesce(max(batchOperationKey), 0) FROM \"batch-operations\"), \
         (SELECT coalesce(max(authorizationKey), 0) FROM authorizations))";

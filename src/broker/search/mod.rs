@@ -44,7 +44,7 @@ pub use cluster_variables::ClusterVariable;
 pub use directory::{DirectoryError, Fields, Operation};
 pub use handle::Search;
 pub use http::serve;
-pub use progress::{BatchAction, Item, Outcome, Refused};
+pub use progress::{ActionError, BatchAction, Item, Outcome};
 #[cfg(test)]
 pub use request::{ApiRequest, ApiResponse};
 pub use task_listeners::complete as complete_task_listener;

@@ -1,70 +1,70 @@
-//! One page of a search: filtered, sorted and cut to size, each item with the members that the API knows.
+//! Execution of searches: one filtered and sorted page of items, with the API's fields.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
-use super::columns::{Kind, Shown, Table};
+use super::columns::{Kind, Table, Visibility};
 use super::filter::condition;
-use super::query::{Condition, Found, Order, Request, cursor};
+use super::query::{Condition, Order, QueryResult, SearchRequest, cursor};
 use super::tables::{CLUSTER_VARIABLES, VARIABLES};
 
-/// Characters of a variable's value that a search shows.
-const VALUE_SHOWN: usize = 8191;
+/// Maximum number of characters of a variable's value in search results.
+const VALUE_CHARS_MAX: usize = 8191;
 
-/// An item with what it is sorted by.
+/// An item with its sort values.
 type Item = (Map<String, Json>, Vec<Value>);
 
-/// Rows that have the columns of a table.
+/// A source of rows with the columns of a table.
 #[derive(Debug)]
 pub struct Rows<'a> {
     /// Their columns.
     pub table: &'a Table,
-    /// Where they are, in SQL.
+    /// The SQL of the `FROM` clause.
     pub from: Condition,
-    /// Which of them can be found.
+    /// The condition that restricts them.
     pub within: Condition,
 }
 
 impl<'a> Rows<'a> {
-    /// Those of a table for which this holds.
+    /// The rows of a table that match a condition.
     #[must_use]
     pub fn of(table: &'a Table, within: Condition) -> Self {
         Self { table, from: Condition::new(format!("\"{}\"", table.name), []), within }
     }
 }
 
-/// Reads the body of a search; nothing is a search for everything.
+/// Parses the body of a search. An empty body matches everything.
 ///
 /// # Errors
-/// It is no search.
-pub fn request(body: &[u8]) -> Found<Request> {
+/// The body is malformed.
+pub fn request(body: &[u8]) -> QueryResult<SearchRequest> {
     let body = if body.is_empty() { b"{}" } else { body };
     let read = serde_json::from_slice(body);
     Ok(read.map_err(|error| format!("the request cannot be read: {error}"))?)
 }
 
-/// Answers a search among these rows.
+/// Executes a search over these rows.
 ///
 /// # Errors
-/// It asks for what is not there.
+/// The request is invalid.
 pub fn search(
     database: &Connection,
-    mut request: Request,
+    mut request: SearchRequest,
     rows: Rows<'_>,
-    whole_values: bool,
-) -> Found<Json> {
+    full_values: bool,
+) -> QueryResult<Json> {
     let Rows { table, from, within } = rows;
     let filter = request.filter.take().unwrap_or_default();
-    let wanted = Condition::and([within, condition(table, &filter)?]);
+    let requested = Condition::and([within, condition(table, &filter)?]);
     let order = request.order(table)?;
-    let sql = format!("SELECT count(*) FROM {} t WHERE {}", from.sql, wanted.sql);
+    let sql = format!("SELECT count(*) FROM {} t WHERE {}", from.sql, requested.sql);
     let mut count = database.prepare_cached(&sql)?;
-    let values = from.values.iter().chain(&wanted.values);
+    let values = from.values.iter().chain(&requested.values);
     let total: i64 = count.query_row(params_from_iter(values), |row| row.get(0))?;
-    let mut rows = page(database, &Rows { table, from, within: wanted }, &order, false)?;
+    let mut rows = page(database, &Rows { table, from, within: requested }, &order, false)?;
     let has_values = [VARIABLES.name, CLUSTER_VARIABLES.name].contains(&table.name);
-    if has_values && !whole_values {
+    if has_values && !full_values {
         rows.iter_mut().for_each(|(item, _)| shorten(item));
     }
     let end = |row: Option<&Item>| row.map(|(_, by)| cursor(by));
@@ -79,9 +79,9 @@ pub fn search(
     }))
 }
 
-/// The answer to a search among nothing.
+/// An empty search result.
 #[must_use]
-pub fn nothing() -> Json {
+pub fn empty() -> Json {
     let page = json!({
         "totalItems": 0,
         "hasMoreTotalItems": false,
@@ -91,40 +91,48 @@ pub fn nothing() -> Json {
     json!({"items": [], "page": page})
 }
 
-/// The item with this key, with all that is known of it.
+/// The item with this key, with all its fields.
 ///
 /// # Errors
-/// The tables cannot be read.
-pub fn one(database: &Connection, table: &Table, key: Value) -> Found<Option<Json>> {
+/// A database error.
+pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Option<Json>> {
     let own = Condition::new(format!("t.\"{}\" = ?", table.key), [key]);
-    let order = Request::default().order(table)?;
+    let order = SearchRequest::default().order(table)?;
     let mut found = page(database, &Rows::of(table, own), &order, true)?;
     Ok(found.pop().map(|(item, _)| item.into()))
 }
 
-/// All items for which this holds.
+/// All items that match a condition.
 ///
 /// # Errors
-/// The tables cannot be read.
-pub fn items(database: &Connection, table: &Table, within: Condition) -> Found<Vec<Json>> {
-    let order = Request::default().order(table)?.whole();
+/// A database error.
+pub fn items(database: &Connection, table: &Table, within: Condition) -> QueryResult<Vec<Json>> {
+    let order = SearchRequest::default().order(table)?.unlimited();
     let found = page(database, &Rows::of(table, within), &order, false)?;
     Ok(found.into_iter().map(|(item, _)| item.into()).collect())
 }
 
 fn shorten(item: &mut Map<String, Json>) {
     if let Some(Json::String(value)) = item.get_mut("value")
-        && let Some((end, _)) = value.char_indices().nth(VALUE_SHOWN)
+        && let Some((end, _)) = value.char_indices().nth(VALUE_CHARS_MAX)
     {
         value.truncate(end);
     }
 }
 
-/// The items of a page, each with what it is sorted by.
-fn page(database: &Connection, rows: &Rows<'_>, order: &Order, alone: bool) -> Found<Vec<Item>> {
+/// The items of a page, each with its sort values.
+fn page(
+    database: &Connection,
+    rows: &Rows<'_>,
+    order: &Order,
+    is_lookup: bool,
+) -> QueryResult<Vec<Item>> {
     let Rows { table, from, within } = rows;
-    let shown = |shown| shown == Shown::Always || alone && shown == Shown::Alone;
-    let columns: Vec<_> = table.columns.iter().filter(|column| shown(column.shown)).collect();
+    let is_visible = |visibility| {
+        visibility == Visibility::Always || is_lookup && visibility == Visibility::Lookup
+    };
+    let columns: Vec<_> =
+        table.columns.iter().filter(|column| is_visible(column.visibility)).collect();
     let names = columns.iter().map(|column| column.sql());
     let selected = names.chain(order.by().map(str::to_owned)).collect::<Vec<_>>().join(", ");
     let Condition { sql, values } = Condition::and([within.clone(), order.beyond_cursor()?]);
@@ -143,7 +151,7 @@ fn page(database: &Connection, rows: &Rows<'_>, order: &Order, alone: bool) -> F
     while let Some(row) = rows.next()? {
         let mut item = Map::new();
         for (at, column) in columns.iter().enumerate() {
-            item.insert(column.name.to_owned(), shown_as(column.kind, row.get(at)?));
+            item.insert(column.name.to_owned(), to_json(column.kind, row.get(at)?));
         }
         let by = (columns.len()..width).map(|at| row.get(at)).collect::<Result<Vec<_>, _>>()?;
         found.push((item, by));
@@ -154,7 +162,7 @@ fn page(database: &Connection, rows: &Rows<'_>, order: &Order, alone: bool) -> F
     Ok(found)
 }
 
-fn shown_as(kind: Kind, value: Value) -> Json {
+fn to_json(kind: Kind, value: Value) -> Json {
     match (kind, value) {
         (_, Value::Null | Value::Real(_) | Value::Blob(_)) => Json::Null,
         (Kind::Key, Value::Integer(key)) => key.to_string().into(),

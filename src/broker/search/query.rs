@@ -1,4 +1,4 @@
-//! What a search asks for, as SQL: `{filter, sort, page}`.
+//! Translation of a search request (`{filter, sort, page}`) to SQL.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -6,30 +6,30 @@ use rusqlite::types::Value;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
-use super::columns::{Kind, Shown, Table};
+use super::columns::{Kind, Table, Visibility};
 
-/// Items of a page when nobody says how many.
+/// The default page size.
 const PAGE: i64 = 100;
-/// Most items of a page.
+/// The maximum page size.
 const PAGE_MAX: i64 = 10_000;
 
-/// What is wrong with a request, in words.
-pub type Wrong = String;
+/// The message of a validation error.
+pub type Invalid = String;
 
-/// Why there is no answer.
+/// The reason why a request failed.
 #[derive(Debug)]
 pub enum Failure {
-    /// The request cannot be.
-    Wrong(Wrong),
-    /// It cannot be now.
+    /// The request is invalid.
+    Invalid(Invalid),
+    /// It conflicts with the current state.
     Conflict(String),
-    /// The tables cannot be used.
+    /// A database error.
     Database(rusqlite::Error),
 }
 
-impl From<Wrong> for Failure {
-    fn from(wrong: Wrong) -> Self {
-        Self::Wrong(wrong)
+impl From<Invalid> for Failure {
+    fn from(invalid: Invalid) -> Self {
+        Self::Invalid(invalid)
     }
 }
 
@@ -39,13 +39,13 @@ impl From<rusqlite::Error> for Failure {
     }
 }
 
-/// What was asked for, or why it is not there.
-pub type Found<T> = Result<T, Failure>;
+/// The result of a request.
+pub type QueryResult<T> = Result<T, Failure>;
 
 /// The body of a search.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Request {
+pub struct SearchRequest {
     #[serde(default)]
     pub filter: Option<Map<String, Json>>,
     #[serde(default)]
@@ -71,17 +71,17 @@ struct Page {
     before: Option<String>,
 }
 
-/// A condition with its values, in the order of its question marks.
+/// An SQL condition with its parameters, in placeholder order.
 #[derive(Clone, Debug, Default)]
 pub struct Condition {
-    /// In SQL.
+    /// The SQL.
     pub sql: String,
-    /// Its values.
+    /// The parameters.
     pub values: Vec<Value>,
 }
 
 impl Condition {
-    /// A condition of SQL alone.
+    /// Creates a condition.
     #[must_use]
     pub fn new(sql: impl Into<String>, values: impl IntoIterator<Item = Value>) -> Self {
         Self { sql: sql.into(), values: values.into_iter().collect() }
@@ -102,63 +102,64 @@ impl Condition {
         all
     }
 
-    /// That all hold.
+    /// The conjunction of conditions.
     #[must_use]
     pub fn and(conditions: impl IntoIterator<Item = Self>) -> Self {
         Self::all(conditions, " AND ", "1")
     }
 
-    /// That one holds.
+    /// The disjunction of conditions.
     #[must_use]
     pub fn or(conditions: impl IntoIterator<Item = Self>) -> Self {
         Self::all(conditions, " OR ", "0")
     }
 }
 
-/// A value as a column of this kind keeps it.
-fn value(kind: Kind, json: &Json) -> Result<Value, Wrong> {
-    let wrong = || format!("the value {json} does not fit");
+/// Converts a JSON value for a column of this kind.
+fn value(kind: Kind, json: &Json) -> Result<Value, Invalid> {
+    let invalid = || format!("the value {json} has the wrong type");
     Ok(match (kind, json) {
         (Kind::Key | Kind::Number, Json::Number(number)) => {
-            Value::Integer(number.as_i64().ok_or_else(wrong)?)
+            Value::Integer(number.as_i64().ok_or_else(invalid)?)
         }
-        (Kind::Key, Json::String(text)) => Value::Integer(text.parse().map_err(|_| wrong())?),
+        (Kind::Key, Json::String(text)) => Value::Integer(text.parse().map_err(|_| invalid())?),
         (Kind::Text | Kind::Json, Json::String(text)) => Value::Text(text.clone()),
         (Kind::Flag, Json::Bool(is)) => Value::Integer((*is).into()),
         (Kind::Date, Json::String(text)) => {
-            let at: jiff::Timestamp = text.parse().map_err(|_| wrong())?;
+            let at: jiff::Timestamp = text.parse().map_err(|_| invalid())?;
             Value::Integer(at.as_millisecond())
         }
-        _ => return Err(wrong()),
+        _ => return Err(invalid()),
     })
 }
 
-/// That something in SQL is as a filter's property says: a value, or an object of operators.
+/// The condition that an SQL expression matches a filter property: a value or an object of
+/// operators.
 ///
 /// # Errors
-/// The property is none.
-pub fn property(sql: &str, kind: Kind, wanted: &Json) -> Result<Condition, Wrong> {
-    let Json::Object(operators) = wanted else {
-        return Ok(match wanted {
+/// The property is invalid.
+pub fn property(sql: &str, kind: Kind, requested: &Json) -> Result<Condition, Invalid> {
+    let Json::Object(operators) = requested else {
+        return Ok(match requested {
             Json::Null => Condition::new(format!("{sql} IS NULL"), []),
-            _ => Condition::new(format!("{sql} = ?"), [value(kind, wanted)?]),
+            _ => Condition::new(format!("{sql} = ?"), [value(kind, requested)?]),
         });
     };
-    let one = |(name, wanted): (&String, &Json)| operator(sql, kind, name, wanted);
+    let one = |(name, requested): (&String, &Json)| operator(sql, kind, name, requested);
     Ok(Condition::and(operators.iter().map(one).collect::<Result<Vec<_>, _>>()?))
 }
 
-fn operator(sql: &str, kind: Kind, name: &str, wanted: &Json) -> Result<Condition, Wrong> {
+fn operator(sql: &str, kind: Kind, name: &str, requested: &Json) -> Result<Condition, Invalid> {
     let compared =
-        |operator| Ok(Condition::new(format!("{sql} {operator} ?"), [value(kind, wanted)?]));
+        |operator| Ok(Condition::new(format!("{sql} {operator} ?"), [value(kind, requested)?]));
     let values = || {
-        let items = wanted.as_array().ok_or_else(|| format!("`{name}` takes a list"))?;
+        let items = requested.as_array().ok_or_else(|| format!("`{name}` requires a list"))?;
         items.iter().map(|item| value(kind, item)).collect::<Result<Vec<_>, _>>()
     };
     let marks = |values: &[Value]| vec!["?"; values.len()].join(", ");
     match name {
-        // The Java client sends these where nobody asked for any.
-        "$in" | "$notIn" if wanted.as_array().is_some_and(Vec::is_empty) => {
+        // The Java client sends empty lists for operators that were not set.
+        "$in" | "$notIn" if requested.as_array().is_some_and(Vec::is_empty) => {
             Ok(Condition::new("1", []))
         }
         "$eq" => compared("="),
@@ -167,10 +168,10 @@ fn operator(sql: &str, kind: Kind, name: &str, wanted: &Json) -> Result<Conditio
         "$lt" => compared("<"),
         "$lte" => compared("<="),
         "$neq" => compared("IS NOT"),
-        "$exists" => match wanted {
+        "$exists" => match requested {
             Json::Bool(true) => Ok(Condition::new(format!("{sql} IS NOT NULL"), [])),
             Json::Bool(false) => Ok(Condition::new(format!("{sql} IS NULL"), [])),
-            _ => Err("`$exists` takes true or false".to_owned()),
+            _ => Err("`$exists` requires true or false".to_owned()),
         },
         "$in" => {
             let values = values()?;
@@ -182,7 +183,7 @@ fn operator(sql: &str, kind: Kind, name: &str, wanted: &Json) -> Result<Conditio
             Ok(Condition::new(format!("{sql} IS NULL OR {sql} NOT IN ({marks})"), values))
         }
         "$like" => {
-            let pattern = wanted.as_str().ok_or("`$like` takes text")?;
+            let pattern = requested.as_str().ok_or("`$like` requires a string")?;
             let sql = format!("CAST({sql} AS TEXT) GLOB ?");
             Ok(Condition::new(sql, [Value::Text(glob(pattern))]))
         }
@@ -190,7 +191,7 @@ fn operator(sql: &str, kind: Kind, name: &str, wanted: &Json) -> Result<Conditio
     }
 }
 
-/// `*` and `?` stand for characters in both; `\` before one of them is its own here.
+/// Converts a `$like` pattern to `GLOB`. Both have `*` and `?`; only `$like` escapes with `\`.
 fn glob(pattern: &str) -> String {
     let mut glob = String::with_capacity(pattern.len());
     let mut characters = pattern.chars();
@@ -207,102 +208,103 @@ fn glob(pattern: &str) -> String {
     glob
 }
 
-/// In which order items come, and which of them.
+/// The sort order and page of a search.
 #[derive(Debug)]
 pub struct Order {
-    /// Each in SQL, and whether it falls.
+    /// The SQL of each sort column, and whether it is descending.
     columns: Vec<(String, bool)>,
     page: Page,
 }
 
-impl Request {
-    /// The order that it asks for, of items of this table.
+impl SearchRequest {
+    /// The requested order for this table.
     ///
     /// # Errors
-    /// A field does not exist, or the page cannot be.
-    pub fn order(&mut self, table: &Table) -> Result<Order, Wrong> {
+    /// A sort field is unknown, or the page is invalid.
+    pub fn order(&mut self, table: &Table) -> Result<Order, Invalid> {
         let mut columns = Vec::new();
         for Sort { field, order } in self.sort.take().unwrap_or_default() {
-            let column = table.column(&field).filter(|column| column.shown != Shown::Never);
-            let column = column.ok_or_else(|| format!("`{field}` is nothing to sort by"))?;
-            let falls = match order.as_deref().unwrap_or("ASC") {
+            let column =
+                table.column(&field).filter(|column| column.visibility != Visibility::Never);
+            let column = column.ok_or_else(|| format!("cannot sort by `{field}`"))?;
+            let descending = match order.as_deref().unwrap_or("ASC") {
                 "ASC" | "asc" => false,
                 "DESC" | "desc" => true,
-                other => return Err(format!("the order is ASC or DESC, not `{other}`")),
+                other => return Err(format!("the order must be ASC or DESC, not `{other}`")),
             };
-            columns.push((column.sql(), falls));
+            columns.push((column.sql(), descending));
         }
         columns.push((format!("t.\"{}\"", table.key), false));
         let page = self.page.take().unwrap_or_default();
         let given = [page.from.is_some(), page.after.is_some(), page.before.is_some()];
         if given.into_iter().filter(|given| *given).count() > 1 {
-            return Err("a page has one of `from`, `after` and `before`".to_owned());
+            return Err("a page accepts only one of `from`, `after` and `before`".to_owned());
         }
         if page.limit.is_some_and(|limit| !(0..=PAGE_MAX).contains(&limit)) {
-            return Err(format!("`page.limit` is from 0 to {PAGE_MAX}"));
+            return Err(format!("`page.limit` must be from 0 to {PAGE_MAX}"));
         }
         if page.from.is_some_and(|from| from < 0) {
-            return Err("`page.from` is at least 0".to_owned());
+            return Err("`page.from` must be at least 0".to_owned());
         }
         Ok(Order { columns, page })
     }
 }
 
 impl Order {
-    /// The same without an end.
+    /// Removes the page limit.
     #[must_use]
-    pub fn whole(mut self) -> Self {
-        // What SQLite takes for no limit.
+    pub fn unlimited(mut self) -> Self {
+        // SQLite treats a negative limit as none.
         self.page.limit = Some(-1);
         self
     }
 
-    /// How many items a page has, and how many are left out before it.
+    /// The limit and offset of the page.
     #[must_use]
     pub fn window(&self) -> (i64, i64) {
         (self.page.limit.unwrap_or(PAGE), self.page.from.unwrap_or(0))
     }
 
-    /// Whether the page is counted from its end, and its items come in the reverse order.
+    /// Whether the page ends at a cursor, so that its rows are selected in reverse order.
     #[must_use]
     pub fn is_backwards(&self) -> bool {
         self.page.before.is_some()
     }
 
-    /// What items are sorted by.
+    /// The SQL of the sort columns.
     pub fn by(&self) -> impl Iterator<Item = &str> {
         self.columns.iter().map(|(sql, _)| sql.as_str())
     }
 
-    /// For `ORDER BY`.
+    /// The `ORDER BY` clause.
     #[must_use]
     pub fn sql(&self) -> String {
-        let one = |(sql, falls): &(String, bool)| {
-            format!("{sql} {}", if falls ^ self.is_backwards() { "DESC" } else { "ASC" })
+        let one = |(sql, descending): &(String, bool)| {
+            format!("{sql} {}", if descending ^ self.is_backwards() { "DESC" } else { "ASC" })
         };
         self.columns.iter().map(one).collect::<Vec<_>>().join(", ")
     }
 
-    /// That an item comes after the one that the cursor names.
+    /// The condition that an item comes after the cursor.
     ///
     /// # Errors
-    /// The cursor is of another search.
-    pub fn beyond_cursor(&self) -> Result<Condition, Wrong> {
+    /// The cursor belongs to another search.
+    pub fn beyond_cursor(&self) -> Result<Condition, Invalid> {
         let Some(cursor) = self.page.after.as_ref().or(self.page.before.as_ref()) else {
             return Ok(Condition::new("1", []));
         };
-        let wrong = || "the cursor is of another search".to_owned();
+        let invalid = || "the cursor belongs to another search".to_owned();
         let values = read_cursor(cursor).filter(|it| it.len() == self.columns.len());
-        let values = values.ok_or_else(wrong)?;
-        // (a, b) comes after (x, y) if a does after x, or if a is x and b comes after y.
+        let values = values.ok_or_else(invalid)?;
+        // (a, b) comes after (x, y) if a comes after x, or if a equals x and b comes after y.
         let mut alternatives = Vec::new();
-        for (last, ((sql, falls), value)) in self.columns.iter().zip(&values).enumerate() {
+        for (last, ((sql, descending), value)) in self.columns.iter().zip(&values).enumerate() {
             let same = self.columns[..last].iter().zip(&values);
             let mut parts: Vec<_> = same
                 .map(|((sql, _), value)| Condition::new(format!("{sql} IS ?"), [value.clone()]))
                 .collect();
-            // What is absent comes first where values rise.
-            parts.push(match (falls ^ self.is_backwards(), value) {
+            // Nulls come first in ascending order.
+            parts.push(match (descending ^ self.is_backwards(), value) {
                 (false, Value::Null) => Condition::new(format!("{sql} IS NOT NULL"), []),
                 (true, Value::Null) => Condition::new("0", []),
                 (false, _) => Condition::new(format!("{sql} > ?"), [value.clone()]),
@@ -314,7 +316,7 @@ impl Order {
     }
 }
 
-/// Names an item by what it is sorted by.
+/// Encodes an item's sort values as a cursor.
 #[must_use]
 pub fn cursor(values: &[Value]) -> String {
     let json = values.iter().map(|value| match value {

@@ -1,4 +1,4 @@
-//! Puts what happens into the tables. Doing so twice changes nothing, so whoever is not sure tells again.
+//! Indexing of records in the tables. It is idempotent, so records can be replayed.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::tables::{
 };
 use super::waits;
 use beegate_engine::{
-    Change, Definition, Entries, Incident, Job, JobState, JobStep, MessageWait, Place, Record,
+    Change, Definition, ElementRef, Entries, Incident, Job, JobState, JobStep, MessageWait, Record,
     Resource, ResourceKind, Subscription, UserTask,
 };
 use beegate_model::{Key, Millis, PartitionId};
@@ -25,13 +25,13 @@ const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 
 type Written = rusqlite::Result<()>;
 
-/// Text that is absent when it is empty.
+/// Maps an empty string to `None`.
 fn some(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
 fn json(bytes: &bytes::Bytes) -> String {
-    // What engines keep can be read; a value that cannot is shown as none.
+    // Values from the engine are valid. An unreadable one is rendered as null.
     msgpack_to_json(bytes).unwrap_or_else(|_| "null".to_owned())
 }
 
@@ -44,39 +44,41 @@ fn date(text: &str) -> Option<Millis> {
     Some(Millis(at.as_millisecond()))
 }
 
-/// Whether a process instance ends with it.
+/// Whether the record ends a process instance.
 #[must_use]
 pub fn ends_instance(record: &Record) -> bool {
-    matches!(&record.change, Change::ElementEnded { place, .. } if place.scope.is_none())
+    matches!(&record.change, Change::ElementEnded { element_ref, .. } if element_ref.scope.is_none())
 }
 
-/// Whether an element that is no process instance ends with it.
+/// Whether the record ends an element other than a process.
 #[must_use]
 pub fn ends_element(record: &Record) -> bool {
-    matches!(&record.change, Change::ElementEnded { place, .. } if place.scope.is_some())
+    matches!(&record.change, Change::ElementEnded { element_ref, .. } if element_ref.scope.is_some())
 }
 
 fn end_state(completed: bool) -> &'static str {
     if completed { "COMPLETED" } else { "TERMINATED" }
 }
 
-/// How elements ended that had begun only just before.
+/// The end time and state of elements that start and end within one batch.
 type Ends = BTreeMap<Key, (Millis, &'static str)>;
 
-/// Notes what happened at a partition.
+/// Indexes the records of a partition.
 pub fn write(database: &Connection, partition: PartitionId, records: Vec<Record>) -> Written {
     let mut ends = Ends::new();
     for record in &records {
         match &record.change {
-            Change::ElementBegan(place) => drop(ends.insert(place.key, (record.at, ""))),
-            Change::ElementEnded { place, completed } => {
-                if let Some(end) = ends.get_mut(&place.key) {
+            Change::ElementBegan(element_ref) => {
+                ends.insert(element_ref.key, (record.at, ""));
+            }
+            Change::ElementEnded { element_ref, completed } => {
+                if let Some(end) = ends.get_mut(&element_ref.key) {
                     *end = (record.at, end_state(*completed));
                 }
             }
-            // What happens in between must not come last.
-            Change::Suspended { place, .. } | Change::ElementMigrated(place) => {
-                ends.remove(&place.key);
+            // Merging the end into the start would let this record overwrite it.
+            Change::Suspended { element_ref, .. } | Change::ElementMigrated(element_ref) => {
+                ends.remove(&element_ref.key);
             }
             _ => {}
         }
@@ -99,27 +101,30 @@ fn write_one(
         }
         Change::ResourceDeployed(it) => resource(database, &it),
         Change::ResourceDeleted(_) => Ok(()),
-        Change::ElementStepped { place, intent } => match place.element().kind {
+        Change::ElementStepped { element_ref, intent } => match element_ref.element().kind {
             ElementKind::IntermediateCatchEvent(_) if intent != "ELEMENT_ACTIVATED" => {
-                waits::over(database, place.key)
+                waits::remove(database, element_ref.key)
             }
             _ => Ok(()),
         },
-        Change::Awaited { place, what } => waits::begun(database, &place, &what),
-        Change::ElementBegan(place) => {
-            element_began(database, at, &place, ends.get(&place.key).copied())
+        Change::Awaited { element_ref, what } => waits::insert(database, &element_ref, &what),
+        Change::ElementBegan(element_ref) => {
+            element_began(database, at, &element_ref, ends.get(&element_ref.key).copied())
         }
-        Change::ElementEnded { place, .. } if ends.contains_key(&place.key) => Ok(()),
-        Change::ElementEnded { place, completed } => {
+        Change::ElementEnded { element_ref, .. } if ends.contains_key(&element_ref.key) => Ok(()),
+        Change::ElementEnded { element_ref, completed } => {
             let state = end_state(completed);
-            let table = if place.scope.is_none() { &PROCESS_INSTANCES } else { &ELEMENT_INSTANCES };
-            Row::new(table, place.key).set("endDate", at).set("state", state).change(database)
+            let table =
+                if element_ref.scope.is_none() { &PROCESS_INSTANCES } else { &ELEMENT_INSTANCES };
+            Row::new(table, element_ref.key).set("endDate", at).set("state", state).change(database)
         }
-        Change::ElementMigrated(place) => migrated(database, &place),
-        Change::Named(place) => Row::new(&PROCESS_INSTANCES, place.key)
-            .set("businessId", place.names.as_deref().map(|names| &*names.business_id))
+        Change::ElementMigrated(element_ref) => migrated(database, &element_ref),
+        Change::BusinessIdAssigned(element_ref) => Row::new(&PROCESS_INSTANCES, element_ref.key)
+            .set("businessId", element_ref.names.as_deref().map(|names| &*names.business_id))
             .change(database),
-        Change::Suspended { place, resumed } => suspended(database, at, place.key, resumed),
+        Change::Suspended { element_ref, resumed } => {
+            suspended(database, at, element_ref.key, resumed)
+        }
         Change::FlowTaken { scope, flow } => {
             let id = &scope.definition.process.flow(flow).id;
             Row::new(&SEQUENCE_FLOWS, format!("{}_{id}", scope.process_instance))
@@ -130,10 +135,12 @@ fn write_one(
         Change::VariablesSet { scope, entries, .. } => variables(database, &scope, &entries),
         Change::Job { job, step } => job_changed(database, at, &job, step),
         Change::UserTask { task, state } => user_task(database, at, &task, state),
-        Change::Incident { incident, place, resolved } => {
-            incident_changed(database, at, &incident, &place, resolved)
+        Change::Incident { incident, element_ref, resolved } => {
+            incident_changed(database, at, &incident, &element_ref, resolved)
         }
-        Change::MessageAwaited { place, wait } => message_awaited(database, &place, &wait),
+        Change::MessageAwaited { element_ref, wait } => {
+            message_awaited(database, &element_ref, &wait)
+        }
         Change::Subscription { subscription, state, message } => {
             subscribed(database, at, &subscription, state)?;
             message.map_or(Ok(()), |message| {
@@ -160,7 +167,7 @@ fn process(database: &Connection, it: &Definition) -> Written {
         .put(database)
 }
 
-/// The id of the form with which people start a process.
+/// The id of a process's start form.
 pub fn start_form(it: &Definition) -> Option<String> {
     let text = beegate_xml::decode(&it.resource).ok()?;
     let document = beegate_xml::parse(&text).ok()?;
@@ -210,48 +217,49 @@ fn resource(database: &Connection, it: &Resource) -> Written {
 fn element_began(
     database: &Connection,
     at: Millis,
-    place: &Place,
+    element_ref: &ElementRef,
     end: Option<(Millis, &'static str)>,
 ) -> Written {
-    let element = place.definition.process.element(place.element);
-    if place.scope.is_some() {
-        let kind = if place.is_body { "MULTI_INSTANCE_BODY" } else { element.bpmn_element_type() };
-        return Row::new(&ELEMENT_INSTANCES, place.key)
-            .at(place)
+    let element = element_ref.definition.process.element(element_ref.element);
+    if element_ref.scope.is_some() {
+        let kind =
+            if element_ref.is_body { "MULTI_INSTANCE_BODY" } else { element.bpmn_element_type() };
+        return Row::new(&ELEMENT_INSTANCES, element_ref.key)
+            .at(element_ref)
             .set("startDate", at)
             .set("endDate", end.map(|(at, _)| at))
             .set("elementId", &*element.id)
             .set("elementName", element.name.as_deref().unwrap_or(&element.id))
             .set("type", kind)
             .set("state", end.map_or("ACTIVE", |(_, state)| state))
-            .set("elementInstanceScopeKey", place.scope)
+            .set("elementInstanceScopeKey", element_ref.scope)
             .put(database);
     }
-    let parent = place.caller.map(|(_, parent)| parent);
+    let parent = element_ref.caller.map(|(_, parent)| parent);
     let root = parent.map(|parent| root(database, parent)).transpose()?;
-    let (tags, business_id) = match place.names.as_deref() {
+    let (tags, business_id) = match element_ref.names.as_deref() {
         Some(names) => (list(&names.tags), some(&names.business_id)),
         None => (list(&[]), None),
     };
-    with_definition(place)
+    with_definition(element_ref)
         .set("businessId", business_id)
         .set("startDate", at)
         .set("endDate", end.map(|(at, _)| at))
         .set("state", end.map_or("ACTIVE", |(_, state)| state))
         .set("parentProcessInstanceKey", parent)
-        .set("parentElementInstanceKey", place.caller.map(|(element, _)| element))
-        .set("rootProcessInstanceKey", root.unwrap_or(place.key))
+        .set("parentElementInstanceKey", element_ref.caller.map(|(element, _)| element))
+        .set("rootProcessInstanceKey", root.unwrap_or(element_ref.key))
         .set("tags", tags)
         .put(database)
 }
 
-/// A process instance's columns that say which definition it has.
-fn with_definition(place: &Place) -> Row {
-    let process = &place.definition.process;
-    Row::new(&PROCESS_INSTANCES, place.key)
-        .of(&place.definition)
+/// The columns of a process instance that describe its definition.
+fn with_definition(element_ref: &ElementRef) -> Row {
+    let process = &element_ref.definition.process;
+    Row::new(&PROCESS_INSTANCES, element_ref.key)
+        .of(&element_ref.definition)
         .set("processDefinitionName", process.name.as_deref())
-        .set("processDefinitionVersion", place.definition.version)
+        .set("processDefinitionVersion", element_ref.definition.version)
         .set("processDefinitionVersionTag", process.version_tag.as_deref())
 }
 
@@ -263,13 +271,13 @@ fn root(database: &Connection, process_instance: Key) -> rusqlite::Result<Key> {
     Ok(found.map_or(process_instance, Key))
 }
 
-fn migrated(database: &Connection, place: &Place) -> Written {
-    if place.scope.is_none() {
-        return with_definition(place).change(database);
+fn migrated(database: &Connection, element_ref: &ElementRef) -> Written {
+    if element_ref.scope.is_none() {
+        return with_definition(element_ref).change(database);
     }
-    let element = place.definition.process.element(place.element);
-    Row::new(&ELEMENT_INSTANCES, place.key)
-        .at(place)
+    let element = element_ref.definition.process.element(element_ref.element);
+    Row::new(&ELEMENT_INSTANCES, element_ref.key)
+        .at(element_ref)
         .set("elementId", &*element.id)
         .set("elementName", element.name.as_deref().unwrap_or(&element.id))
         .change(database)
@@ -282,7 +290,7 @@ fn suspended(database: &Connection, at: Millis, instance: Key, resumed: bool) ->
         .change(database)
 }
 
-fn variables(database: &Connection, scope: &Place, entries: &Entries) -> Written {
+fn variables(database: &Connection, scope: &ElementRef, entries: &Entries) -> Written {
     let mut insert = database.prepare_cached(
         "INSERT INTO variables (scopeKey, name, value, processInstanceKey, tenantId) \
          VALUES (?, ?, ?, ?, ?) ON CONFLICT (scopeKey, name) DO UPDATE SET value = excluded.value",
@@ -333,7 +341,7 @@ fn job_changed(database: &Connection, at: Millis, job: &Job, step: JobStep) -> W
     if let Some(state) = state {
         row = row.set("state", state);
     }
-    // That the job goes is no second error.
+    // The removal of a job after its error is not a second failure.
     let throws = step == JobStep::ErrorThrown && job.state != JobState::ErrorThrown;
     if throws || step == JobStep::Failed {
         job_failed(database, at, job, &it)?;
@@ -383,33 +391,34 @@ fn incident_changed(
     database: &Connection,
     at: Millis,
     incident: &Incident,
-    place: &Place,
+    element_ref: &ElementRef,
     resolved: bool,
 ) -> Written {
     let row = Row::new(&INCIDENTS, incident.key);
     if resolved {
         return row.set("state", "RESOLVED").change(database);
     }
-    row.at(place)
+    row.at(element_ref)
         .set("errorType", incident.kind.name())
         .set("errorMessage", &*incident.message)
         .set("creationTime", at)
         .set("state", "ACTIVE")
-        .set("elementId", &*place.definition.process.element(place.element).id)
-        .set("elementInstanceKey", place.key)
+        .set("elementId", &*element_ref.definition.process.element(element_ref.element).id)
+        .set("elementInstanceKey", element_ref.key)
         .set("jobKey", incident.job)
-        .set("root", root(database, place.process_instance)?)
+        .set("root", root(database, element_ref.process_instance)?)
         .put(database)
 }
 
-/// The subscription itself is told by the partition of its correlation key, before or after this.
-fn message_awaited(database: &Connection, place: &Place, wait: &MessageWait) -> Written {
+/// The subscription itself comes from the partition of its correlation key, before or after this
+/// record.
+fn message_awaited(database: &Connection, element_ref: &ElementRef, wait: &MessageWait) -> Written {
     let mut put = database.prepare_cached(
         "INSERT INTO waits VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET elementId = excluded.elementId",
     )?;
-    let event = &place.definition.process.element(wait.event).id;
-    let (instance, definition) = (place.process_instance.0, place.definition.key.0);
-    put.execute(params![place.key.0, &*wait.id.name, event, definition, instance]).map(drop)
+    let event = &element_ref.definition.process.element(wait.event).id;
+    let (instance, definition) = (element_ref.process_instance.0, element_ref.definition.key.0);
+    put.execute(params![element_ref.key.0, &*wait.id.name, event, definition, instance]).map(drop)
 }
 
 fn subscribed(
@@ -426,7 +435,7 @@ fn subscribed(
         .set("messageName", &*it.address.name)
         .set("correlationKey", &*it.address.correlation_key)
         .set("tenantId", &*it.address.tenant);
-    // One that got its message is closed with it.
+    // A correlated subscription stays `CORRELATED` when it is closed.
     if state != "DELETED" || it.correlating.is_some() {
         row = row.set("messageSubscriptionState", state);
         return row.put(database);
@@ -501,7 +510,7 @@ fn evaluated(
             .set("decisionDefinitionKey", Key(one.decision_key))
             .set("rootDecisionDefinitionKey", Key(it.decision_key))
             .set("decisionRequirementsKey", Key(it.decision_requirements_key))
-            // -1 where no process asked: clients of 8.8 read numbers here.
+            // -1 for a standalone evaluation: clients of 8.8 expect numbers here.
             .set("processDefinitionKey", it.process_definition_key)
             .set("processInstanceKey", it.process_instance_key)
             .set("elementInstanceKey", it.element_instance_key)

@@ -1,56 +1,56 @@
-//! Requests of the REST API and their answers, without HTTP.
+//! Requests and responses of the search API, independent of HTTP.
 
 use serde_json::Value as Json;
 
 use beegate_model::Millis;
 
-/// Largest request that is read.
+/// Maximum size of a request body.
 pub const BODY_BYTES: usize = 4 << 20;
 
-/// A request as it came.
+/// A request.
 #[derive(Clone, Debug)]
 pub struct ApiRequest {
-    /// Whether it is a POST; else it is a GET.
-    pub posts: bool,
-    /// What follows `/v2/`.
+    /// Whether it is a POST or PUT, as opposed to a GET.
+    pub is_write: bool,
+    /// The path after `/v2/`.
     pub path: String,
-    /// What follows the path: names and values.
+    /// The query parameters.
     pub query: Vec<(String, String)>,
-    /// What it carries.
+    /// The body.
     pub body: Vec<u8>,
     /// The broker's time.
     pub now: Millis,
-    /// Who asks, if that is known.
+    /// The caller's name, if known.
     pub caller: Option<String>,
-    /// The tenants it may use, if it may not use all.
+    /// The tenants the caller may access; `None` means all.
     pub tenants: Option<Vec<String>>,
 }
 
-/// The answer to it.
+/// A response.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ApiResponse {
-    /// JSON.
+    /// 200 with JSON.
     Json(Json),
-    /// JSON of what was made.
+    /// 201 with the JSON of the created entity.
     Created(Json),
-    /// XML.
+    /// 200 with XML.
     Xml(String),
-    /// There is nothing.
+    /// 204.
     Nothing,
-    /// It cannot be answered: status, title and detail.
+    /// An error: status, title and detail.
     Problem(u16, &'static str, String),
 }
 
 impl ApiRequest {
-    /// Whether something may be different after it.
+    /// Whether it may modify data.
     #[must_use]
-    pub fn changes(&self) -> bool {
-        self.posts && !self.path.ends_with("/search")
+    pub fn modifies(&self) -> bool {
+        self.is_write && !self.path.ends_with("/search")
     }
 
-    /// A value that is given behind the path.
+    /// The value of a query parameter.
     #[must_use]
-    pub fn given(&self, name: &str) -> Option<&str> {
+    pub fn parameter(&self, name: &str) -> Option<&str> {
         self.query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 }

@@ -1,65 +1,65 @@
-//! Answers what the REST API asks of the tables: which path is which question.
+//! Routing of REST requests to queries on the search tables.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params};
 use serde_json::{Value as Json, json};
 
 use super::paging::{self, Rows};
-use super::query::{Condition, Failure, Found};
+use super::query::{Condition, Failure, QueryResult};
 use super::request::{ApiRequest, ApiResponse};
 use super::tables::{ALL, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
 use super::{batches, cluster_variables, directory, statistics, tenants, waits};
 
-/// What is not here.
+/// Collections that the embedded broker does not have. Searches on them are empty.
 const EMPTY: [&str; 4] = ["agent-definitions", "agent-instances", "audit-logs", "resources"];
 
-/// Answers a request.
-pub fn answer(database: &Connection, question: &ApiRequest) -> ApiResponse {
-    let found = match &question.tenants {
-        None => route(database, question),
-        Some(tenants) => tenants::within(database, tenants, || route(database, question))
+/// Executes a request.
+pub fn respond(database: &Connection, request: &ApiRequest) -> ApiResponse {
+    let found = match &request.tenants {
+        None => route(database, request),
+        Some(tenants) => tenants::within(database, tenants, || route(database, request))
             .unwrap_or_else(|error| Err(error.into())),
     };
     match found {
-        Ok(Some(answer)) => answer,
+        Ok(Some(response)) => response,
         Ok(None) => {
-            let detail = format!("Nothing is there at /v2/{}", question.path);
+            let detail = format!("Nothing was found at /v2/{}", request.path);
             ApiResponse::Problem(404, "NOT_FOUND", detail)
         }
-        Err(Failure::Wrong(wrong)) => ApiResponse::Problem(400, "INVALID_ARGUMENT", wrong),
+        Err(Failure::Invalid(invalid)) => ApiResponse::Problem(400, "INVALID_ARGUMENT", invalid),
         Err(Failure::Conflict(why)) => ApiResponse::Problem(409, "INVALID_STATE", why),
         Err(Failure::Database(error)) => {
-            log::error!("event=search_failed path={:?} cause=\"{error}\"", question.path);
+            log::error!("event=search_failed path={:?} cause=\"{error}\"", request.path);
             ApiResponse::Problem(500, "INTERNAL", error.to_string())
         }
     }
 }
 
-fn route(database: &Connection, question: &ApiRequest) -> Found<Option<ApiResponse>> {
-    let path: Vec<&str> = question.path.split('/').collect();
-    match (question.posts, path.last()) {
-        (false, _) => lookup(database, question, &path),
-        (true, Some(&"search")) => Ok(search(database, question, &path)?.map(ApiResponse::Json)),
+fn route(database: &Connection, request: &ApiRequest) -> QueryResult<Option<ApiResponse>> {
+    let path: Vec<&str> = request.path.split('/').collect();
+    match (request.is_write, path.last()) {
+        (false, _) => lookup(database, request, &path),
+        (true, Some(&"search")) => Ok(search(database, request, &path)?.map(ApiResponse::Json)),
         (true, _) if path.contains(&"statistics") => {
-            Ok(statistics::answer(database, question, &path)?.map(ApiResponse::Json))
+            Ok(statistics::respond(database, request, &path)?.map(ApiResponse::Json))
         }
-        (true, _) => change(database, question, &path),
+        (true, _) => change(database, request, &path),
     }
 }
 
 fn key(text: &str) -> Result<i64, String> {
-    text.parse().map_err(|_| format!("'{text}' is no key"))
+    text.parse().map_err(|_| format!("'{text}' is not a key"))
 }
 
-fn search(database: &Connection, question: &ApiRequest, path: &[&str]) -> Found<Option<Json>> {
+fn search(database: &Connection, request: &ApiRequest, path: &[&str]) -> QueryResult<Option<Json>> {
     let rows = match *path {
-        [name, .., "search"] if EMPTY.contains(&name) => return Ok(Some(paging::nothing())),
+        [name, .., "search"] if EMPTY.contains(&name) => return Ok(Some(paging::empty())),
         ["groups" | "roles" | "tenants", id, members, "search"] => {
-            return directory::members(database, [path[0], id, members], &question.body);
+            return directory::members(database, [path[0], id, members], &request.body);
         }
-        ["user-tasks", _, "audit-logs", "search"] => return Ok(Some(paging::nothing())),
+        ["user-tasks", _, "audit-logs", "search"] => return Ok(Some(paging::empty())),
         ["authentication", "me", "authorizations", "search"] => {
-            let mut found = paging::nothing();
+            let mut found = paging::empty();
             found["authorizationsEnabled"] = false.into();
             return Ok(Some(found));
         }
@@ -84,37 +84,37 @@ fn search(database: &Connection, question: &ApiRequest, path: &[&str]) -> Found<
         }
         _ => return Ok(None),
     };
-    let whole_values = question.given("truncateValues") == Some("false");
-    paging::search(database, paging::request(&question.body)?, rows, whole_values).map(Some)
+    let full_values = request.parameter("truncateValues") == Some("false");
+    paging::search(database, paging::request(&request.body)?, rows, full_values).map(Some)
 }
 
-/// What is changed by who keeps the history: batch operations begin with a search.
+/// Routes the requests that modify the search database. Batch operations start with a search.
 fn change(
     database: &Connection,
-    question: &ApiRequest,
+    request: &ApiRequest,
     path: &[&str],
-) -> Found<Option<ApiResponse>> {
-    let body = &question.body;
+) -> QueryResult<Option<ApiResponse>> {
+    let body = &request.body;
     Ok(match *path {
         ["users"] => directory::user(database, None, body)?.map(ApiResponse::Created),
         ["users", name] => directory::user(database, Some(name), body)?.map(ApiResponse::Json),
         ["process-instances", verb] => {
-            batches::begin(database, question, verb)?.map(ApiResponse::Json)
+            batches::begin(database, request, verb)?.map(ApiResponse::Json)
         }
         ["process-instances", instance, "incident-resolution"] => {
-            batches::resolve(database, question, key(instance)?)?.map(ApiResponse::Json)
+            batches::resolve(database, request, key(instance)?)?.map(ApiResponse::Json)
         }
         ["process-instances", instance, "deletion"] => {
-            batches::forget_instance(database, key(instance)?)?.map(|()| ApiResponse::Nothing)
+            batches::delete_instance(database, key(instance)?)?.map(|()| ApiResponse::Nothing)
         }
         ["jobs", "batch-update"] => {
-            Some(ApiResponse::Json(batches::update_jobs(database, question)?))
+            Some(ApiResponse::Json(batches::update_jobs(database, request)?))
         }
         ["decision-instances", "deletion"] => {
-            Some(ApiResponse::Json(batches::forget_decisions(database, question)?))
+            Some(ApiResponse::Json(batches::delete_decisions(database, request)?))
         }
         ["decision-instances", evaluation, "deletion"] => {
-            batches::forget_decision(database, key(evaluation)?)?.map(|()| ApiResponse::Nothing)
+            batches::delete_decision(database, key(evaluation)?)?.map(|()| ApiResponse::Nothing)
         }
         _ => None,
     })
@@ -122,9 +122,9 @@ fn change(
 
 fn lookup(
     database: &Connection,
-    question: &ApiRequest,
+    request: &ApiRequest,
     path: &[&str],
-) -> Found<Option<ApiResponse>> {
+) -> QueryResult<Option<ApiResponse>> {
     let Some(key) = path.get(1).map(|key| Value::Text((*key).to_owned())) else { return Ok(None) };
     let number = path[1].parse::<i64>().unwrap_or_default();
     let column = |sql: &str| {
@@ -133,7 +133,7 @@ fn lookup(
     };
     Ok(match *path {
         ["jobs", "statistics", _] | ["system", _] => {
-            statistics::answer(database, question, path)?.map(ApiResponse::Json)
+            statistics::respond(database, request, path)?.map(ApiResponse::Json)
         }
         ["cluster-variables", "global", name] => {
             cluster_variables::one(database, None, name)?.map(ApiResponse::Json)
@@ -182,8 +182,8 @@ fn lookup(
     })
 }
 
-/// The form with this id or key; none is an answer, too.
-fn form(database: &Connection, id: Option<String>) -> Found<Option<ApiResponse>> {
+/// The form with this id or key, or 204 if there is none.
+fn form(database: &Connection, id: Option<String>) -> QueryResult<Option<ApiResponse>> {
     let Some(id) = id else { return Ok(Some(ApiResponse::Nothing)) };
     let sql =
         "SELECT formKey FROM forms WHERE formId = ?1 OR formKey = ?1 ORDER BY version DESC LIMIT 1";
@@ -192,7 +192,7 @@ fn form(database: &Connection, id: Option<String>) -> Found<Option<ApiResponse>>
     Ok(paging::one(database, &FORMS, Value::Integer(key))?.map(ApiResponse::Json))
 }
 
-/// The variables that a user task sees: of one name only the nearest.
+/// The variables visible to a user task: for each name, the one in the nearest scope.
 fn visible_to(task: i64) -> Condition {
     let scopes = "WITH RECURSIVE scopes (key, distance) AS (\
         SELECT elementInstanceKey, 0 FROM \"user-tasks\" WHERE userTaskKey = ? UNION ALL \
@@ -203,8 +203,8 @@ fn visible_to(task: i64) -> Condition {
     Condition::new(format!("t.variableKey = ({scopes} {nearest})"), [Value::Integer(task)])
 }
 
-/// The process instances that called each other down to this one, the outermost first.
-fn callers(database: &Connection, instance: i64) -> Found<Json> {
+/// The call hierarchy of a process instance, outermost first.
+fn callers(database: &Connection, instance: i64) -> QueryResult<Json> {
     let sql = "WITH RECURSIVE callers (key, distance) AS (SELECT ?, 0 UNION ALL \
         SELECT p.parentProcessInstanceKey, distance + 1 FROM \"process-instances\" p \
         JOIN callers ON p.processInstanceKey = key WHERE p.parentProcessInstanceKey IS NOT NULL) \

@@ -1,10 +1,10 @@
-//! A row on its way into a table.
+//! A builder for inserting and updating rows.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 
 use super::columns::Table;
-use beegate_engine::{Definition, Place};
+use beegate_engine::{Definition, ElementRef};
 use beegate_model::{Key, Millis};
 
 type Written = rusqlite::Result<()>;
@@ -26,9 +26,9 @@ impl Row {
         self
     }
 
-    /// Who it is about.
-    pub fn at(self, place: &Place) -> Self {
-        self.of(&place.definition).set("processInstanceKey", place.process_instance)
+    /// Sets the columns of the process instance and its definition.
+    pub fn at(self, element_ref: &ElementRef) -> Self {
+        self.of(&element_ref.definition).set("processInstanceKey", element_ref.process_instance)
     }
 
     pub fn of(self, definition: &Definition) -> Self {
@@ -37,10 +37,10 @@ impl Row {
             .set("tenantId", &*definition.tenant)
     }
 
-    /// Adds it, or changes these columns of it.
+    /// Inserts the row, or updates these columns of an existing one.
     pub fn put(self, database: &Connection) -> Written {
         let names = || self.columns.iter().map(|(name, _)| *name);
-        // One text, for this is done for all that happens.
+        // Built in a single buffer, because this runs for every record.
         let mut sql = format!("INSERT INTO \"{}\" (", self.table.name);
         list_of(&mut sql, names(), quote);
         sql.push_str(") VALUES (");
@@ -55,7 +55,7 @@ impl Row {
         database.prepare_cached(&sql)?.execute(params_from_iter(values)).map(drop)
     }
 
-    /// Changes these columns, if the row is there.
+    /// Updates these columns if the row exists.
     pub fn change(mut self, database: &Connection) -> Written {
         let (key, value) = self.columns.remove(0);
         let mut sql = format!("UPDATE \"{}\" SET ", self.table.name);
@@ -75,7 +75,7 @@ fn quote(sql: &mut String, name: &str) {
     sql.extend(["\"", name, "\""]);
 }
 
-/// Writes items with commas between them.
+/// Writes a comma-separated list.
 fn list_of<T>(
     sql: &mut String,
     items: impl Iterator<Item = T>,

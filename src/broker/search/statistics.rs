@@ -1,19 +1,19 @@
-//! Counts instead of items: rows that are made when somebody asks, then searched like those of a table.
+//! Statistics: aggregated rows that are computed per request and then searched like a table.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
-use super::columns::{Column, Table, flag, key, made, number, text};
-use super::filter::{condition, needed};
+use super::columns::{Column, Table, derived, flag, key, number, text};
+use super::filter::{condition, required};
 use super::job_statistics as jobs;
 use super::paging::{self, Rows};
-use super::query::{Condition, Found, Wrong};
+use super::query::{Condition, Invalid, QueryResult};
 use super::request::ApiRequest;
 use super::tables::{MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES};
 
 /// A process with the active instances of all its versions.
-static BY_PROCESS: Table = made(
+static BY_PROCESS: Table = derived(
     "processDefinitionId",
     &[
         text("processDefinitionId"),
@@ -26,7 +26,7 @@ static BY_PROCESS: Table = made(
 );
 
 /// A version of a process with its active instances.
-static BY_VERSION: Table = made(
+static BY_VERSION: Table = derived(
     "processDefinitionKey",
     &[
         text("processDefinitionId"),
@@ -39,8 +39,8 @@ static BY_VERSION: Table = made(
     ],
 );
 
-/// A version of a process with what its instances wait for.
-static BY_SUBSCRIPTIONS: Table = made(
+/// A version of a process with the message subscriptions of its instances.
+static BY_SUBSCRIPTIONS: Table = derived(
     "processDefinitionKey",
     &[
         text("processDefinitionId"),
@@ -51,14 +51,14 @@ static BY_SUBSCRIPTIONS: Table = made(
     ],
 );
 
-/// An error with the process instances that it stopped.
-static BY_ERROR: Table = made(
+/// An error with the number of process instances it blocks.
+static BY_ERROR: Table = derived(
     "errorMessage",
     &[number("errorHashCode"), text("errorMessage"), number("activeInstancesWithErrorCount")],
 );
 
-/// A version of a process with the instances that one error stopped.
-static OF_ERROR: Table = made(
+/// A version of a process with the number of instances that one error blocks.
+static OF_ERROR: Table = derived(
     "processDefinitionKey",
     &[
         text("processDefinitionId"),
@@ -70,24 +70,28 @@ static OF_ERROR: Table = made(
     ],
 );
 
-static VARIABLE_NAMES: Table = made("name", &[text("name")]);
+static VARIABLE_NAMES: Table = derived("name", &[text("name")]);
 
-/// Answers a question for counts; `None` if there are no such ones.
+/// Executes a statistics request; `None` for an unknown path.
 ///
 /// # Errors
-/// The request cannot be.
-pub fn answer(database: &Connection, question: &ApiRequest, path: &[&str]) -> Found<Option<Json>> {
-    let mut request = paging::request(&question.body)?;
-    let mut filter = request.filter.take().unwrap_or_default();
+/// The request is invalid.
+pub fn respond(
+    database: &Connection,
+    request: &ApiRequest,
+    path: &[&str],
+) -> QueryResult<Option<Json>> {
+    let mut parsed = paging::request(&request.body)?;
+    let mut filter = parsed.filter.take().unwrap_or_default();
     let rows = match *path {
         ["process-definitions", definition, "statistics", "element-instances"] => {
             let definition: i64 =
-                definition.parse().map_err(|_| format!("'{definition}' is no key"))?;
+                definition.parse().map_err(|_| format!("'{definition}' is not a key"))?;
             return elements_of(database, definition, &filter).map(Some);
         }
         ["process-definitions", "statistics", "process-instances"] => by_process(),
         ["process-definitions", "statistics", "process-instances-by-version"] => {
-            needed(&filter, "processDefinitionId")?;
+            required(&filter, "processDefinitionId")?;
             by_version()
         }
         ["process-definitions", "statistics", "message-subscriptions"] => {
@@ -95,17 +99,17 @@ pub fn answer(database: &Connection, question: &ApiRequest, path: &[&str]) -> Fo
         }
         ["incidents", "statistics", "process-instances-by-error"] => by_error(),
         ["incidents", "statistics", "process-instances-by-definition"] => of_error(&mut filter)?,
-        ["jobs", "statistics", "global"] => return jobs::all(database, question).map(Some),
+        ["jobs", "statistics", "global"] => return jobs::all(database, request).map(Some),
         ["jobs", "statistics", by] => match jobs::rows(by, &mut filter)? {
             Some(rows) => rows,
             None => return Ok(None),
         },
         ["system", "configuration"] => return Ok(Some(jobs::configuration())),
-        ["system", "usage-metrics"] => return usage(database, question).map(Some),
+        ["system", "usage-metrics"] => return usage(database, request).map(Some),
         _ => return Ok(None),
     };
-    request.filter = Some(filter);
-    paging::search(database, request, rows, false).map(Some)
+    parsed.filter = Some(filter);
+    paging::search(database, parsed, rows, false).map(Some)
 }
 
 fn rows(table: &'static Table, sql: String, values: Vec<Value>) -> Rows<'static> {
@@ -113,11 +117,12 @@ fn rows(table: &'static Table, sql: String, values: Vec<Value>) -> Rows<'static>
     Rows { table, from, within: Condition::new("1", []) }
 }
 
-/// The active instances of each definition, counted.
+/// The SQL that counts the active instances of each definition.
 fn counts() -> String {
-    let troubled = PROCESS_INSTANCES.column("hasIncident").map(Column::sql).unwrap_or_default();
+    let with_incident =
+        PROCESS_INSTANCES.column("hasIncident").map(Column::sql).unwrap_or_default();
     format!(
-        "SELECT t.processDefinitionKey AS definition, sum({troubled}) AS troubled, count(*) AS active \
+        "SELECT t.processDefinitionKey AS definition, sum({with_incident}) AS troubled, count(*) AS active \
          FROM \"process-instances\" t WHERE t.state = 'ACTIVE' GROUP BY t.processDefinitionKey"
     )
 }
@@ -150,8 +155,8 @@ fn by_version() -> Rows<'static> {
     rows(&BY_VERSION, sql, Vec::new())
 }
 
-fn by_subscriptions(filter: &Map<String, Json>) -> Result<Rows<'static>, Wrong> {
-    let wanted = condition(&MESSAGE_SUBSCRIPTIONS, filter)?;
+fn by_subscriptions(filter: &Map<String, Json>) -> Result<Rows<'static>, Invalid> {
+    let requested = condition(&MESSAGE_SUBSCRIPTIONS, filter)?;
     let definition = MESSAGE_SUBSCRIPTIONS.column("processDefinitionKey").map(Column::sql);
     let sql = format!(
         "SELECT t.processDefinitionId, t.tenantId, {} AS processDefinitionKey, \
@@ -159,9 +164,9 @@ fn by_subscriptions(filter: &Map<String, Json>) -> Result<Rows<'static>, Wrong> 
          count(*) AS activeSubscriptions FROM \"message-subscriptions\" t \
          WHERE t.messageSubscriptionState = 'CREATED' AND {} GROUP BY 3",
         definition.unwrap_or_default(),
-        wanted.sql
+        requested.sql
     );
-    Ok(rows(&BY_SUBSCRIPTIONS, sql, wanted.values))
+    Ok(rows(&BY_SUBSCRIPTIONS, sql, requested.values))
 }
 
 fn by_error() -> Rows<'static> {
@@ -171,9 +176,9 @@ fn by_error() -> Rows<'static> {
     rows(&BY_ERROR, sql.to_owned(), Vec::new())
 }
 
-fn of_error(filter: &mut Map<String, Json>) -> Result<Rows<'static>, Wrong> {
-    let hash = needed(filter, "errorHashCode")?.as_i64();
-    let hash = hash.ok_or("filter.errorHashCode is no number")?;
+fn of_error(filter: &mut Map<String, Json>) -> Result<Rows<'static>, Invalid> {
+    let hash = required(filter, "errorHashCode")?.as_i64();
+    let hash = hash.ok_or("filter.errorHashCode is not a number")?;
     filter.remove("errorHashCode");
     let sql = "SELECT i.processDefinitionId, i.processDefinitionKey, \
         coalesce(d.name, d.processDefinitionId) AS processDefinitionName, \
@@ -184,31 +189,36 @@ fn of_error(filter: &mut Map<String, Json>) -> Result<Rows<'static>, Wrong> {
     Ok(rows(&OF_ERROR, sql.to_owned(), vec![Value::Integer(hash)]))
 }
 
-/// What variables in the instances of a process are called.
+/// The variable names in the instances of a process.
 pub fn variable_names(definition: i64) -> Rows<'static> {
     let sql = "SELECT DISTINCT v.name FROM variables v JOIN \"process-instances\" p \
         ON p.processInstanceKey = v.processInstanceKey WHERE p.processDefinitionKey = ?";
     rows(&VARIABLE_NAMES, sql.to_owned(), vec![Value::Integer(definition)])
 }
 
-fn elements_of(database: &Connection, definition: i64, filter: &Map<String, Json>) -> Found<Json> {
+fn elements_of(
+    database: &Connection,
+    definition: i64,
+    filter: &Map<String, Json>,
+) -> QueryResult<Json> {
     let mut within = vec![Condition::new("processDefinitionKey = ?", [Value::Integer(definition)])];
     if !filter.is_empty() {
-        let mut wanted = condition(&PROCESS_INSTANCES, filter)?;
-        wanted.sql = format!(
+        let mut requested = condition(&PROCESS_INSTANCES, filter)?;
+        requested.sql = format!(
             "processInstanceKey IN (SELECT t.processInstanceKey FROM \"process-instances\" t WHERE {})",
-            wanted.sql
+            requested.sql
         );
-        within.push(wanted);
+        within.push(requested);
     }
     elements(database, &Condition::and(within))
 }
 
-/// How many instances of each element are how. Those with an incident are counted apart from the active.
+/// The number of instances of each element per state. Those with an incident do not count as
+/// active.
 ///
 /// # Errors
-/// The tables cannot be read.
-pub fn elements(database: &Connection, within: &Condition) -> Found<Json> {
+/// A database error.
+pub fn elements(database: &Connection, within: &Condition) -> QueryResult<Json> {
     let Condition { sql, values } = within;
     let sql = format!(
         "SELECT e.elementId, e.active - coalesce(i.troubled, 0), e.canceled, coalesce(i.troubled, 0), \
@@ -232,10 +242,10 @@ pub fn elements(database: &Connection, within: &Condition) -> Found<Json> {
     Ok(json!({"items": rows.collect::<rusqlite::Result<Vec<_>>>()?}))
 }
 
-/// What was done within a time, of what is still known.
-fn usage(database: &Connection, question: &ApiRequest) -> Found<Json> {
-    let [from, to] = jobs::window(|name| question.given(name), ["startTime", "endTime"])?;
-    let tenant = question.given("tenantId");
+/// Usage metrics for a time range, from the data that is still retained.
+fn usage(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
+    let [from, to] = jobs::window(|name| request.parameter(name), ["startTime", "endTime"])?;
+    let tenant = request.parameter("tenantId");
     let sql = "SELECT tenant, sum(kind = 1), sum(kind = 2), count(DISTINCT assignee) FROM (\
         SELECT tenantId AS tenant, 1 AS kind, NULL AS assignee, startDate AS date \
         FROM \"process-instances\" WHERE parentProcessInstanceKey IS NULL UNION ALL \
@@ -248,13 +258,13 @@ fn usage(database: &Connection, question: &ApiRequest) -> Found<Json> {
         Ok((row.get::<_, String>(0)?, counts))
     })?;
     let found = found.collect::<rusqlite::Result<Vec<_>>>()?;
-    let shown = |counts: [i64; 3]| json!({"processInstances": counts[0], "decisionInstances": counts[1], "assignees": counts[2]});
+    let to_json = |counts: [i64; 3]| json!({"processInstances": counts[0], "decisionInstances": counts[1], "assignees": counts[2]});
     let all = found.iter().fold([0; 3], |all, (_, one)| [0, 1, 2].map(|at| all[at] + one[at]));
-    let mut answer = shown(all);
-    answer["activeTenants"] = found.len().into();
-    let named = question.given("withTenants") == Some("true");
+    let mut response = to_json(all);
+    response["activeTenants"] = found.len().into();
+    let named = request.parameter("withTenants") == Some("true");
     let tenants =
-        found.into_iter().filter(|_| named).map(|(tenant, counts)| (tenant, shown(counts)));
-    answer["tenants"] = tenants.collect::<Map<_, _>>().into();
-    Ok(answer)
+        found.into_iter().filter(|_| named).map(|(tenant, counts)| (tenant, to_json(counts)));
+    response["tenants"] = tenants.collect::<Map<_, _>>().into();
+    Ok(response)
 }

@@ -1,24 +1,25 @@
-//! What can be searched: a table for each collection of the REST API, with the names that it has there.
+//! The search tables: one per collection of the REST API, with the API's names.
 
-use super::columns::{Column, Shown, Table, date, flag, json, key, number, text};
+use super::columns::{Column, Table, Visibility, date, flag, json, key, number, text};
 
-/// The root of the process instance that a row is about.
-pub const ROOT: Column = key("rootProcessInstanceKey").made_of(
+/// The root instance of a row's process instance.
+pub const ROOT: Column = key("rootProcessInstanceKey").computed(
     "SELECT p.rootProcessInstanceKey FROM \"process-instances\" p \
      WHERE p.processInstanceKey = t.processInstanceKey",
 );
 
-/// What the process instance is called that a row is about.
-const BUSINESS_ID: Column = text("businessId").made_of(
+/// The business id of a row's process instance.
+const BUSINESS_ID: Column = text("businessId").computed(
     "SELECT p.businessId FROM \"process-instances\" p WHERE p.processInstanceKey = t.processInstanceKey",
 );
 
-/// The event that a message was for, and its definition: told by another partition than the rest.
-const AWAITED_BY: Column = text("elementId").made_of(
+/// The catch event of a subscription and its definition. They come from another partition than the
+/// rest of the row.
+const AWAITED_BY: Column = text("elementId").computed(
     "SELECT w.elementId FROM waits w WHERE w.elementInstanceKey = t.elementInstanceKey AND \
      w.messageName = t.messageName",
 );
-const AWAITED_IN: Column = key("processDefinitionKey").made_of(
+const AWAITED_IN: Column = key("processDefinitionKey").computed(
     "SELECT w.processDefinitionKey FROM waits w WHERE w.elementInstanceKey = t.elementInstanceKey \
      AND w.messageName = t.messageName",
 );
@@ -37,8 +38,8 @@ pub static PROCESS_DEFINITIONS: Table = Table {
         text("tenantId"),
         flag("hasStartForm"),
         text("state"),
-        text("startForm").shown(Shown::Never),
-        text("xml").shown(Shown::Never),
+        text("startForm").visibility(Visibility::Never),
+        text("xml").visibility(Visibility::Never),
     ],
     indices: &["processDefinitionId"],
 };
@@ -57,7 +58,7 @@ pub static PROCESS_INSTANCES: Table = Table {
         date("startDate"),
         date("endDate"),
         text("state"),
-        flag("hasIncident").made_of(
+        flag("hasIncident").computed(
             "EXISTS (SELECT 1 FROM incidents i WHERE i.state = 'ACTIVE' AND \
              (i.processInstanceKey = t.processInstanceKey OR i.root = t.processInstanceKey))",
         ),
@@ -77,7 +78,7 @@ pub static PROCESS_INSTANCES: Table = Table {
     ],
 };
 
-/// Element instances, but for the processes themselves.
+/// Element instances, except those of the processes themselves.
 pub static ELEMENT_INSTANCES: Table = Table {
     name: "element-instances",
     key: "elementInstanceKey",
@@ -93,21 +94,21 @@ pub static ELEMENT_INSTANCES: Table = Table {
         text("elementName"),
         text("type"),
         text("state"),
-        flag("hasIncident").made_of(
+        flag("hasIncident").computed(
             "EXISTS (SELECT 1 FROM incidents i WHERE i.state = 'ACTIVE' AND \
              i.elementInstanceKey = t.elementInstanceKey)",
         ),
-        key("incidentKey").made_of(
+        key("incidentKey").computed(
             "SELECT i.incidentKey FROM incidents i WHERE i.state = 'ACTIVE' AND \
              i.elementInstanceKey = t.elementInstanceKey LIMIT 1",
         ),
         text("tenantId"),
-        key("elementInstanceScopeKey").shown(Shown::Never),
+        key("elementInstanceScopeKey").visibility(Visibility::Never),
     ],
     indices: &["processInstanceKey", "processDefinitionKey, elementId, state"],
 };
 
-/// Variables. Their keys are the store's own.
+/// Variables. The database assigns their keys.
 pub static VARIABLES: Table = Table {
     name: "variables",
     key: "variableKey",
@@ -115,7 +116,7 @@ pub static VARIABLES: Table = Table {
         key("variableKey"),
         text("name"),
         text("value"),
-        flag("isTruncated").made_of("length(t.value) > 8191"),
+        flag("isTruncated").computed("length(t.value) > 8191"),
         key("scopeKey"),
         key("processInstanceKey"),
         ROOT,
@@ -154,8 +155,8 @@ pub static JOBS: Table = Table {
         key("elementInstanceKey"),
         BUSINESS_ID,
         // Jobs of earlier releases have none.
-        number("priority").made_of("coalesce(t.priorityGiven, 0)"),
-        number("priorityGiven").shown(Shown::Never),
+        number("priority").computed("coalesce(t.priorityGiven, 0)"),
+        number("priorityGiven").visibility(Visibility::Never),
         text("tenantId"),
     ],
     indices: &["processInstanceKey"],
@@ -179,7 +180,7 @@ pub static INCIDENTS: Table = Table {
         key("elementInstanceKey"),
         key("jobKey"),
         text("tenantId"),
-        key("root").shown(Shown::Never),
+        key("root").visibility(Visibility::Never),
     ],
     indices: &["processInstanceKey", "elementInstanceKey", "root"],
 };
@@ -218,7 +219,7 @@ pub static USER_TASKS: Table = Table {
     indices: &["processInstanceKey"],
 };
 
-/// What element instances wait for.
+/// Message subscriptions.
 pub static MESSAGE_SUBSCRIPTIONS: Table = Table {
     name: "message-subscriptions",
     key: "messageSubscriptionKey",
@@ -235,31 +236,31 @@ pub static MESSAGE_SUBSCRIPTIONS: Table = Table {
         text("messageName"),
         text("correlationKey"),
         BUSINESS_ID,
-        text("messageSubscriptionType").made_of("'PROCESS_EVENT'"),
-        text("processDefinitionName").made_of(
+        text("messageSubscriptionType").computed("'PROCESS_EVENT'"),
+        text("processDefinitionName").computed(
             "SELECT p.processDefinitionName FROM \"process-instances\" p \
              WHERE p.processInstanceKey = t.processInstanceKey",
         ),
-        number("processDefinitionVersion").made_of(
+        number("processDefinitionVersion").computed(
             "SELECT p.processDefinitionVersion FROM \"process-instances\" p \
              WHERE p.processInstanceKey = t.processInstanceKey",
         ),
         // Connectors do not run here.
-        json("extensionProperties").made_of("'{}'"),
-        json("toolProperties").made_of("'{}'"),
-        text("toolName").made_of("NULL"),
-        text("inboundConnectorType").made_of("NULL"),
+        json("extensionProperties").computed("'{}'"),
+        json("toolProperties").computed("'{}'"),
+        text("toolName").computed("NULL"),
+        text("inboundConnectorType").computed("NULL"),
         text("tenantId"),
     ],
     indices: &["processInstanceKey", "elementInstanceKey"],
 };
 
-/// What element instances got.
+/// Correlated messages.
 pub static CORRELATED_MESSAGES: Table = Table {
     name: "correlated-message-subscriptions",
     key: "place",
     columns: &[
-        text("place").shown(Shown::Never),
+        text("place").visibility(Visibility::Never),
         text("correlationKey"),
         date("correlationTime"),
         AWAITED_BY,
@@ -278,7 +279,7 @@ pub static CORRELATED_MESSAGES: Table = Table {
     indices: &["processInstanceKey"],
 };
 
-/// Files with decisions.
+/// DMN resources.
 pub static DECISION_REQUIREMENTS: Table = Table {
     name: "decision-requirements",
     key: "decisionRequirementsKey",
@@ -289,7 +290,7 @@ pub static DECISION_REQUIREMENTS: Table = Table {
         number("version"),
         text("resourceName"),
         text("tenantId"),
-        text("xml").shown(Shown::Never),
+        text("xml").visibility(Visibility::Never),
     ],
     indices: &[],
 };
@@ -329,15 +330,15 @@ pub static DECISION_INSTANCES: Table = Table {
         text("result"),
         key("decisionDefinitionKey"),
         key("rootDecisionDefinitionKey"),
-        key("decisionRequirementsKey").shown(Shown::Never),
+        key("decisionRequirementsKey").visibility(Visibility::Never),
         key("processDefinitionKey"),
         key("processInstanceKey"),
         ROOT,
         key("elementInstanceKey"),
         BUSINESS_ID,
         text("tenantId"),
-        json("evaluatedInputs").shown(Shown::Alone),
-        json("matchedRules").shown(Shown::Alone),
+        json("evaluatedInputs").visibility(Visibility::Lookup),
+        json("matchedRules").visibility(Visibility::Lookup),
     ],
     indices: &["processInstanceKey"],
 };
@@ -366,7 +367,7 @@ pub static SEQUENCE_FLOWS: Table = Table {
     indices: &["processInstanceKey"],
 };
 
-/// Changes of many items at once.
+/// Batch operations.
 pub static BATCH_OPERATIONS: Table = Table {
     name: "batch-operations",
     key: "batchOperationKey",
@@ -374,33 +375,35 @@ pub static BATCH_OPERATIONS: Table = Table {
         key("batchOperationKey"),
         text("state"),
         text("batchOperationType"),
-        text("operationType").made_of("t.batchOperationType").shown(Shown::Asked),
+        text("operationType")
+            .computed("t.batchOperationType")
+            .visibility(Visibility::SortAndFilter),
         date("startDate"),
         date("endDate"),
-        text("actorType").made_of("iif(t.actorId IS NULL, 'UNKNOWN', 'USER')"),
+        text("actorType").computed("iif(t.actorId IS NULL, 'UNKNOWN', 'USER')"),
         text("actorId"),
         number("operationsTotalCount"),
-        number("operationsFailedCount").made_of(
+        number("operationsFailedCount").computed(
             "SELECT count(*) FROM \"batch-operation-items\" i WHERE i.state = 'FAILED' AND \
              i.batchOperationKey = t.batchOperationKey",
         ),
-        number("operationsCompletedCount").made_of(
+        number("operationsCompletedCount").computed(
             "SELECT count(*) FROM \"batch-operation-items\" i WHERE i.state = 'COMPLETED' AND \
              i.batchOperationKey = t.batchOperationKey",
         ),
         json("errors"),
-        text("change").shown(Shown::Never),
-        number("operationReference").shown(Shown::Never),
+        text("change").visibility(Visibility::Never),
+        number("operationReference").visibility(Visibility::Never),
     ],
     indices: &[],
 };
 
-/// What became of each of these items.
+/// The items of batch operations and their outcomes.
 pub static BATCH_OPERATION_ITEMS: Table = Table {
     name: "batch-operation-items",
     key: "place",
     columns: &[
-        text("place").shown(Shown::Never),
+        text("place").visibility(Visibility::Never),
         text("operationType"),
         key("batchOperationKey"),
         key("itemKey"),
@@ -413,7 +416,7 @@ pub static BATCH_OPERATION_ITEMS: Table = Table {
     indices: &["batchOperationKey, state", "processInstanceKey"],
 };
 
-/// People who could log in.
+/// Users.
 pub static USERS: Table = Table {
     name: "users",
     key: "username",
@@ -421,7 +424,7 @@ pub static USERS: Table = Table {
     indices: &[],
 };
 
-/// Groups of them.
+/// Groups.
 pub static GROUPS: Table = Table {
     name: "groups",
     key: "groupId",
@@ -429,7 +432,7 @@ pub static GROUPS: Table = Table {
     indices: &[],
 };
 
-/// What they may be.
+/// Roles.
 pub static ROLES: Table = Table {
     name: "roles",
     key: "roleId",
@@ -437,7 +440,7 @@ pub static ROLES: Table = Table {
     indices: &[],
 };
 
-/// For whom they may work.
+/// Tenants.
 pub static TENANTS: Table = Table {
     name: "tenants",
     key: "tenantId",
@@ -445,7 +448,7 @@ pub static TENANTS: Table = Table {
     indices: &[],
 };
 
-/// What claims of a token make of its owner.
+/// Mapping rules.
 pub static MAPPING_RULES: Table = Table {
     name: "mapping-rules",
     key: "mappingRuleId",
@@ -453,7 +456,7 @@ pub static MAPPING_RULES: Table = Table {
     indices: &[],
 };
 
-/// What somebody may do.
+/// Authorizations.
 pub static AUTHORIZATIONS: Table = Table {
     name: "authorizations",
     key: "authorizationKey",
@@ -469,7 +472,7 @@ pub static AUTHORIZATIONS: Table = Table {
     indices: &["ownerId"],
 };
 
-/// Listeners of all user tasks.
+/// Global task listeners.
 pub static TASK_LISTENERS: Table = Table {
     name: "global-task-listeners",
     key: "id",
@@ -485,25 +488,25 @@ pub static TASK_LISTENERS: Table = Table {
     indices: &[],
 };
 
-/// Variables of the whole cluster, or of a tenant.
+/// Global and tenant-scoped cluster variables.
 pub static CLUSTER_VARIABLES: Table = Table {
     name: "cluster-variables",
     key: "place",
     columns: &[
-        text("place").shown(Shown::Never),
+        text("place").visibility(Visibility::Never),
         text("name"),
         text("value"),
-        flag("isTruncated").made_of("length(t.value) > 8191"),
+        flag("isTruncated").computed("length(t.value) > 8191"),
         text("scope"),
         text("tenantId"),
-        text("kind").made_of("'JSON'"),
-        text("metadataJson").shown(Shown::Never),
-        json("metadata").made_of("coalesce(t.metadataJson, '{}')"),
+        text("kind").computed("'JSON'"),
+        text("metadataJson").visibility(Visibility::Never),
+        json("metadata").computed("coalesce(t.metadataJson, '{}')"),
     ],
     indices: &[],
 };
 
-/// Who belongs to which of these.
+/// Memberships in groups, roles and tenants.
 pub static MEMBERS: Table = Table {
     name: "members",
     key: "place",
@@ -517,7 +520,7 @@ pub static MEMBERS: Table = Table {
     indices: &["ownerType, ownerId", "entityType, entityId"],
 };
 
-/// All of them.
+/// All collections.
 pub static ALL: [&Table; 25] = [
     &PROCESS_DEFINITIONS,
     &PROCESS_INSTANCES,
@@ -546,9 +549,9 @@ pub static ALL: [&Table; 25] = [
     &MEMBERS,
 ];
 
-/// What else is kept, with its schema: for which events element instances wait for messages, what else they
-/// wait for, and each time that a job failed.
-pub const BESIDES: [(&str, &str); 3] = [
+/// The auxiliary tables with their schemas: waits for timers, signals and conditions, waits for
+/// messages, and job failures.
+pub const AUXILIARY: [(&str, &str); 3] = [
     (
         "awaited",
         "CREATE TABLE IF NOT EXISTS awaited (elementInstanceKey INTEGER PRIMARY KEY, processInstanceKey INTEGER,
@@ -571,11 +574,11 @@ pub const BESIDES: [(&str, &str); 3] = [
     ),
 ];
 
-/// The names of what goes with its process instance.
+/// The names of the tables whose rows are deleted with their process instance.
 pub fn of_instances() -> impl Iterator<Item = &'static str> {
     let stays = |table: &&Table| {
         table.name == BATCH_OPERATION_ITEMS.name || table.column("processInstanceKey").is_none()
     };
     let tables = ALL.into_iter().filter(move |table| !stays(table));
-    tables.map(|table| table.name).chain(BESIDES.map(|(name, _)| name))
+    tables.map(|table| table.name).chain(AUXILIARY.map(|(name, _)| name))
 }

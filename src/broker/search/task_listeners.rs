@@ -1,4 +1,4 @@
-//! Listeners of all user tasks.
+//! Global task listeners.
 
 use rusqlite::{Connection, Row};
 use serde_json::{Value as Json, json};
@@ -14,13 +14,13 @@ const EVENTS: [TaskEvent; 5] = [
     TaskEvent::Completing,
     TaskEvent::Canceling,
 ];
-/// Stands for every event.
+/// The event type that matches every event.
 const ANY: &str = "all";
 
-/// Adds what a listener has if nothing else is said.
+/// Fills in a listener's defaults and validates it.
 ///
 /// # Errors
-/// What is wrong with it, as the end of a sentence.
+/// The reason, as the end of a rejection sentence.
 pub fn complete(listener: &mut Fields) -> Result<(), String> {
     let usual = [
         ("retries", json!(3)),
@@ -36,11 +36,11 @@ pub fn complete(listener: &mut Fields) -> Result<(), String> {
     }
     let names = listener["eventTypes"].as_array().map_or(&[][..], Vec::as_slice);
     if names.is_empty() {
-        return Err("it listens to nothing: 'eventTypes' is empty".to_owned());
+        return Err("'eventTypes' is empty".to_owned());
     }
     match names.iter().find(|name| events(name).is_empty()) {
         Some(other) => Err(format!(
-            "{other} is none of the event types 'all', 'creating', 'assigning', 'updating', 'completing' and \
+            "{other} is not one of the event types 'all', 'creating', 'assigning', 'updating', 'completing' and \
              'canceling'"
         )),
         None => Ok(()),
@@ -53,10 +53,10 @@ fn events(name: &Json) -> Vec<TaskEvent> {
     EVENTS.into_iter().filter(named).collect()
 }
 
-/// All of them, in the order in which they are called.
+/// All listeners, in call order.
 ///
 /// # Errors
-/// The tables cannot be read.
+/// A database error.
 pub fn all(database: &Connection) -> rusqlite::Result<Vec<TaskListener>> {
     let sql = "SELECT type, retries, eventTypes, afterNonGlobal FROM \"global-task-listeners\" \
         ORDER BY priority DESC, id";

@@ -1,32 +1,32 @@
-//! What somebody sees who may use some tenants only: the same tables, with the rows of these. Batch operations
-//! have no tenants.
+//! Restriction of queries to a caller's tenants, through temporary views. Batch operations have no
+//! tenant.
 
 use rusqlite::Connection;
 
-use super::tables::{ALL, BATCH_OPERATION_ITEMS, BESIDES, CLUSTER_VARIABLES};
+use super::tables::{ALL, AUXILIARY, BATCH_OPERATION_ITEMS, CLUSTER_VARIABLES};
 
-/// Answers with nothing but the rows of these tenants.
+/// Runs `query` with only the rows of these tenants visible.
 ///
 /// # Errors
-/// The tables cannot be narrowed.
+/// The views cannot be created or dropped.
 pub fn within<T>(
     database: &Connection,
     tenants: &[String],
-    answer: impl FnOnce() -> T,
+    query: impl FnOnce() -> T,
 ) -> rusqlite::Result<T> {
-    let narrowed = narrow(database, tenants);
-    let answer = narrowed.map(|()| answer());
+    let restricted = restrict(database, tenants);
+    let result = restricted.map(|()| query());
     let all: String = views().map(|(name, _)| drop_view(name)).collect();
     database.execute_batch(&all)?;
-    answer
+    result
 }
 
 fn drop_view(name: &str) -> String {
     format!("DROP VIEW IF EXISTS temp.\"{name}\"; ")
 }
 
-/// Whoever names a table gets the view of that name, which is temporary, before the table.
-fn narrow(database: &Connection, tenants: &[String]) -> rusqlite::Result<()> {
+/// Creates temporary views, which shadow the tables of the same name.
+fn restrict(database: &Connection, tenants: &[String]) -> rusqlite::Result<()> {
     database.execute_batch(
         "CREATE TEMP TABLE IF NOT EXISTS granted (tenantId TEXT PRIMARY KEY); DELETE FROM temp.granted",
     )?;
@@ -40,7 +40,7 @@ fn narrow(database: &Connection, tenants: &[String]) -> rusqlite::Result<()> {
     database.execute_batch(&views().map(view).collect::<String>())
 }
 
-/// The tables that have rows of tenants, each with the condition for what is seen.
+/// The tables with tenant data, each with the condition for its visible rows.
 fn views() -> impl Iterator<Item = (&'static str, &'static str)> {
     const OWN: &str = "tenantId IN (SELECT tenantId FROM temp.granted)";
     const OWN_OR_COMMON: &str =
@@ -48,7 +48,7 @@ fn views() -> impl Iterator<Item = (&'static str, &'static str)> {
     const OF_INSTANCE: &str = "processInstanceKey IN (SELECT processInstanceKey FROM \
         main.\"process-instances\" WHERE tenantId IN (SELECT tenantId FROM temp.granted))";
     let tables = ALL.into_iter().filter_map(|table| {
-        // An item outlasts the instance that it was about.
+        // An item outlives its process instance.
         if table.name == BATCH_OPERATION_ITEMS.name {
             return None;
         }
@@ -60,6 +60,6 @@ fn views() -> impl Iterator<Item = (&'static str, &'static str)> {
         };
         Some((table.name, rows))
     });
-    let besides = BESIDES.map(|(name, _)| (name, OF_INSTANCE));
+    let besides = AUXILIARY.map(|(name, _)| (name, OF_INSTANCE));
     tables.chain(besides)
 }

@@ -1,22 +1,22 @@
-//! What elements wait for. Jobs, user tasks and messages are known by what they are; timers, signals and
-//! conditions are noted here alone.
+//! Wait states of elements. Jobs, user tasks and messages come from their own tables; timers,
+//! signals and conditions are stored here.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, params};
 use serde_json::{Value as Json, json};
 
-use super::columns::{Shown, Table, json as list, key, made, text};
+use super::columns::{Table, Visibility, derived, json as list, key, text};
 use super::paging::Rows;
-use super::query::{Condition, Found};
+use super::query::{Condition, QueryResult};
 use super::tables::ROOT;
-use beegate_engine::{Awaited, Change, Place};
+use beegate_engine::{Awaited, Change, ElementRef};
 use beegate_model::Key;
 
-static WAIT_STATES: Table = made(
+static WAIT_STATES: Table = derived(
     "place",
     &[
-        text("place").shown(Shown::Never),
-        text("waitStateType").shown(Shown::Never),
+        text("place").visibility(Visibility::Never),
+        text("waitStateType").visibility(Visibility::Never),
         ROOT,
         key("processInstanceKey"),
         key("elementInstanceKey"),
@@ -28,7 +28,7 @@ static WAIT_STATES: Table = made(
     ],
 );
 
-/// All that is waited for. What boundary events and event-based gateways wait for is not told, as in 8.10.
+/// All wait states. As in 8.10, those of boundary events and event-based gateways are omitted.
 const ALL: &str = "\
     SELECT 'job-' || j.jobKey AS place, 'JOB' AS waitStateType, j.processInstanceKey, \
       j.elementInstanceKey, j.elementId, coalesce(e.type, 'PROCESS') AS elementType, j.tenantId, \
@@ -52,18 +52,18 @@ const ALL: &str = "\
       a.elementInstanceKey, e.elementId, e.type, e.tenantId, e.processDefinitionId, a.details \
     FROM awaited a JOIN \"element-instances\" e ON e.elementInstanceKey = a.elementInstanceKey";
 
-/// What can be found of it.
+/// The searchable wait states.
 #[must_use]
 pub fn rows() -> Rows<'static> {
     let from = Condition::new(format!("({ALL})"), []);
     Rows { table: &WAIT_STATES, from, within: Condition::new("1", []) }
 }
 
-/// How many instances of each element of a process instance wait.
+/// The number of waiting instances of each element of a process instance.
 ///
 /// # Errors
-/// The tables cannot be read.
-pub fn counts(database: &Connection, process_instance: i64) -> Found<Json> {
+/// A database error.
+pub fn counts(database: &Connection, process_instance: i64) -> QueryResult<Json> {
     let sql = format!(
         "SELECT elementId, count(DISTINCT elementInstanceKey) FROM ({ALL}) WHERE processInstanceKey = ? \
          GROUP BY elementId ORDER BY elementId"
@@ -75,17 +75,21 @@ pub fn counts(database: &Connection, process_instance: i64) -> Found<Json> {
     Ok(json!({"items": items.collect::<rusqlite::Result<Vec<_>>>()?}))
 }
 
-/// Whether a change is noted here, or ends what is.
+/// Whether a change starts or ends a wait state that is stored here.
 #[must_use]
 pub fn concerns(change: &Change) -> bool {
     matches!(change, Change::Awaited { .. } | Change::ElementStepped { .. })
 }
 
-/// An element waits for an event.
+/// Stores the wait state of a catch event.
 ///
 /// # Errors
-/// The tables cannot be written.
-pub fn begun(database: &Connection, place: &Place, what: &Awaited) -> rusqlite::Result<()> {
+/// A database error.
+pub fn insert(
+    database: &Connection,
+    element_ref: &ElementRef,
+    what: &Awaited,
+) -> rusqlite::Result<()> {
     let details = match what {
         Awaited::Timer { due, repetitions } => {
             json!({"waitStateType": "TIMER", "dueDate": due.0, "repetitions": repetitions})
@@ -96,15 +100,15 @@ pub fn begun(database: &Connection, place: &Place, what: &Awaited) -> rusqlite::
         }
     };
     let sql = "INSERT OR REPLACE INTO awaited VALUES (?, ?, ?)";
-    let values = params![place.key.0, place.process_instance.0, details.to_string()];
+    let values = params![element_ref.key.0, element_ref.process_instance.0, details.to_string()];
     database.prepare_cached(sql)?.execute(values).map(drop)
 }
 
-/// It does not any more.
+/// Removes the wait state of a catch event.
 ///
 /// # Errors
-/// The tables cannot be written.
-pub fn over(database: &Connection, element_instance: Key) -> rusqlite::Result<()> {
+/// A database error.
+pub fn remove(database: &Connection, element_instance: Key) -> rusqlite::Result<()> {
     let sql = "DELETE FROM awaited WHERE elementInstanceKey = ?";
     database.prepare_cached(sql)?.execute(params![element_instance.0]).map(drop)
 }

@@ -12,21 +12,22 @@ use super::{records, retention, routes};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
-/// Records written as one.
+/// Maximum number of records per commit.
 const BATCH: usize = 5_000;
 
-/// How long fewer may wait for others. Whoever asks sees them already.
-const GATHERING: Duration = Duration::from_millis(50);
+/// How long a commit waits for more records. Queries already see uncommitted ones.
+const COMMIT_DELAY: Duration = Duration::from_millis(50);
 
-/// Finished process instances after which it is looked whether there are too many.
+/// Number of finished process instances between two retention checks.
 const CHECK_AFTER: usize = 500;
 
-/// How much of what has ended can still be searched.
+/// Limits on the finished data that stays searchable.
 #[derive(Clone, Copy, Debug)]
 pub struct Retention {
-    /// Process instances, and items of batch operations.
+    /// Maximum number of finished process instances, and of batch operation items.
     pub finished: usize,
-    /// Bytes that the tables may take before the oldest process instances are forgotten sooner.
+    /// Maximum size of the tables in bytes. Above it, the oldest process instances are pruned
+    /// early.
     pub bytes: usize,
 }
 
@@ -44,9 +45,9 @@ pub struct Writer {
     database: Connection,
     waiting: Arc<AtomicUsize>,
     retention: Retention,
-    /// Process instances that ended since it was last looked whether there are too many.
+    /// Process instances that ended since the last retention check.
     ended: usize,
-    /// The same of their elements.
+    /// Elements that ended since the last retention check.
     elements: usize,
     /// Records written since the last commit.
     uncommitted: usize,
@@ -61,10 +62,10 @@ impl Writer {
     /// Executes tasks until the queue is closed.
     pub fn run(mut self, queue: &mpsc::Receiver<Task>) {
         loop {
-            // What comes in quick succession is committed as one.
+            // Records that arrive in quick succession share a commit.
             let first = match self.database.is_autocommit() {
                 true => queue.recv().ok(),
-                false => match queue.recv_timeout(GATHERING) {
+                false => match queue.recv_timeout(COMMIT_DELAY) {
                     Err(mpsc::RecvTimeoutError::Timeout) => {
                         self.commit();
                         continue;
@@ -80,16 +81,16 @@ impl Writer {
         }
     }
 
-    /// Does one thing; gives what came meanwhile.
+    /// Executes a task. Returns the next one if it was already dequeued.
     fn handle(&mut self, queue: &mpsc::Receiver<Task>, work: Task) -> Option<Task> {
         match work {
             Task::Records(partition, records) => return self.write(queue, partition, records),
-            Task::Query(question, answer) => {
-                if question.changes() {
+            Task::Query(request, sender) => {
+                if request.modifies() {
                     self.commit();
                 }
-                // Who asked may have left.
-                answer.send(routes::answer(&self.database, &question)).unwrap_or_default();
+                // The caller may have gone away.
+                sender.send(routes::respond(&self.database, &request)).unwrap_or_default();
             }
             Task::Other(work) => {
                 self.commit();
@@ -113,7 +114,7 @@ impl Writer {
         None
     }
 
-    /// Writes these records and those that wait behind them; gives what comes next instead of records.
+    /// Writes these records and those queued behind them. Returns the first other task.
     fn write(
         &mut self,
         queue: &mpsc::Receiver<Task>,
@@ -140,7 +141,8 @@ impl Writer {
         }
         self.waiting.fetch_sub(count, Ordering::Relaxed);
         self.uncommitted += count;
-        let is_full = || retention::takes(&self.database).is_ok_and(|it| it > self.retention.bytes);
+        let is_full =
+            || retention::size_in_bytes(&self.database).is_ok_and(|it| it > self.retention.bytes);
         if self.uncommitted >= BATCH || is_full() {
             self.commit();
         }
@@ -156,8 +158,8 @@ impl Writer {
             let known = "INSERT INTO partitions VALUES (?) ON CONFLICT DO NOTHING";
             change.prepare_cached(known)?.execute(params![partition.0])?;
             let last = records.last().map_or(0, |record| record.position.cast_signed());
-            let told = "INSERT INTO told VALUES (?1, ?2) ON CONFLICT DO UPDATE SET position = max(position, ?2)";
-            change.prepare_cached(told)?.execute(params![partition.0, last])?;
+            let position_sql = "INSERT INTO told VALUES (?1, ?2) ON CONFLICT DO UPDATE SET position = max(position, ?2)";
+            change.prepare_cached(position_sql)?.execute(params![partition.0, last])?;
             self.ended += records.iter().filter(|one| records::ends_instance(one)).count();
             self.elements += records.iter().filter(|one| records::ends_element(one)).count();
             records::write(&change, partition, records)?;
@@ -165,16 +167,16 @@ impl Writer {
         change.commit()
     }
 
-    /// Commits what is written, if anything is, without what there are too many of.
+    /// Prunes old data and commits, if a transaction is open.
     fn commit(&mut self) {
         if self.database.is_autocommit() {
             return;
         }
         let records = std::mem::take(&mut self.uncommitted);
-        let committed = self.forget().and_then(|()| self.database.execute_batch("COMMIT"));
+        let committed = self.prune().and_then(|()| self.database.execute_batch("COMMIT"));
         let Err(error) = committed else { return };
         log::error!("event=search_not_written records={records} cause=\"{error}\"");
-        // Where the database has done so by itself there is nothing left.
+        // SQLite may have rolled back by itself.
         if !self.database.is_autocommit()
             && let Err(error) = self.database.execute_batch("ROLLBACK")
         {
@@ -182,16 +184,16 @@ impl Writer {
         }
     }
 
-    fn forget(&mut self) -> rusqlite::Result<()> {
+    fn prune(&mut self) -> rusqlite::Result<()> {
         let Retention { finished, bytes } = self.retention;
         if self.elements >= CHECK_AFTER.max(finished) {
             self.elements = 0;
-            retention::forget_elements(&self.database, finished)?;
+            retention::prune_elements(&self.database, finished)?;
         }
         if self.ended >= CHECK_AFTER {
             self.ended = 0;
-            retention::forget_finished(&self.database, finished)?;
+            retention::prune_finished(&self.database, finished)?;
         }
-        retention::make_room(&self.database, bytes)
+        retention::prune_to_size(&self.database, bytes)
     }
 }

@@ -1,4 +1,5 @@
-//! Batch operations through a whole broker: asked for as the REST API does, executed by its partitions.
+//! Batch operations on a running broker: started like the REST API does, executed by its
+//! partitions.
 
 use serde_json::{Value as Json, json};
 
@@ -14,8 +15,8 @@ use beegate_wire::record::{
 
 async fn post(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
     let (context, body) = (&broker.components.context, body.to_string().into());
-    let question = ApiRequest {
-        posts: true,
+    let api_request = ApiRequest {
+        is_write: true,
         path: path.to_owned(),
         query: Vec::new(),
         body,
@@ -23,17 +24,17 @@ async fn post(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
         caller: None,
         tenants: None,
     };
-    context.search.as_ref().expect("searches").query(question).await.expect("an answer")
+    context.search.as_ref().expect("searches").query(api_request).await.expect("a response")
 }
 
-async fn found(broker: &BrokerHandle, path: &str, filter: Json) -> Vec<Json> {
+pub async fn found(broker: &BrokerHandle, path: &str, filter: Json) -> Vec<Json> {
     match post(broker, &format!("{path}/search"), json!({"filter": filter})).await {
         ApiResponse::Json(mut found) => found["items"].take().as_array().expect("items").clone(),
         other => panic!("{other:?}"),
     }
 }
 
-/// Begins a batch operation and waits until it is over.
+/// Starts a batch operation and waits until it has finished.
 async fn all(broker: &BrokerHandle, path: &str, body: Json) -> Json {
     let begun = match post(broker, path, body).await {
         ApiResponse::Json(begun) => begun["batchOperationKey"].clone(),
@@ -50,11 +51,11 @@ fn counts(batch: &Json) -> [&Json; 3] {
 }
 
 #[tokio::test]
-async fn what_a_filter_finds_is_canceled_on_all_partitions() {
+async fn matching_instances_are_canceled_on_all_partitions() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
-    // More than are canceled at the same time.
+    // More instances than the concurrency limit.
     for number in 0..90 {
         create(&broker, 1 + number % 3, if number < 80 { "old" } else { "new" }).await;
     }
@@ -72,7 +73,7 @@ async fn what_a_filter_finds_is_canceled_on_all_partitions() {
     let items = found(&broker, "batch-operation-items", of_it).await;
     assert!(items.len() == 80 && items.iter().all(|item| item["state"] == "COMPLETED"));
 
-    // What has ended can be forgotten; the batch operation that canceled it is still known.
+    // Finished instances can be deleted; the batch operation that canceled them remains.
     let ended = json!({"filter": {"state": "TERMINATED"}});
     let batch = all(&broker, "process-instances/deletion", ended).await;
     assert_eq!(counts(&batch), [80, 80, 0]);
@@ -82,7 +83,7 @@ async fn what_a_filter_finds_is_canceled_on_all_partitions() {
 }
 
 #[tokio::test]
-async fn incidents_are_resolved_with_another_try_for_their_jobs() {
+async fn resolving_incidents_gives_their_jobs_a_retry() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
@@ -112,7 +113,7 @@ async fn incidents_are_resolved_with_another_try_for_their_jobs() {
 }
 
 #[tokio::test]
-async fn instances_are_suspended_and_resumed_and_their_jobs_changed_together() {
+async fn instances_are_suspended_and_resumed_and_their_jobs_updated() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
@@ -132,7 +133,7 @@ async fn instances_are_suspended_and_resumed_and_their_jobs_changed_together() {
     );
     let jobs = found(&broker, "jobs", json!({"retries": 9, "priority": 4})).await;
     assert_eq!(jobs.len(), 3);
-    // One is canceled meanwhile: there is nothing to resume.
+    // One is canceled in the meantime, so it cannot be resumed.
     let first = found(&broker, "process-instances", json!({"state": "SUSPENDED"})).await;
     let one = json!({"filter": {"processInstanceKey": first[0]["processInstanceKey"]}});
     assert_eq!(counts(&all(&broker, "process-instances/cancellation", one).await), [1, 1, 0]);
@@ -143,7 +144,7 @@ async fn instances_are_suspended_and_resumed_and_their_jobs_changed_together() {
 }
 
 #[tokio::test]
-async fn tokens_move_and_instances_migrate_or_it_is_said_why_not() {
+async fn modifications_and_migrations_succeed_or_report_the_reason() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
@@ -180,7 +181,7 @@ async fn tokens_move_and_instances_migrate_or_it_is_said_why_not() {
 }
 
 #[tokio::test]
-async fn a_resource_goes_with_what_its_instances_left_if_that_is_wanted() {
+async fn deleting_a_resource_deletes_its_history_on_request() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
@@ -193,23 +194,23 @@ async fn a_resource_goes_with_what_its_instances_left_if_that_is_wanted() {
     let record = ResourceDeletionRecord { resource_key: key, ..ResourceDeletionRecord::default() };
     let wanted = [("deleteHistory", property_bytes(&true))];
     let record = with_properties(&record.to_bytes(), &wanted).unwrap();
-    let answer = send_to(&broker, 1, CommandKind::DeleteResource, -1, record).await;
-    let answer = ResourceDeletionRecord::from_bytes(&answer.value).unwrap();
-    assert_eq!(answer.batch_operation_type, "DELETE_PROCESS_INSTANCE");
-    let batch = answer.batch_operation_key;
+    let outcome = send_to(&broker, 1, CommandKind::DeleteResource, -1, record).await;
+    let outcome = ResourceDeletionRecord::from_bytes(&outcome.value).unwrap();
+    assert_eq!(outcome.batch_operation_type, "DELETE_PROCESS_INSTANCE");
+    let batch = outcome.batch_operation_key;
     let left = async {
         while !found(&broker, "process-instances", json!({})).await.is_empty() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, left).await.expect("they are forgotten");
+    tokio::time::timeout(TIMEOUT, left).await.expect("they are deleted");
     let batches = found(&broker, "batch-operations", json!({"batchOperationKey": batch})).await;
     assert_eq!(counts(&batches[0]), [2, 2, 0]);
     broker.stop();
 }
 
 #[tokio::test]
-async fn a_batch_operation_that_is_not_there_cannot_be_suspended() {
+async fn an_unknown_batch_operation_cannot_be_suspended() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     let mut record = Writer::with_capacity(32);
@@ -223,8 +224,9 @@ async fn a_batch_operation_that_is_not_there_cannot_be_suspended() {
         value: record.finish(),
         ..command("")
     };
-    let answer = ask(&messenger(), &broker, "command-api-2", reply::encode(&request)).await;
-    let response = ExecuteCommandResponse::decode(&answer.unwrap()).unwrap();
+    let outcome =
+        send_request(&messenger(), &broker, "command-api-2", reply::encode(&request)).await;
+    let response = ExecuteCommandResponse::decode(&outcome.unwrap()).unwrap();
     assert_eq!(response.rejection_type, beegate_model::RejectionType::NotFound);
     assert_eq!(
         response.rejection_reason,
@@ -234,10 +236,10 @@ async fn a_batch_operation_that_is_not_there_cannot_be_suspended() {
 }
 
 #[tokio::test]
-async fn a_restart_in_the_middle_leaves_no_item_out_and_does_none_twice() {
-    let folder = tempfile::tempdir().unwrap();
+async fn a_restart_neither_skips_nor_repeats_an_item() {
+    let dir = tempfile::tempdir().unwrap();
     let (mut config, cluster) = broker_config();
-    config.data = folder.path().display().to_string();
+    config.data = dir.path().display().to_string();
     let first = start(&config, &cluster).unwrap();
     deploy(&first).await;
     for number in 0..240 {

@@ -1,4 +1,4 @@
-//! Variables of the whole cluster: seen by expressions on every partition, also after a restart.
+//! Cluster variables, as expressions see them on every partition and after a restart.
 
 use serde_json::{Value as Json, json};
 
@@ -25,16 +25,16 @@ fn variable(tenant: Option<&str>, value: &Json) -> bytes::Bytes {
 async fn evaluated(broker: &BrokerHandle, partition: u16, expression: &str) -> Json {
     let record =
         ExpressionRecord { expression: expression.to_owned(), ..ExpressionRecord::default() };
-    let answer = send_to(broker, partition, Kind::EvaluateExpression, -1, record.to_bytes()).await;
-    let record = ExpressionRecord::from_bytes(&answer.value).expect("a record");
+    let outcome = send_to(broker, partition, Kind::EvaluateExpression, -1, record.to_bytes()).await;
+    let record = ExpressionRecord::from_bytes(&outcome.value).expect("a record");
     serde_json::from_str(&msgpack_to_json(&record.result.0).expect("a value")).expect("JSON")
 }
 
 #[tokio::test]
-async fn expressions_see_them_on_every_partition_and_after_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
+async fn expressions_see_cluster_variables_on_every_partition_and_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
     let (mut config, cluster) = broker_config();
-    config.data = folder.path().display().to_string();
+    config.data = dir.path().display().to_string();
     let broker = start(&config, &cluster).unwrap();
     let all = "=[camunda.vars.cluster.LIMIT, camunda.vars.tenant.LIMIT, camunda.vars.env.LIMIT]";
     assert_eq!(evaluated(&broker, 1, all).await, json!([null, null, null]));

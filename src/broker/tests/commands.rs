@@ -1,4 +1,4 @@
-//! The command port: answers, refusals, limits, hostile bytes.
+//! The command port: responses, refusals, limits and malformed input.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -9,13 +9,13 @@ use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
 use beegate_wire::sbe::backup::BackupRequest;
 
 #[tokio::test]
-async fn commands_are_answered_by_their_partition() {
+async fn the_addressed_partition_responds_to_a_command() {
     let broker = scripted(Limits::default());
     let messenger = messenger();
     let payload = reply::encode(&command("hello"));
-    // The partition in the request itself does not count (command-api §1.2).
-    let answer = ask(&messenger, &broker, "command-api-3", payload).await.unwrap();
-    let response = ExecuteCommandResponse::decode(&answer).unwrap();
+    // The partition id inside the request is ignored (command-api §1.2).
+    let outcome = send_request(&messenger, &broker, "command-api-3", payload).await.unwrap();
+    let response = ExecuteCommandResponse::decode(&outcome).unwrap();
     assert_eq!((response.partition, response.key), (3, 7));
     assert_eq!(response.value_type, ValueType::Message);
     assert_eq!(response.value, "hello");
@@ -40,9 +40,9 @@ async fn refusals_have_the_codes_of_a_jvm_broker() {
     assert_eq!(text, expected);
     for length in 0..good.len() {
         let cut = good.slice(..length);
-        let answer = ask(&messenger(), &broker, "command-api-1", cut).await.unwrap();
-        if Header::decode(&answer).unwrap().is::<ErrorResponse>() {
-            let error = ErrorResponse::decode(&answer).unwrap();
+        let outcome = send_request(&messenger(), &broker, "command-api-1", cut).await.unwrap();
+        if Header::decode(&outcome).unwrap().is::<ErrorResponse>() {
+            let error = ErrorResponse::decode(&outcome).unwrap();
             assert_eq!(error.code, ErrorCode::MalformedRequest, "{length}");
             let text = "Expected to handle client message, but could not read it: ";
             assert!(error.message.starts_with(text), "{}", error.message);
@@ -60,18 +60,18 @@ async fn refusals_have_the_codes_of_a_jvm_broker() {
     assert_eq!(code, ErrorCode::MalformedRequest);
     assert_eq!(text, "Request size is above configured maxMessageSize.");
     for subject in ["command-api-4", "command-api-0", "command-api-x", "stream-add", ""] {
-        let error = ask(&messenger(), &broker, subject, good.clone()).await.unwrap_err();
+        let error = send_request(&messenger(), &broker, subject, good.clone()).await.unwrap_err();
         assert!(matches!(error, RequestError::NoHandler { .. }), "{subject}: {error}");
     }
 }
 
 #[tokio::test]
-async fn the_request_limit_spares_what_finishes_work() {
+async fn commands_that_finish_work_bypass_the_request_limit() {
     let broker = scripted(Limits { held_requests: 2, ..Limits::default() });
     let messenger = messenger();
     let hold = || async {
         let payload = reply::encode(&command("hold"));
-        ask(&messenger, &broker, "command-api-1", payload).await.unwrap()
+        send_request(&messenger, &broker, "command-api-1", payload).await.unwrap()
     };
     let rest = async {
         eventually("requests are held", || {
@@ -89,13 +89,14 @@ async fn the_request_limit_spares_what_finishes_work() {
             intent: beegate_model::intent::job::COMPLETE,
             ..command("release")
         };
-        let answer =
-            ask(&messenger, &broker, "command-api-1", reply::encode(&complete)).await.unwrap();
-        assert_eq!(ExecuteCommandResponse::decode(&answer).unwrap().value, "done");
+        let outcome = send_request(&messenger, &broker, "command-api-1", reply::encode(&complete))
+            .await
+            .unwrap();
+        assert_eq!(ExecuteCommandResponse::decode(&outcome).unwrap().value, "done");
     };
     let (one, two, ()) = tokio::join!(hold(), hold(), rest);
-    for answer in [one, two] {
-        assert_eq!(ExecuteCommandResponse::decode(&answer).unwrap().value, "released");
+    for outcome in [one, two] {
+        assert_eq!(ExecuteCommandResponse::decode(&outcome).unwrap().value, "released");
     }
     assert_eq!(broker.observe()["partitions"][0]["stats"]["refused"], 1);
 }
@@ -113,12 +114,12 @@ async fn queues_are_bounded() {
 }
 
 #[tokio::test]
-async fn a_panicking_engine_ends_its_partition_only() {
+async fn an_engine_panic_fails_only_its_partition() {
     let broker = scripted(Limits::default());
     let messenger = messenger();
     let held = async {
         let payload = reply::encode(&command("hold"));
-        ask(&messenger, &broker, "command-api-1", payload).await.unwrap()
+        send_request(&messenger, &broker, "command-api-1", payload).await.unwrap()
     };
     let rest = async {
         eventually("requests are held", || {
@@ -133,16 +134,17 @@ async fn a_panicking_engine_ends_its_partition_only() {
     assert_eq!(panicked, (ErrorCode::InternalError, expected.to_owned()));
     let again = refused(&broker, "command-api-1", reply::encode(&command("x"))).await;
     assert_eq!(again, (ErrorCode::InternalError, expected.to_owned()));
-    let other = ask(&messenger, &broker, "command-api-2", reply::encode(&command("x"))).await;
+    let other =
+        send_request(&messenger, &broker, "command-api-2", reply::encode(&command("x"))).await;
     assert!(Header::decode(&other.unwrap()).unwrap().is::<ExecuteCommandResponse>());
     let observed = broker.observe();
     assert_eq!(observed["partitions"][0]["healthy"], false);
-    assert_eq!(observed["partitions"][0]["stats"]["failure"], "as told");
+    assert_eq!(observed["partitions"][0]["stats"]["failure"], "scripted panic");
     assert_eq!(observed["partitions"][1]["healthy"], true);
 }
 
 #[tokio::test]
-async fn management_requests_are_answered_or_refused() {
+async fn management_requests_are_executed_or_refused() {
     let broker = scripted(Limits::default());
     let query = ExecuteQueryRequest { partition: 1, key: 1, value_type: 0 };
     let (code, _) = refused(&broker, "query-api-1", reply::encode(&query)).await;
@@ -157,12 +159,14 @@ async fn management_requests_are_answered_or_refused() {
         (Kind::ResumeExporting, "EXPORTING"),
         (Kind::StepDownIfNotPrimary, "EXPORTING"),
     ] {
-        let answer = ask(&messenger(), &broker, "admin-api-1", admin(kind)).await.unwrap();
-        assert_eq!(AdminResponse::decode(&answer).unwrap().payload, "");
+        let outcome =
+            send_request(&messenger(), &broker, "admin-api-1", admin(kind)).await.unwrap();
+        assert_eq!(AdminResponse::decode(&outcome).unwrap().payload, "");
         assert_eq!(broker.observe()["exporting"], mode);
     }
-    let answer = ask(&messenger(), &broker, "admin-api-2", admin(Kind::GetFlowControl)).await;
-    let json = AdminResponse::decode(&answer.unwrap()).unwrap().payload;
+    let outcome =
+        send_request(&messenger(), &broker, "admin-api-2", admin(Kind::GetFlowControl)).await;
+    let json = AdminResponse::decode(&outcome.unwrap()).unwrap().payload;
     let json: serde_json::Value = serde_json::from_slice(&json).unwrap();
     assert_eq!(json["requestLimiter"]["limit"], 4096);
     let set = |limits: &'static str| {
@@ -179,9 +183,10 @@ async fn management_requests_are_answered_or_refused() {
         r#"{"request":{"enabled":true,"algorithm":"FIXED","fixed":{"limit":5}},"write":null}"#;
     let off = r#"{"request":{"enabled":false,"algorithm":"AIMD","fixed":{"limit":20}}}"#;
     for (limits, expected) in [(few, 5), (r#"{"request":null}"#, 5), (off, 4096)] {
-        ask(&messenger(), &broker, "admin-api-1", set(limits)).await.unwrap();
-        let answer = ask(&messenger(), &broker, "admin-api-1", admin(Kind::GetFlowControl)).await;
-        let json = AdminResponse::decode(&answer.unwrap()).unwrap().payload;
+        send_request(&messenger(), &broker, "admin-api-1", set(limits)).await.unwrap();
+        let outcome =
+            send_request(&messenger(), &broker, "admin-api-1", admin(Kind::GetFlowControl)).await;
+        let json = AdminResponse::decode(&outcome.unwrap()).unwrap().payload;
         let json: serde_json::Value = serde_json::from_slice(&json).unwrap();
         assert_eq!(json["requestLimiter"]["limit"], expected);
     }
@@ -213,7 +218,7 @@ fn admin(kind: beegate_model::AdminRequestType) -> Bytes {
 }
 
 #[tokio::test]
-async fn hostile_bytes_to_any_port_leave_the_broker_alone() {
+async fn malformed_bytes_on_any_port_do_not_harm_the_broker() {
     let broker = scripted(Limits::default());
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     for round in 0..60 {
@@ -233,7 +238,7 @@ async fn hostile_bytes_to_any_port_leave_the_broker_alone() {
             stream.write_all(&bytes).await.unwrap();
             stream.shutdown().await.unwrap();
             let mut rest = Vec::new();
-            // A reset is an answer, too.
+            // A connection reset is acceptable too.
             let _reset =
                 tokio::time::timeout(TIMEOUT, stream.read_to_end(&mut rest)).await.unwrap();
             let udp = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
@@ -245,13 +250,13 @@ async fn hostile_bytes_to_any_port_leave_the_broker_alone() {
 }
 
 #[tokio::test]
-async fn the_real_engine_answers_over_the_wire() {
+async fn the_real_engine_responds_over_the_wire() {
     let (broker, cluster) = broker_config();
     let broker = start(&broker, &cluster).unwrap();
     let request = ExecuteCommandRequest { value_type: 200, ..command("") };
     let (code, text) = refused(&broker, "command-api-1", reply::encode(&request)).await;
     assert_eq!(code, ErrorCode::UnsupportedMessage, "{text}");
-    // Empty bytes are no record.
+    // An empty value is not a record.
     let request = ExecuteCommandRequest { value: Bytes::new(), ..command("") };
     let (code, text) = refused(&broker, "command-api-2", reply::encode(&request)).await;
     assert_eq!(code, ErrorCode::MalformedRequest, "{text}");
@@ -263,8 +268,9 @@ async fn the_real_engine_answers_over_the_wire() {
         value: beegate_wire::record::Record::to_bytes(&job),
         ..command("")
     };
-    let answer = ask(&messenger(), &broker, "command-api-2", reply::encode(&request)).await;
-    let response = ExecuteCommandResponse::decode(&answer.unwrap()).unwrap();
+    let outcome =
+        send_request(&messenger(), &broker, "command-api-2", reply::encode(&request)).await;
+    let response = ExecuteCommandResponse::decode(&outcome.unwrap()).unwrap();
     assert_eq!(response.record_type, RecordType::CommandRejection);
     assert_eq!(response.rejection_type, beegate_model::RejectionType::NotFound);
     assert_eq!((response.partition, response.intent), (2, request.intent));
@@ -273,7 +279,7 @@ async fn the_real_engine_answers_over_the_wire() {
 }
 
 #[test]
-fn start_names_the_key_of_a_taken_port_and_stop_frees_it() {
+fn start_names_the_key_of_a_port_in_use_and_stop_frees_the_port() {
     let (config, cluster) = broker_config();
     let first = start(&config, &cluster).unwrap();
     let (command, internal) = (first.command_address().port, first.internal_address().port);

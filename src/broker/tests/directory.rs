@@ -1,4 +1,4 @@
-//! Users, groups, roles, tenants and what they may do: made by commands, found by searches.
+//! Users, groups, roles, tenants and authorizations: changed by commands and found by searches.
 
 use serde_json::{Value as Json, json};
 
@@ -8,9 +8,9 @@ use crate::search::{ApiRequest, ApiResponse};
 use beegate_model::{CommandKind as Kind, RejectionType};
 use beegate_wire::record::{property_bytes, with_properties};
 
-async fn ask(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
-    let question = ApiRequest {
-        posts: !body.is_null(),
+async fn send_request(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
+    let api_request = ApiRequest {
+        is_write: !body.is_null(),
         path: path.to_owned(),
         query: Vec::new(),
         body: body.to_string().into(),
@@ -24,19 +24,19 @@ async fn ask(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
         .search
         .as_ref()
         .expect("searches")
-        .query(question)
+        .query(api_request)
         .await
-        .expect("an answer")
+        .expect("a response")
 }
 
 async fn found(broker: &BrokerHandle, path: &str) -> Json {
-    match ask(broker, &format!("{path}/search"), json!({})).await {
+    match send_request(broker, &format!("{path}/search"), json!({})).await {
         ApiResponse::Json(mut found) => found["items"].take(),
         other => panic!("{other:?}"),
     }
 }
 
-/// Why it is refused, or the answer's key.
+/// Sends a command and returns the response's key or the rejection.
 async fn command(
     broker: &BrokerHandle,
     kind: Kind,
@@ -45,23 +45,26 @@ async fn command(
     let members: Vec<_> =
         members.iter().map(|(name, text)| (*name, property_bytes(&(*text).to_owned()))).collect();
     let record = with_properties(&bytes::Bytes::new(), &members).expect("a record");
-    let answer = try_at(broker, 1, kind, -1, record).await;
-    match answer.rejection_type {
-        RejectionType::NullVal => Ok(answer.key),
-        refused => Err((refused, answer.rejection_reason)),
+    let outcome = try_at(broker, 1, kind, -1, record).await;
+    match outcome.rejection_type {
+        RejectionType::NullVal => Ok(outcome.key),
+        refused => Err((refused, outcome.rejection_reason)),
     }
 }
 
 #[tokio::test]
-async fn who_belongs_to_what_is_kept_until_it_is_deleted() {
+async fn memberships_are_stored_until_they_are_deleted() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     let b = &broker;
     let ann = json!({"username": "ann", "name": "Ann", "email": "a@example.com"});
     let mut with_password = ann.clone();
     with_password["password"] = "secret".into();
-    assert_eq!(ask(b, "users", with_password.clone()).await, ApiResponse::Created(ann.clone()));
-    let again = ask(b, "users", with_password).await;
+    assert_eq!(
+        send_request(b, "users", with_password.clone()).await,
+        ApiResponse::Created(ann.clone())
+    );
+    let again = send_request(b, "users", with_password).await;
     assert!(matches!(again, ApiResponse::Problem(409, ..)), "{again:?}");
     assert_eq!(found(b, "users").await, json!([ann]));
 
@@ -69,11 +72,11 @@ async fn who_belongs_to_what_is_kept_until_it_is_deleted() {
     command(b, Kind::CreateTenant, &tenant).await.expect("made");
     let (refused, reason) = command(b, Kind::CreateTenant, &tenant).await.expect_err("is there");
     assert_eq!(refused, RejectionType::AlreadyExists);
-    assert_eq!(reason, r#"Expected to CREATE TENANT "north", but there is one already"#);
+    assert_eq!(reason, r#"Expected to CREATE TENANT "north", but it already exists"#);
     let changed = [("tenantId", "north"), ("description", "cold")];
     command(b, Kind::UpdateTenant, &changed).await.expect("changed");
     let expected = json!({"tenantId": "north", "name": "North", "description": "cold"});
-    assert_eq!(ask(b, "tenants/north", Json::Null).await, ApiResponse::Json(expected));
+    assert_eq!(send_request(b, "tenants/north", Json::Null).await, ApiResponse::Json(expected));
 
     let member = [("tenantId", "north"), ("entityType", "USER"), ("entityId", "ann")];
     command(b, Kind::AddToTenant, &member).await.expect("added");
@@ -85,14 +88,14 @@ async fn who_belongs_to_what_is_kept_until_it_is_deleted() {
     assert_eq!(found(b, "tenants/north/users").await, json!([{"username": "ann"}]));
     assert_eq!(found(b, "tenants/north/clients").await, json!([]));
 
-    // A group holds roles; roles tell their groups.
+    // A group holds roles, and roles list their groups.
     command(b, Kind::CreateRole, &[("roleId", "clerk"), ("name", "Clerk")]).await.expect("made");
     let holder = [("roleId", "clerk"), ("entityType", "GROUP"), ("entityId", "office")];
     command(b, Kind::AddToRole, &holder).await.expect("added");
     assert_eq!(found(b, "groups/office/roles").await[0]["name"], "Clerk");
     assert_eq!(found(b, "roles/clerk/groups").await, json!([{"groupId": "office"}]));
 
-    // Who is deleted belongs to nothing.
+    // Deleting a user removes their memberships.
     command(b, Kind::DeleteUser, &[("username", "ann")]).await.expect("deleted");
     assert_eq!(found(b, "tenants/north/users").await, json!([]));
     let (refused, _) =

@@ -1,4 +1,4 @@
-//! Records go out once and in order, over restarts too.
+//! Records are exported once and in order, also across restarts.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use super::siblings::create;
 use super::*;
 
 #[tokio::test]
-async fn a_file_has_every_record_in_order_after_a_restart_too() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("events.jsonl");
+async fn the_file_has_every_record_in_order_across_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("events.jsonl");
     let (mut config, cluster) = broker_config();
-    config.data = folder.path().join("data").display().to_string();
+    config.data = dir.path().join("data").display().to_string();
     config.export_to = vec![format!("file:{}", file.display())];
     for _ in 0..2 {
         let broker = start(&config, &cluster).unwrap();
@@ -35,10 +35,10 @@ async fn a_file_has_every_record_in_order_after_a_restart_too() {
         record["intent"] == "ELEMENT_ACTIVATED" && record["value"]["bpmnElementType"] == "PROCESS"
     };
     assert_eq!(records.iter().filter(begun).count(), 2);
-    // The same file is one version, known to each partition once.
+    // Redeploying the file creates no version, so each partition reports the process once.
     assert_eq!(records.iter().filter(|record| record["valueType"] == "PROCESS").count(), 3);
 
     config.export_to = vec!["tape:1".to_owned()];
     let wrong = start(&config, &cluster).expect_err("no such exporter").to_string();
-    assert!(wrong.contains("`broker.export_to` has `tape:1`: it begins with file:"), "{wrong}");
+    assert!(wrong.contains("`broker.export_to` has `tape:1`: it must start with file:"), "{wrong}");
 }

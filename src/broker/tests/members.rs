@@ -1,4 +1,4 @@
-//! The internal port: a fake gateway joins, streams jobs, hears events, and leaves.
+//! The internal port: a fake gateway joins, streams jobs, receives events and leaves.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -27,7 +27,7 @@ use beegate_wire::sbe::stream::{
 };
 use beegate_wire::swim::{Properties, Version};
 
-/// How the fake gateway answers pushes.
+/// How the fake gateway responds to pushes.
 const ACCEPT: u8 = 0;
 const REFUSE: u8 = 1;
 const FAIL: u8 = 2;
@@ -36,9 +36,9 @@ pub struct Gateway {
     messenger: Messenger,
     membership: Membership,
     events: mpsc::Receiver<Event>,
-    /// What arrived: subject and payload.
+    /// The received subjects and payloads.
     received: mpsc::UnboundedReceiver<(String, Bytes)>,
-    answer: Arc<AtomicU8>,
+    outcome: Arc<AtomicU8>,
     driver: tokio::task::JoinHandle<()>,
     _stop: DropGuard,
 }
@@ -54,16 +54,16 @@ impl Gateway {
         let membership = candidate.membership();
         let mut handlers = Handlers::new();
         candidate.register(&mut handlers);
-        let (tell, received) = mpsc::unbounded_channel();
-        let answer = Arc::new(AtomicU8::new(ACCEPT));
+        let (sender, received) = mpsc::unbounded_channel();
+        let outcome = Arc::new(AtomicU8::new(ACCEPT));
         for subject in
             ["stream-push", "stream-recreate", JOBS_AVAILABLE, configuration::SYNC_SUBJECT]
         {
-            let (tell, answer) = (tell.clone(), Arc::clone(&answer));
+            let (sender, outcome) = (sender.clone(), Arc::clone(&outcome));
             handlers.on_async(subject, move |message: Message| {
                 let subject = message.subject.as_str().to_owned();
-                let reply = push_answer(&subject, answer.load(Ordering::Relaxed));
-                tell.send((subject, message.payload)).unwrap();
+                let reply = push_response(&subject, outcome.load(Ordering::Relaxed));
+                sender.send((subject, message.payload)).unwrap();
                 async move { reply }
             });
         }
@@ -86,7 +86,7 @@ impl Gateway {
         let (sender, events) = mpsc::channel(64);
         let driver = tokio::spawn(candidate.run(options, messenger.clone(), udp, sender));
         let _stop = stop.drop_guard();
-        Self { messenger, membership, events, received, answer, driver, _stop }
+        Self { messenger, membership, events, received, outcome, driver, _stop }
     }
 
     async fn event(&mut self) -> Event {
@@ -109,7 +109,12 @@ impl Gateway {
         BrokerInfo::from_property(&broker.properties[broker_info::PROPERTY]).unwrap()
     }
 
-    pub async fn ask(&self, broker: &BrokerHandle, subject: &str, payload: Bytes) -> Bytes {
+    pub async fn send_request(
+        &self,
+        broker: &BrokerHandle,
+        subject: &str,
+        payload: Bytes,
+    ) -> Bytes {
         let to = broker.internal_address();
         self.messenger.request(to, subject, payload, TIMEOUT).await.unwrap()
     }
@@ -119,7 +124,7 @@ impl Gateway {
     }
 }
 
-fn push_answer(subject: &str, mode: u8) -> HandlerReply {
+fn push_response(subject: &str, mode: u8) -> HandlerReply {
     if subject != "stream-push" {
         return HandlerReply::Reply(Bytes::new());
     }
@@ -144,7 +149,7 @@ pub fn stream(id: u128, job_type: &str) -> Bytes {
 }
 
 #[tokio::test]
-async fn a_gateway_learns_the_topology_and_is_asked_for_its_streams() {
+async fn a_gateway_receives_the_topology_and_a_request_for_its_streams() {
     let broker = scripted(Limits::default());
     let mut gateway = Gateway::join("gateway", &broker).await;
     let Event::MemberAdded(member) = gateway.event().await else { panic!("not added") };
@@ -162,10 +167,13 @@ async fn a_gateway_learns_the_topology_and_is_asked_for_its_streams() {
     let recreate = gateway.expect("stream-recreate").await;
     assert!(recreate.is_empty());
     let mut again = Gateway::join("gateway-2", &broker).await;
-    let told = again.expect(configuration::SYNC_SUBJECT).await;
-    let topology = configuration::decode(&told).unwrap().unwrap();
+    let reported = again.expect(configuration::SYNC_SUBJECT).await;
+    let topology = configuration::decode(&reported).unwrap().unwrap();
     assert_eq!((topology.cluster_size(), topology.partitions_count()), (1, 3));
-    assert_eq!(again.ask(&broker, configuration::SYNC_SUBJECT, Bytes::new()).await, told);
+    assert_eq!(
+        again.send_request(&broker, configuration::SYNC_SUBJECT, Bytes::new()).await,
+        reported
+    );
 }
 
 #[tokio::test]
@@ -181,69 +189,71 @@ async fn a_dead_partition_is_announced() {
 }
 
 #[tokio::test]
-async fn configuration_requests_are_answered_or_refused() {
+async fn configuration_queries_succeed_and_changes_are_refused() {
     use prost::Message as _;
     let broker = scripted(Limits::default());
     let asker = messenger();
-    let ask = |subject: &'static str| {
+    let send_request = |subject: &'static str| {
         let (asker, to) = (asker.clone(), broker.internal_address().clone());
         async move { asker.request(&to, subject, Bytes::new(), TIMEOUT).await }
     };
-    let answer = configuration::Response::decode(ask(subject::QUERY).await.unwrap()).unwrap();
-    let Some(configuration::response::Response::ClusterTopology(topology)) = answer.response else {
-        panic!("{answer:?}")
+    let outcome =
+        configuration::Response::decode(send_request(subject::QUERY).await.unwrap()).unwrap();
+    let Some(configuration::response::Response::ClusterTopology(topology)) = outcome.response
+    else {
+        panic!("{outcome:?}")
     };
     assert_eq!(topology.partitions_count(), 3);
-    let answer = ask(subject::CLUSTER_SCALE).await.unwrap();
-    let answer = configuration::Response::decode(answer).unwrap();
-    let Some(configuration::response::Response::Error(error)) = answer.response else {
-        panic!("{answer:?}")
+    let outcome = send_request(subject::CLUSTER_SCALE).await.unwrap();
+    let outcome = configuration::Response::decode(outcome).unwrap();
+    let Some(configuration::response::Response::Error(error)) = outcome.response else {
+        panic!("{outcome:?}")
     };
     assert_eq!(error.error_code, configuration::RequestErrorCode::OperationNotAllowed as i32);
-    // Only members may synchronise, and add streams.
+    // Only members may sync the configuration and add streams.
     for subject in [configuration::SYNC_SUBJECT, "stream-add", "stream-remove", "stream-remove-all"]
     {
-        let error = ask(subject).await.unwrap_err();
+        let error = send_request(subject).await.unwrap_err();
         let RequestError::Remote(text) = error else { panic!("{subject}: {error}") };
         let expected = "Failed to handle message, host 127.0.0.1:9 is not a known cluster member";
         assert_eq!(text, expected);
     }
     for subject in ["command-api-1", "internal-heartbeat-setup", "jobsAvailable"] {
-        let error = ask(subject).await.unwrap_err();
+        let error = send_request(subject).await.unwrap_err();
         assert!(matches!(error, RequestError::NoHandler { .. }), "{subject}: {error}");
     }
 }
 
 #[tokio::test]
-async fn jobs_are_pushed_until_somebody_takes_them() {
+async fn a_job_is_pushed_until_a_consumer_accepts_it() {
     let broker = scripted(Limits::default());
     let mut one = Gateway::join("gateway-1", &broker).await;
     let mut two = Gateway::join("gateway-2", &broker).await;
     one.expect("stream-recreate").await;
     two.expect("stream-recreate").await;
     for (gateway, id) in [(&one, 1), (&two, 2)] {
-        let answer = gateway.ask(&broker, "stream-add", stream(id, "pay")).await;
-        AddStreamResponse::decode(&answer).unwrap();
+        let outcome = gateway.send_request(&broker, "stream-add", stream(id, "pay")).await;
+        AddStreamResponse::decode(&outcome).unwrap();
     }
     let commands = messenger();
     eventually("streams are known", || broker.observe()["job_stream_registrations"] == 2).await;
     assert_eq!(run(&commands, &broker, "streams").await, "pay");
     // One refuses, so the other gets the job, whichever is tried first.
-    one.answer.store(REFUSE, Ordering::Relaxed);
+    one.outcome.store(REFUSE, Ordering::Relaxed);
     assert_eq!(run(&commands, &broker, "push").await, "pushed");
     let pushed = PushStreamRequest::decode(&two.expect("stream-push").await).unwrap();
     assert_eq!(pushed.id, Uuid::from_u128(2));
     let push = JobPush::from_bytes(&pushed.payload).unwrap();
     assert_eq!((push.key, push.record.job_type.as_str()), (42, "pay"));
     assert_eq!(run(&commands, &broker, "failed").await, "[]");
-    // Nobody takes it: the partition hears of it.
-    two.answer.store(FAIL, Ordering::Relaxed);
+    // No consumer accepts it, so the partition is notified.
+    two.outcome.store(FAIL, Ordering::Relaxed);
     assert_eq!(run(&commands, &broker, "push").await, "pushed");
-    let heard = async { while run(&commands, &broker, "failed").await != "[Key(42)]" {} };
-    tokio::time::timeout(TIMEOUT, heard).await.expect("the failed push is not reported");
+    let received = async { while run(&commands, &broker, "failed").await != "[Key(42)]" {} };
+    tokio::time::timeout(TIMEOUT, received).await.expect("the failed push is not reported");
     // The streams of a member that leaves are dropped.
     let remove = reply::encode(&RemoveStreamRequest { id: Uuid::from_u128(1) });
-    one.ask(&broker, "stream-remove", remove).await;
+    one.send_request(&broker, "stream-remove", remove).await;
     assert_eq!(run(&commands, &broker, "streams").await, "pay");
     two.leave();
     eventually("members are known", || broker.observe()["members"] == 1).await;
@@ -252,27 +262,27 @@ async fn jobs_are_pushed_until_somebody_takes_them() {
 }
 
 #[tokio::test]
-async fn stream_requests_that_are_wrong_have_their_answers() {
+async fn invalid_stream_requests_get_errors() {
     let broker = scripted(Limits { job_streams: 1, ..Limits::default() });
     let mut gateway = Gateway::join("gateway", &broker).await;
     gateway.expect("stream-recreate").await;
-    let answer = gateway.ask(&broker, "stream-add", stream(1, "")).await;
-    assert_eq!(StreamError::decode(&answer).unwrap().code, StreamErrorCode::Invalid);
+    let outcome = gateway.send_request(&broker, "stream-add", stream(1, "")).await;
+    assert_eq!(StreamError::decode(&outcome).unwrap().code, StreamErrorCode::Invalid);
     for subject in ["stream-add", "stream-remove"] {
         let to = broker.internal_address();
         let cut = stream(1, "pay").slice(..12);
         let error = gateway.messenger.request(to, subject, cut, TIMEOUT).await.unwrap_err();
         assert!(matches!(error, RequestError::Remote(_)), "{error}");
     }
-    gateway.ask(&broker, "stream-add", stream(1, "pay")).await;
-    let answer = gateway.ask(&broker, "stream-add", stream(2, "pay")).await;
-    assert_eq!(StreamError::decode(&answer).unwrap().code, StreamErrorCode::Exhausted);
-    assert_eq!(gateway.ask(&broker, "stream-remove-all", Bytes::new()).await, "");
+    gateway.send_request(&broker, "stream-add", stream(1, "pay")).await;
+    let outcome = gateway.send_request(&broker, "stream-add", stream(2, "pay")).await;
+    assert_eq!(StreamError::decode(&outcome).unwrap().code, StreamErrorCode::Exhausted);
+    assert_eq!(gateway.send_request(&broker, "stream-remove-all", Bytes::new()).await, "");
     assert_eq!(broker.observe()["job_stream_registrations"], 0);
 }
 
 #[tokio::test]
-async fn subscribers_hear_that_jobs_are_available() {
+async fn subscribers_are_notified_of_available_jobs() {
     let broker = scripted(Limits::default());
     let mut gateway = Gateway::join("gateway", &broker).await;
     gateway.expect("stream-recreate").await;

@@ -1,8 +1,9 @@
-//! Whole brokers over loopback, with scripted engines and with the real one.
+//! Tests of complete brokers over loopback, with scripted engines and with the real one.
 
 mod batches;
 mod cluster_variables;
 mod commands;
+mod compatibility;
 mod directory;
 mod exports;
 mod members;
@@ -66,7 +67,7 @@ pub fn command(value: &str) -> ExecuteCommandRequest {
     }
 }
 
-pub async fn ask(
+pub async fn send_request(
     messenger: &Messenger,
     broker: &BrokerHandle,
     subject: &str,
@@ -77,16 +78,16 @@ pub async fn ask(
 
 /// The error reply to a payload.
 pub async fn refused(broker: &BrokerHandle, subject: &str, payload: Bytes) -> (ErrorCode, String) {
-    let answer = ask(&messenger(), broker, subject, payload).await.unwrap();
-    let ErrorResponse { code, message } = ErrorResponse::decode(&answer).unwrap();
+    let outcome = send_request(&messenger(), broker, subject, payload).await.unwrap();
+    let ErrorResponse { code, message } = ErrorResponse::decode(&outcome).unwrap();
     (code, message)
 }
 
 /// The event reply to a scripted command.
 pub async fn run(messenger: &Messenger, broker: &BrokerHandle, value: &str) -> Bytes {
     let payload = reply::encode(&command(value));
-    let answer = ask(messenger, broker, "command-api-1", payload).await.unwrap();
-    let response = ExecuteCommandResponse::decode(&answer).unwrap();
+    let outcome = send_request(messenger, broker, "command-api-1", payload).await.unwrap();
+    let response = ExecuteCommandResponse::decode(&outcome).unwrap();
     assert_eq!(response.record_type, RecordType::Event);
     response.value
 }

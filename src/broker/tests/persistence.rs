@@ -1,4 +1,4 @@
-//! Brokers that keep what they know: stopped, killed, cut off in the middle of a write.
+//! Recovery of brokers that were stopped, killed or interrupted during a write.
 
 use std::fs;
 use std::path::Path;
@@ -10,16 +10,16 @@ use crate::partition::store::Store;
 use beegate_model::{CommandKind, PartitionId};
 use beegate_wire::record::{JobRecord, MessageRecord, ProcessInstanceRecord, Record};
 
-fn broker_in(folder: &Path) -> Result<BrokerHandle, BrokerError> {
+fn broker_in(dir: &Path) -> Result<BrokerHandle, BrokerError> {
     let (mut config, cluster) = broker_config();
-    config.data = folder.display().to_string();
+    config.data = dir.display().to_string();
     start(&config, &cluster)
 }
 
-/// What the disk holds if the process is killed now.
-fn killed(folder: &Path) -> tempfile::TempDir {
+/// A copy of the data directory, as a kill would leave it now.
+fn killed(dir: &Path) -> tempfile::TempDir {
     let copy = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(dir).unwrap() {
         let entry = entry.unwrap();
         fs::copy(entry.path(), copy.path().join(entry.file_name())).unwrap();
     }
@@ -35,21 +35,21 @@ fn instances(broker: &BrokerHandle) -> u64 {
 }
 
 #[tokio::test]
-async fn a_killed_broker_goes_on_where_it_was() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = broker_in(folder.path()).unwrap();
+async fn a_killed_broker_recovers_its_state() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = broker_in(dir.path()).unwrap();
     deploy(&first).await;
     let instance = create(&first, 2, "o-1").await;
     let jobs = take_jobs(&first, 2).await;
     assert_eq!(jobs.len(), 1);
-    let copy = killed(folder.path());
+    let copy = killed(dir.path());
     first.stop();
 
     let second = broker_in(copy.path()).unwrap();
     assert_eq!(instances(&second), 1);
     let later = create(&second, 2, "o-2").await;
     assert!(later > instance, "{later} repeats a key");
-    // The worker of before the end completes its job; the message ends the instance.
+    // The worker from before the kill completes its job, and the message ends the instance.
     let done = JobRecord { variables: document("charged", "yes"), ..JobRecord::default() };
     send_to(&second, 2, CommandKind::CompleteJob, jobs[0], done.to_bytes()).await;
     let message = MessageRecord {
@@ -65,14 +65,14 @@ async fn a_killed_broker_goes_on_where_it_was() {
 }
 
 #[tokio::test]
-async fn what_was_suspended_stays_so_after_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = broker_in(folder.path()).unwrap();
+async fn a_suspension_survives_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = broker_in(dir.path()).unwrap();
     deploy(&first).await;
     let instance = create(&first, 2, "o-1").await;
     let record = ProcessInstanceRecord::default().to_bytes();
     send_to(&first, 2, CommandKind::SuspendProcessInstance, instance.0, record.clone()).await;
-    let copy = killed(folder.path());
+    let copy = killed(dir.path());
     first.stop();
     let second = broker_in(copy.path()).unwrap();
     assert!(take_jobs(&second, 2).await.is_empty());
@@ -92,34 +92,34 @@ async fn keys_do_not_repeat_without_data_either() {
         assert!(key > last, "{key} after {last}");
         last = key;
         broker.stop();
-        // Keys count on from the second of the start.
+        // The first key is derived from the start time in seconds.
         tokio::time::sleep(Duration::from_millis(1_001)).await;
     }
 }
 
 #[tokio::test]
-async fn a_folder_serves_one_broker_with_one_number_of_partitions() {
-    let folder = tempfile::tempdir().unwrap();
-    let broker = broker_in(folder.path()).unwrap();
+async fn a_data_directory_allows_one_broker_and_one_partition_count() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = broker_in(dir.path()).unwrap();
     broker.stop();
     let (mut config, cluster) = broker_config();
-    (config.data, config.partitions) = (folder.path().display().to_string(), 2);
+    (config.data, config.partitions) = (dir.path().display().to_string(), 2);
     let other = start(&config, &cluster).expect_err("another number").to_string();
     assert!(other.contains("made with 3 partitions, and `broker.partitions` is 2"), "{other}");
-    fs::write(folder.path().join("partition-1.db"), "something else, and not short").unwrap();
-    let foreign = broker_in(folder.path()).expect_err("no database").to_string();
-    assert!(foreign.contains("partition-1.db is no file of a broker"), "{foreign}");
+    fs::write(dir.path().join("partition-1.db"), "something else, and not short").unwrap();
+    let foreign = broker_in(dir.path()).expect_err("no database").to_string();
+    assert!(foreign.contains("partition-1.db is not a broker database"), "{foreign}");
 }
 
-/// Cuts the file that is written to at a thousand places, as the end of a machine may.
+/// Truncates the write-ahead log at a thousand offsets, as a machine crash might.
 #[test]
-fn what_was_written_survives_a_cut_anywhere_after_it() {
+fn a_commit_survives_truncation_anywhere_after_it() {
     const ONE: PartitionId = PartitionId(1);
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("partition-1.db");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("partition-1.db");
     let (mut store, _) = Store::open(&path, ONE, 1).unwrap();
     let batch = |number: usize| vec![number as u8; 100 + 37 * number];
-    let log = folder.path().join("partition-1.db-wal");
+    let log = dir.path().join("partition-1.db-wal");
     let mut ends = vec![fs::metadata(&log).unwrap().len()];
     for number in 0..40 {
         if number == 20 {
@@ -136,11 +136,11 @@ fn what_was_written_survives_a_cut_anywhere_after_it() {
         let cut = first + cut * (written.len() - first) / 999;
         fs::write(&path, &database).unwrap();
         fs::write(path.with_extension("db-wal"), &written[..cut]).unwrap();
-        let (_, kept) = Store::open(&path, ONE, 1).unwrap();
+        let (_, stored) = Store::open(&path, ONE, 1).unwrap();
         let sure = ends.iter().filter(|end| **end <= cut as u64).count() - 1;
-        let begin = if kept.snapshot.is_empty() { 0 } else { 20 };
-        let count = begin + kept.history.len();
+        let begin = if stored.snapshot.is_empty() { 0 } else { 20 };
+        let count = begin + stored.history.len();
         assert!(count >= sure, "{count} of {sure} after a cut at {cut}");
-        assert!((begin..count).map(batch).eq(kept.history), "other content after a cut at {cut}");
+        assert!((begin..count).map(batch).eq(stored.history), "other content after a cut at {cut}");
     }
 }

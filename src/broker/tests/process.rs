@@ -45,7 +45,7 @@ pub async fn send_to(
     response
 }
 
-/// The answer to a command that may be refused.
+/// Sends a command that may be rejected and returns the response.
 pub async fn try_at(
     broker: &BrokerHandle,
     partition: u16,
@@ -61,9 +61,10 @@ pub async fn try_at(
         ..command("")
     };
     let subject = format!("command-api-{partition}");
-    let answer = ask(&messenger(), broker, &subject, reply::encode(&request)).await.unwrap();
-    ExecuteCommandResponse::decode(&answer)
-        .unwrap_or_else(|_| panic!("{:?}", ErrorResponse::decode(&answer)))
+    let outcome =
+        send_request(&messenger(), broker, &subject, reply::encode(&request)).await.unwrap();
+    ExecuteCommandResponse::decode(&outcome)
+        .unwrap_or_else(|_| panic!("{:?}", ErrorResponse::decode(&outcome)))
 }
 
 pub fn document(name: &str, value: &str) -> Document {
@@ -91,11 +92,11 @@ async fn a_process_runs_through_the_wire() {
     let broker = start(&config, &cluster).unwrap();
     let mut gateway = Gateway::join("gateway", &broker).await;
     gateway.expect("stream-recreate").await;
-    gateway.ask(&broker, "stream-add", members::stream(1, "charge")).await;
+    gateway.send_request(&broker, "stream-add", members::stream(1, "charge")).await;
 
     deploy(&broker).await;
 
-    // On another partition than the deployment went to, with a key that hashes to neither.
+    // Not on the deployment partition, and with a correlation key that hashes to a third one.
     let correlation_key = (0..)
         .map(|n| format!("order-{n}"))
         .find(|key| engine::partition_of_correlation_key(key, 3) == PartitionId(3))

@@ -1,4 +1,4 @@
-//! What tests of processes ask of a broker.
+//! The controls for process tests: purging and moving the clock.
 
 use super::process::deploy;
 use super::siblings::{create, take_jobs};
@@ -11,10 +11,10 @@ fn count(broker: &BrokerHandle, what: &str) -> u64 {
 }
 
 #[tokio::test]
-async fn a_purge_forgets_all_but_the_keys_for_good() {
-    let folder = tempfile::tempdir().unwrap();
+async fn a_purge_permanently_deletes_everything_but_the_key_counter() {
+    let dir = tempfile::tempdir().unwrap();
     let (mut config, cluster) = broker_config();
-    config.data = folder.path().display().to_string();
+    config.data = dir.path().display().to_string();
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
     let before = create(&broker, 2, "o-1").await;
@@ -33,7 +33,7 @@ async fn a_purge_forgets_all_but_the_keys_for_good() {
 }
 
 #[tokio::test]
-async fn what_is_due_happens_when_the_time_is_moved() {
+async fn moving_the_clock_fires_due_deadlines() {
     let (config, cluster) = broker_config();
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
@@ -43,7 +43,7 @@ async fn what_is_due_happens_when_the_time_is_moved() {
     let controls = broker.controls();
     controls.time().add(61_000);
     controls.time_moved();
-    // The worker had it for a minute.
+    // The job was activated for a minute.
     assert_eq!(take_jobs(&broker, 2).await, taken);
     let now = controls.time().now();
     controls.time().pin(now);

@@ -1,4 +1,4 @@
-//! An engine that does what the value of a command says.
+//! A fake engine that is scripted by the values of commands.
 
 use crate::partition::Processor;
 use crate::partition::store::StoredState;
@@ -9,21 +9,21 @@ use beegate_engine::{
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::JobRecord;
 
-/// | value | what happens |
+/// | value | effect |
 /// |---|---|
-/// | `hold` | the answer waits for `release` |
-/// | `later` | it comes with a tick, 30 ms on |
-/// | `ask` | it comes after partition 2 was asked and answered |
-/// | `push` | a job goes to the first job stream |
-/// | `failed` | answers the keys of failed pushes |
-/// | `streams` | answers the types of the job streams |
+/// | `hold` | responds on `release` |
+/// | `later` | responds with a tick, after 30 ms |
+/// | `ask` | responds after a round trip to partition 2 |
+/// | `push` | pushes a job to the first job stream |
+/// | `failed` | responds with the keys of failed pushes |
+/// | `streams` | responds with the types of the job streams |
 /// | `panic` | panics |
-/// | other | answered at once with the same value |
+/// | other | echoes the value immediately |
 #[derive(Debug, Default)]
 pub struct Script {
     held: Vec<RequestId>,
     later: Vec<(Millis, RequestId)>,
-    asked: Vec<RequestId>,
+    forwarded: Vec<RequestId>,
     streams: Vec<JobStream>,
     failed: Vec<Key>,
     partition: u16,
@@ -41,30 +41,30 @@ impl Script {
             "hold" => self.held.push(request),
             "later" => self.later.push((now + Millis(30), request)),
             "ask" => {
-                self.asked.push(request);
+                self.forwarded.push(request);
                 out.push(message(2, 1));
             }
-            "panic" => panic!("as told"),
+            "panic" => panic!("scripted panic"),
             "push" => {
                 let job = JobRecord { job_type: self.streams[0].job_type.clone(), ..job() };
                 let (stream, key) = (self.streams[0].id, Key(42));
                 out.push(Output::PushJob { stream, key, job: Box::new(job) });
-                out.push(answer(request, "pushed"));
+                out.push(outcome(request, "pushed"));
             }
-            "failed" => out.push(answer(request, &format!("{:?}", self.failed))),
+            "failed" => out.push(outcome(request, &format!("{:?}", self.failed))),
             "streams" => {
                 let types: Vec<_> = self.streams.iter().map(|s| s.job_type.as_str()).collect();
-                out.push(answer(request, &types.join(",")));
+                out.push(outcome(request, &types.join(",")));
             }
             "release" => {
-                out.extend(self.held.drain(..).map(|held| answer(held, "released")));
-                out.push(answer(request, "done"));
+                out.extend(self.held.drain(..).map(|held| outcome(held, "released")));
+                out.push(outcome(request, "done"));
             }
             other => {
                 if let Some(job_type) = other.strip_prefix("available ") {
                     out.push(Output::JobsAvailable { job_type: job_type.to_owned() });
                 }
-                out.push(answer(request, other));
+                out.push(outcome(request, other));
             }
         }
     }
@@ -78,7 +78,7 @@ fn message(to: u16, through: u64) -> Output {
     Output::ToPartition { to: PartitionId(to), message: PartitionMessage::Acknowledge { through } }
 }
 
-fn answer(request: RequestId, value: &str) -> Output {
+fn outcome(request: RequestId, value: &str) -> Output {
     let response = Response::Event {
         key: Key(7),
         value_type: beegate_model::ValueType::Message,
@@ -93,7 +93,11 @@ impl Processor for Script {
         match input {
             Input::Command(command) => self.command(now, command, out),
             Input::FromPartition { from, .. } if self.partition == 1 => {
-                out.extend(self.asked.drain(..).map(|asked| answer(asked, &format!("by {from}"))));
+                out.extend(
+                    self.forwarded
+                        .drain(..)
+                        .map(|forwarded| outcome(forwarded, &format!("by {from}"))),
+                );
             }
             Input::FromPartition { from, .. } => out.push(message(from.0, 1)),
             Input::PushFailed { key } => self.failed.push(key),
@@ -103,7 +107,7 @@ impl Processor for Script {
                 let (due, later) = self.later.iter().partition(|(due, _)| *due <= now);
                 self.later = later;
                 let due: Vec<_> = due;
-                out.extend(due.into_iter().map(|(_, request)| answer(request, "later")));
+                out.extend(due.into_iter().map(|(_, request)| outcome(request, "later")));
             }
         }
     }

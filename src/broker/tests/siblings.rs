@@ -1,4 +1,4 @@
-//! Three brokers that share a folder are one cluster.
+//! Three brokers that share a data directory form one cluster.
 
 use std::path::Path;
 
@@ -10,12 +10,12 @@ use beegate_wire::record::{
     JobBatchRecord, JobRecord, MessageRecord, ProcessInstanceCreationRecord, Record,
 };
 
-/// One of three brokers; all find each other through the first, whose address is `contact`.
-fn sibling(node: i32, folder: &Path, ports: (u16, u16), contact: &str) -> BrokerHandle {
+/// One of three brokers. They discover each other through the first, whose address is `contact`.
+fn sibling(node: i32, dir: &Path, ports: (u16, u16), contact: &str) -> BrokerHandle {
     let (mut broker, cluster) = broker_config();
     (broker.node_id, broker.cluster_size) = (node, 3);
     (broker.command_port, broker.internal_port) = ports;
-    broker.data = folder.display().to_string();
+    broker.data = dir.display().to_string();
     broker.contact_points =
         Some(contact.to_owned()).filter(|at| !at.is_empty()).into_iter().collect();
     start(&broker, &cluster).unwrap()
@@ -26,8 +26,8 @@ fn leads(broker: &BrokerHandle, partition: usize) -> bool {
 }
 
 fn count(broker: &BrokerHandle, partition: usize, what: &str) -> u64 {
-    let told = broker.observe();
-    told["partitions"][partition - 1]["stats"]["engine"][what].as_u64().unwrap()
+    let reported = broker.observe();
+    reported["partitions"][partition - 1]["stats"]["engine"][what].as_u64().unwrap()
 }
 
 pub async fn create(broker: &BrokerHandle, partition: u16, order: &str) -> Key {
@@ -37,8 +37,8 @@ pub async fn create(broker: &BrokerHandle, partition: u16, order: &str) -> Key {
         ..ProcessInstanceCreationRecord::default()
     };
     let kind = CommandKind::CreateProcessInstance;
-    let answer = send_to(broker, partition, kind, -1, creation.to_bytes()).await;
-    let created = ProcessInstanceCreationRecord::from_bytes(&answer.value).unwrap();
+    let outcome = send_to(broker, partition, kind, -1, creation.to_bytes()).await;
+    let created = ProcessInstanceCreationRecord::from_bytes(&outcome.value).unwrap();
     Key(created.process_instance_key)
 }
 
@@ -50,14 +50,14 @@ pub async fn take_jobs(broker: &BrokerHandle, partition: u16) -> Vec<i64> {
         max_jobs_to_activate: 10,
         ..JobBatchRecord::default()
     };
-    let answer = send_to(broker, partition, CommandKind::ActivateJobs, -1, batch.to_bytes()).await;
-    JobBatchRecord::from_bytes(&answer.value).unwrap().job_keys
+    let outcome = send_to(broker, partition, CommandKind::ActivateJobs, -1, batch.to_bytes()).await;
+    JobBatchRecord::from_bytes(&outcome.value).unwrap().job_keys
 }
 
 #[tokio::test]
-async fn brokers_share_partitions_hand_them_over_and_come_back() {
-    let folder = tempfile::tempdir().unwrap();
-    let start = |node, ports, contact: &str| sibling(node, folder.path(), ports, contact);
+async fn brokers_share_partitions_hand_them_over_and_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let start = |node, ports, contact: &str| sibling(node, dir.path(), ports, contact);
     let zero = start(0, (0, 0), "");
     let contact = zero.internal_address().to_string();
     let (one, two) = (start(1, (0, 0), &contact), start(2, (0, 0), &contact));
@@ -67,7 +67,7 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
     })
     .await;
 
-    // What is deployed at one is known to all.
+    // A deployment reaches all brokers.
     deploy(&zero).await;
     eventually("it is deployed", || count(&one, 2, "process_definitions") == 1).await;
 
@@ -81,13 +81,13 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
     let jobs = take_jobs(&one, 2).await;
     assert_eq!(jobs.len(), 2);
 
-    // Another broker goes on with partition 2 where the first one was.
+    // Another broker takes over partition 2 with its state.
     let refused = refused(&zero, "command-api-2", reply::encode(&command(""))).await;
     assert_eq!(refused.0, ErrorCode::PartitionLeaderMismatch);
-    let asked = messenger()
+    let requested = messenger()
         .request(one.internal_address(), HAND_OVER, Bytes::from_static(b"2 0"), TIMEOUT)
         .await;
-    asked.unwrap();
+    requested.unwrap();
     eventually("the leader changes", || leads(&zero, 2) && !leads(&one, 2)).await;
     send_to(&zero, 2, CommandKind::CompleteJob, jobs[0], JobRecord::default().to_bytes()).await;
     eventually("it subscribes", || count(&two, 3, "message_subscriptions") == 1).await;
@@ -100,7 +100,7 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
     send_to(&two, 3, CommandKind::PublishMessage, -1, message.to_bytes()).await;
     eventually("the instance is there", || count(&zero, 2, "process_instances") == 1).await;
 
-    // A broker that ended comes back with what it led: its own partition and the one it took over.
+    // A restarted broker leads the same partitions: its own and the one it took over.
     let ports = (zero.command_address().port, zero.internal_address().port);
     zero.stop();
     let zero = start(0, ports, &two.internal_address().to_string());
@@ -110,7 +110,7 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
     create(&zero, 1, "one more").await;
     eventually("members are known", || zero.observe()["members"] == 2).await;
 
-    // An operator's rebalancing brings it home.
+    // Rebalancing returns the partition to its primary broker.
     let step_down = beegate_wire::sbe::admin::AdminRequest {
         partition: 2,
         kind: beegate_model::AdminRequestType::StepDownIfNotPrimary,
@@ -118,7 +118,7 @@ async fn brokers_share_partitions_hand_them_over_and_come_back() {
         key: -1,
         payload: Bytes::new(),
     };
-    ask(&messenger(), &zero, "admin-api-2", reply::encode(&step_down)).await.unwrap();
+    send_request(&messenger(), &zero, "admin-api-2", reply::encode(&step_down)).await.unwrap();
     eventually("the leader changes", || leads(&one, 2) && !leads(&zero, 2)).await;
     assert!(take_jobs(&one, 2).await.is_empty());
     eventually("the instance is there", || count(&one, 2, "process_instances") == 1).await;

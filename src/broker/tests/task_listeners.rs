@@ -1,4 +1,4 @@
-//! Listeners of all user tasks: called on every partition, also after a restart.
+//! Global task listeners, on every partition and after a restart.
 
 use serde_json::{Value as Json, json};
 
@@ -21,7 +21,7 @@ fn record(listener: &Json) -> Bytes {
     json_to_msgpack(&listener.to_string(), JsonDialect::Strict).expect("JSON")
 }
 
-/// How many jobs of this type there are once an instance has begun on a partition.
+/// The number of jobs of this type after an instance has started on a partition.
 async fn called(broker: &BrokerHandle, partition: u16, job_type: &str) -> usize {
     let creation = ProcessInstanceCreationRecord {
         bpmn_process_id: "review".to_owned(),
@@ -35,30 +35,30 @@ async fn called(broker: &BrokerHandle, partition: u16, job_type: &str) -> usize 
         max_jobs_to_activate: 10,
         ..JobBatchRecord::default()
     };
-    let answer = send_to(broker, partition, Kind::ActivateJobs, -1, wanted.to_bytes()).await;
-    JobBatchRecord::from_bytes(&answer.value).expect("a record").jobs.len()
+    let outcome = send_to(broker, partition, Kind::ActivateJobs, -1, wanted.to_bytes()).await;
+    JobBatchRecord::from_bytes(&outcome.value).expect("a record").jobs.len()
 }
 
 #[tokio::test]
-async fn they_are_called_on_every_partition_and_after_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
+async fn global_listeners_run_on_every_partition_and_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
     let (mut config, cluster) = broker_config();
-    config.data = folder.path().display().to_string();
+    config.data = dir.path().display().to_string();
     let broker = start(&config, &cluster).unwrap();
     let resource = Binary(Bytes::from_static(REVIEW.as_bytes()));
     let resources = vec![DeploymentResource { resource_name: "review.bpmn".to_owned(), resource }];
     let deployment = DeploymentRecord { resources, ..DeploymentRecord::default() };
     send_to(&broker, 1, Kind::Deploy, -1, deployment.to_bytes()).await;
 
-    let listener = json!({"id": "audit", "type": "tell", "eventTypes": ["all"], "source": "API"});
+    let listener = json!({"id": "audit", "type": "notify", "eventTypes": ["all"], "source": "API"});
     let made = send_to(&broker, 1, Kind::CreateGlobalListener, -1, record(&listener)).await;
     let made: Json = serde_json::from_str(&msgpack_to_json(&made.value).unwrap()).unwrap();
-    let whole = json!({"id": "audit", "type": "tell", "eventTypes": ["all"], "source": "API",
+    let whole = json!({"id": "audit", "type": "notify", "eventTypes": ["all"], "source": "API",
         "retries": 3, "priority": 50, "afterNonGlobal": false});
     assert_eq!(made, whole);
     let again = try_at(&broker, 1, Kind::CreateGlobalListener, -1, record(&listener)).await;
     assert_eq!(again.rejection_type, RejectionType::AlreadyExists);
-    assert_eq!(called(&broker, 2, "tell").await, 1);
+    assert_eq!(called(&broker, 2, "notify").await, 1);
 
     for wrong in
         [json!({"eventTypes": ["ended"]}), json!({"eventTypes": []}), json!({"retries": 0})]

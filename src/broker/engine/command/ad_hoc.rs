@@ -1,6 +1,7 @@
-//! Beginning elements of ad-hoc sub-processes for clients.
+//! The command that activates elements of an ad-hoc sub-process.
 
-use super::{Processed, event, reject, suspension};
+use super::outcome::{Processed, event, reject};
+use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
 use crate::transaction::Transaction;
@@ -22,12 +23,12 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     }
     let what = format!("activate elements of ad-hoc sub-process with key '{key}'");
     suspension::check(tx, key, &what)?;
-    let (wanted, cancel_rest) = (&record.activate_elements, record.cancel_remaining_instances);
-    match element::plan_ad_hoc(tx, key, wanted, false, cancel_rest) {
-        Ok(plan) => element::ad_hoc_goes_on(tx, key, plan),
-        Err(why) => {
+    let (requested, cancel_rest) = (&record.activate_elements, record.cancel_remaining_instances);
+    match element::plan_ad_hoc(tx, key, requested, false, cancel_rest) {
+        Ok(plan) => element::execute_ad_hoc_plan(tx, key, plan),
+        Err(problem) => {
             let reason = format!(
-                "Expected to activate elements of ad-hoc sub-process with key '{key}', but {why}"
+                "Expected to activate elements of ad-hoc sub-process with key '{key}', but {problem}"
             );
             return reject(RejectionType::InvalidArgument, reason);
         }

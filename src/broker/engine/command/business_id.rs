@@ -1,8 +1,9 @@
-//! Business ids of process instances that run already.
+//! Assignment of business ids to running process instances.
 
-use super::{Processed, Refusal, event, reject, suspension};
+use super::outcome::{Processed, Refusal, event, reject};
+use super::suspension;
 use crate::api::CommandInput;
-use crate::event::Event;
+use crate::state::Event;
 use crate::transaction::Transaction;
 use beegate_model::intent::process_instance_business_id as intents;
 use beegate_model::{Key, RejectionType, ValueType};
@@ -20,8 +21,8 @@ pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(RejectionType::NotFound, reason);
     }
     suspension::check(tx, key, &format!("assign a business id to process instance '{key}'"))?;
-    if let Some(given) = wanted(tx, key, &record.business_id)? {
-        tx.emit(given);
+    if let Some(assigned) = assignment(tx, key, &record.business_id)? {
+        tx.emit(assigned);
     }
     record.process_instance_key = key.0;
     event(key, ValueType::ProcessInstanceBusinessId, intents::ASSIGNED, &record)
@@ -31,8 +32,8 @@ fn expected(process_instance: Key) -> String {
     format!("Expected to assign a business id to process instance with key '{process_instance}'")
 }
 
-/// What gives a process instance its business id; nothing if it has that one.
-pub fn wanted(
+/// The event that assigns a business id; `None` if the instance already has that id.
+pub fn assignment(
     tx: &Transaction<'_>,
     process_instance: Key,
     business_id: &str,

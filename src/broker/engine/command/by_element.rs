@@ -1,6 +1,6 @@
-//! Modifications that name elements instead of their instances: told in terms of instances.
+//! Translates modification instructions that name elements into ones that name element instances.
 
-use super::{Refusal, reject};
+use super::outcome::{Refusal, reject};
 use crate::element;
 use crate::state::{ElementInstance, State};
 use beegate_bpmn::{ElementIndex, Process};
@@ -10,37 +10,37 @@ use beegate_wire::record::{
     TerminateInstruction,
 };
 
-/// Refuses a modification.
+/// Rejects a modification.
 pub fn refuse<T>(process: &Process, problem: &str) -> Result<T, Refusal> {
     let reason = format!("Expected to modify instance of process '{}' but {problem}", process.id);
     reject(RejectionType::InvalidArgument, reason)
 }
 
-/// Adds what is wanted of elements to what is wanted of instances.
+/// Adds the translated instructions to `record`.
 pub fn resolve(
     state: &State,
     instance: &ElementInstance,
-    wanted: ModificationByElement,
+    requested: ModificationByElement,
     record: &mut ProcessInstanceModificationRecord,
 ) -> Result<(), Refusal> {
     let process = &instance.definition.process;
     let terminate = |key: Key| TerminateInstruction { element_instance_key: key.0 };
     let ended = &mut record.terminate_instructions;
-    for instruction in wanted.terminate_instructions {
+    for instruction in requested.terminate_instructions {
         if !instruction.element_id.is_empty() {
             ended.retain(|known| known.element_instance_key >= 0);
             let element = find(process, &instruction.element_id)?;
             ended.extend(instances(state, instance.key, element).into_iter().map(terminate));
         }
     }
-    for wanted in wanted.move_instructions {
-        let target = find(process, &wanted.target_element_id)?;
-        for source in sources(state, instance, &wanted)? {
+    for requested in requested.move_instructions {
+        let target = find(process, &requested.target_element_id)?;
+        for source in sources(state, instance, &requested)? {
             ended.push(terminate(source));
             record.activate_instructions.push(ActivateInstruction {
-                element_id: wanted.target_element_id.clone(),
-                ancestor_scope_key: ancestor(state, process, source, target, &wanted),
-                variable_instructions: wanted.variable_instructions.clone(),
+                element_id: requested.target_element_id.clone(),
+                ancestor_scope_key: ancestor(state, process, source, target, &requested),
+                variable_instructions: requested.variable_instructions.clone(),
                 ancestor_scope_keys: Vec::new(),
             });
         }
@@ -69,25 +69,25 @@ fn instances(state: &State, process_instance: Key, element: ElementIndex) -> Vec
 fn sources(
     state: &State,
     instance: &ElementInstance,
-    wanted: &MoveInstruction,
+    requested: &MoveInstruction,
 ) -> Result<Vec<Key>, Refusal> {
-    if wanted.source_element_instance_key >= 0 {
-        return Ok(vec![Key(wanted.source_element_instance_key)]);
+    if requested.source_element_instance_key >= 0 {
+        return Ok(vec![Key(requested.source_element_instance_key)]);
     }
-    let element = find(&instance.definition.process, &wanted.source_element_id)?;
+    let element = find(&instance.definition.process, &requested.source_element_id)?;
     Ok(instances(state, instance.key, element))
 }
 
-/// The scope that the target begins in: the one that is named, or the nearest around the source.
+/// The scope to activate the target in: the given one, or the nearest that encloses the source.
 fn ancestor(
     state: &State,
     process: &Process,
     source: Key,
     target: ElementIndex,
-    wanted: &MoveInstruction,
+    requested: &MoveInstruction,
 ) -> i64 {
-    if !wanted.infer_ancestor_scope && !wanted.use_source_parent {
-        return wanted.ancestor_scope_key;
+    if !requested.infer_ancestor_scope && !requested.use_source_parent {
+        return requested.ancestor_scope_key;
     }
     let scope = |key: &Key| state.elements.get(*key)?.scope;
     let around = std::iter::successors(scope(&source), scope);

@@ -1,6 +1,7 @@
 //! Cancelling process instances.
 
-use super::{Processed, event, reject, suspension};
+use super::outcome::{Processed, event, reject};
+use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
 use crate::state::Phase;

@@ -1,8 +1,8 @@
-//! Stopping the partition's clock at a time, and letting it run again.
+//! Pinning and resetting the partition's clock.
 
-use super::{Processed, event, reject};
+use super::outcome::{Processed, event, reject};
 use crate::api::CommandInput;
-use crate::event::Event;
+use crate::state::Event;
 use crate::transaction::Transaction;
 use beegate_model::intent::clock;
 use beegate_model::{Millis, RejectionType, ValueType};

@@ -1,12 +1,12 @@
-//! Starting what conditional start events of processes wait for: they are looked at when somebody asks.
+//! Evaluation of the conditional start events of processes, which happens only on request.
 
 use std::sync::Arc;
 
-use super::given::Given;
-use super::{Processed, check_size, event, reject};
+use super::outcome::{Processed, check_size, event, reject};
+use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
 use crate::element;
-use crate::event::Event;
+use crate::state::Event;
 use crate::state::{Definition, entries};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, Trigger};
@@ -32,11 +32,11 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::NotFound, reason);
     }
-    let given = Given { tx, variables: &variables, scope: Key::NONE };
+    let command_scope = CommandScope { tx, variables: &variables, scope: Key::NONE };
     let fulfilled: Vec<_> = definitions
         .into_iter()
         .flat_map(|definition| {
-            let events = fulfilled(&definition, &given);
+            let events = fulfilled(&definition, &command_scope);
             events.into_iter().map(move |event| (definition.clone(), event))
         })
         .collect();
@@ -53,12 +53,12 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     event(key, value_type, conditional_evaluation::EVALUATED, &record)
 }
 
-/// The start events of a process whose condition holds. One that cannot be evaluated does not.
-fn fulfilled(definition: &Definition, given: &Given<'_>) -> Vec<ElementIndex> {
+/// The start events of a process whose condition is true. A failed evaluation counts as false.
+fn fulfilled(definition: &Definition, command_scope: &CommandScope<'_>) -> Vec<ElementIndex> {
     let holds = |(event, trigger): (ElementIndex, &Trigger)| {
         let Trigger::Condition(condition) = trigger else { return None };
-        let scope: &dyn Scope = given;
-        let value = condition.expression.evaluate(scope, given.tx.now).ok()?;
+        let scope: &dyn Scope = command_scope;
+        let value = condition.expression.evaluate(scope, command_scope.tx.now).ok()?;
         (value.as_bool() == Some(true)).then_some(event)
     };
     definition.process.triggered_starts().filter_map(holds).collect()

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Outcome, Processed, Refusal, check_size, reject};
+use super::outcome::{Outcome, Processed, Refusal, check_size, reject};
 use crate::api::{CommandInput, Response};
 use crate::element::{self, Launch};
-use crate::event::Event;
-use crate::state::{Definition, Entries, Names, entries};
+use crate::state::Event;
+use crate::state::{Definition, Entries, Labels, entries};
 use crate::transaction::Transaction;
 use beegate_bpmn::ElementIndex;
 use beegate_model::intent::process_instance_creation;
@@ -15,7 +15,7 @@ use beegate_wire::record::{
     CreatedNames, CreationInstructions, ProcessInstanceCreationRecord, Record, RuntimeInstruction,
 };
 
-/// What a valid creation command comes to.
+/// A validated creation command.
 struct Creation {
     record: ProcessInstanceCreationRecord,
     definition: Arc<Definition>,
@@ -38,11 +38,11 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         key,
         value_type: ValueType::ProcessInstanceCreation,
         intent: process_instance_creation::CREATED,
-        value: element::named_process(&record, names.as_deref()),
+        value: element::labelled_process(&record, names.as_deref()),
     }))
 }
 
-/// PROCESS_INSTANCE_CREATION CREATE_WITH_AWAITING_RESULT: answered when the instance ends.
+/// PROCESS_INSTANCE_CREATION CREATE_WITH_AWAITING_RESULT: responds when the instance ends.
 pub fn create_with_result(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let Creation { record, definition, launch, variables } = validate(tx, command)?;
     let process_instance = element::start_process(tx, &definition, variables, launch);
@@ -63,12 +63,12 @@ fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Re
     check_size(tx, &record.variables)?;
     let CreatedNames { tags, business_id } = CreatedNames::from_bytes(&command.value)?;
     let is_named = !tags.is_empty() || !business_id.is_empty();
-    let names = is_named.then(|| Box::new(Names { tags, business_id }));
+    let names = is_named.then(|| Box::new(Labels { tags, business_id }));
     let launch = Launch { starts, ends_after, names };
     Ok(Creation { record, definition, launch, variables })
 }
 
-/// The elements after which the instance is to be ended.
+/// The elements after which the instance is terminated.
 fn ends_after(
     definition: &Definition,
     command: &CommandInput,
@@ -108,20 +108,21 @@ fn find<'a>(
         return reject(RejectionType::InvalidArgument, reason);
     };
     let missing = || {
-        let wanted = if id.is_empty() {
+        let requested = if id.is_empty() {
             format!("key '{}'", record.process_definition_key)
         } else if version < 0 {
             format!("process ID '{id}'")
         } else {
             format!("process ID '{id}' and version '{version}'")
         };
-        let reason = format!("Expected to find process definition with {wanted}, but none found");
+        let reason =
+            format!("Expected to find process definition with {requested}, but none found");
         reject(RejectionType::NotFound, reason)
     };
     found.map_or_else(missing, Ok)
 }
 
-/// The elements to begin with: those asked for, else the none start event.
+/// The elements to start at: those of the start instructions, or else the none start event.
 fn starts(
     definition: &Definition,
     record: &ProcessInstanceCreationRecord,
@@ -147,7 +148,7 @@ fn starts(
             );
             return reject(RejectionType::InvalidArgument, reason);
         };
-        if let Err(problem) = element::can_begin_at(process, element) {
+        if let Err(problem) = element::can_activate(process, element) {
             let reason = format!(
                 "Expected to create instance of process with start instructions but the element \
                  with id '{id}' cannot be started at: {problem}."

@@ -1,20 +1,21 @@
 //! Deploying resources.
 //!
-//! The deployment partition gives keys and versions and tells the other partitions before it
-//! answers, so a client that deploys and then creates meets no partition that does not know yet.
+//! The deployment partition assigns keys and versions, and distributes the resources before it
+//! responds. A client that deploys and then creates an instance finds the process on every
+//! partition.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use md5::{Digest, Md5};
 
+use super::outcome::{Processed, Refusal, event, reject};
 use super::resource_files::{self, Candidate as OtherCandidate};
-use super::{Processed, Refusal, event, reject};
 use crate::api::CommandInput;
-use crate::event::Event;
-use crate::remote::RemoteCommand;
 use crate::start_event;
 use crate::state::Definition;
+use crate::state::Event;
+use crate::state::RemoteCommand;
 use crate::transaction::Transaction;
 use beegate_bpmn::Process;
 use beegate_model::intent::deployment;
@@ -39,7 +40,8 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     tx.emit(Event::KeyUsed { key: deployment_key });
     record.resources = Vec::new();
     record.deployment_key = deployment_key.0;
-    // Resources of one deployment are versioned together: one that is new renews them all.
+    // The resources of one deployment are versioned together: if one changed, all get a new
+    // version.
     let same = candidates.iter().all(|candidate| candidate.duplicate_of.is_some());
     if same && others.iter().all(|candidate| candidate.duplicate_of.is_some()) {
         let duplicates = candidates.iter().filter_map(|c| c.duplicate_of.as_deref());
@@ -55,7 +57,7 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         for resource in &resources {
             resource_files::describe(tx, &mut record, resource, false);
         }
-        // What processes refer to goes first.
+        // Distribute the resources that processes refer to first.
         if !resources.is_empty() {
             distribute(tx, &RemoteCommand::AddResources(resources));
         }
@@ -66,7 +68,7 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     event(deployment_key, ValueType::Deployment, deployment::CREATED, &record)
 }
 
-/// Parses all resources; what is wrong with them is told all at once.
+/// Parses all resources and reports all their errors at once.
 fn read(
     tx: &Transaction<'_>,
     record: &DeploymentRecord,

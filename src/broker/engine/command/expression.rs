@@ -1,10 +1,10 @@
 //! Evaluating expressions for clients.
 
-use super::given::Given;
-use super::{Processed, check_size, event, reject};
+use super::outcome::{Processed, check_size, event, reject};
+use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
 use crate::cluster_variables::ClusterVariables;
-use crate::event::Event;
+use crate::state::Event;
 use crate::state::{Name, entries};
 use crate::transaction::Transaction;
 use beegate_feel::{Expression, Warning};
@@ -13,7 +13,7 @@ use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::msgpack::Writer;
 use beegate_wire::record::{Binary, ExpressionRecord, Record};
 
-/// EXPRESSION EVALUATE: among variables of the command, and those of an element instance.
+/// EXPRESSION EVALUATE: with the variables of the command and, optionally, of an element instance.
 pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ExpressionRecord::from_bytes(&command.value)?;
     let mut variables = entries(&record.variables)?;
@@ -42,8 +42,8 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             return refused(format!("failed to parse expression '{text}': {error}"));
         }
     };
-    let given = Given { tx, variables: &variables, scope };
-    let found = match expression.evaluate_explained(&given, tx.now) {
+    let command_scope = CommandScope { tx, variables: &variables, scope };
+    let found = match expression.evaluate_explained(&command_scope, tx.now) {
         Ok(found) => found,
         Err(error) => return refused(expression.failure(&error)),
     };

@@ -1,9 +1,10 @@
-//! What workers and operators do with a job.
+//! Commands on a single job.
 
-use super::{Outcome, Processed, business_id, check_size, event, reject, suspension};
+use super::outcome::{Outcome, Processed, Refusal, check_size, event, reject};
+use super::{business_id, suspension};
 use crate::api::CommandInput;
 use crate::element::Thrown;
-use crate::event::Event;
+use crate::state::Event;
 use crate::state::{IncidentKind, Job, JobState, ListenerEvent, entries};
 use crate::transaction::Transaction;
 use crate::{element, incident, jobs, scope};
@@ -20,7 +21,7 @@ fn existing<'a>(
     tx: &'a Transaction<'_>,
     command: &CommandInput,
     action: &str,
-) -> Result<&'a Job, super::Refusal> {
+) -> Result<&'a Job, Refusal> {
     let job = tx.state.jobs.get(command.key);
     match job.filter(|job| command.tenants.contains(&job.definition.tenant)) {
         Some(job) => Ok(job),
@@ -33,12 +34,12 @@ fn existing<'a>(
     }
 }
 
-/// The job, if a worker may still report on it.
-fn in_work<'a>(
+/// The job, if it can be completed or failed.
+fn reportable<'a>(
     tx: &'a Transaction<'_>,
     command: &CommandInput,
     action: &str,
-) -> Result<&'a Job, super::Refusal> {
+) -> Result<&'a Job, Refusal> {
     let job = existing(tx, command, action)?;
     let what = format!("{action} job with key '{}'", job.key);
     suspension::check(tx, job.element_instance, &what)?;
@@ -55,13 +56,13 @@ fn in_work<'a>(
     }
 }
 
-/// Refuses what a worker says of a job that it lost, as far as tokens tell.
-fn check_lease(job: &Job, token: &str) -> Result<(), super::Refusal> {
+/// Rejects a command whose lease token is not the job's current one.
+fn check_lease(job: &Job, token: &str) -> Result<(), Refusal> {
     if job.lease == token {
         return Ok(());
     }
     let reason = format!(
-        "Expected the lease token of job with key '{}', but it was taken anew, or with another one",
+        "Expected the lease token of job with key '{}', but the job was activated again, or with another token",
         job.key
     );
     reject(RejectionType::InvalidState, reason)
@@ -71,13 +72,13 @@ fn check_lease(job: &Job, token: &str) -> Result<(), super::Refusal> {
 pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
-    let job = in_work(tx, command, "complete")?.clone();
+    let job = reportable(tx, command, "complete")?.clone();
     check_size(tx, &record.variables)?;
     check_lease(&job, &record.job_lease_token)?;
     let JobCompletion { result, business_id } = JobCompletion::from_bytes(&command.value)?;
     let named = match business_id.as_str() {
         "" => None,
-        id => business_id::wanted(tx, job.process_instance, id)?,
+        id => business_id::assignment(tx, job.process_instance, id)?,
     };
     if let Some(ListenerEvent::Task(event)) = job.listener {
         if !variables.is_empty() {
@@ -88,7 +89,8 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             );
             return reject(RejectionType::InvalidArgument, reason);
         }
-        element::check_task_result(event, &result).or_else(|why| result_refused(&job, &why))?;
+        element::check_task_result(event, &result)
+            .or_else(|problem| result_refused(&job, &problem))?;
         removed(tx, &job, named);
         element::task_listener_completed(tx, job.element_instance, result);
         return job_event(&job, record.variables, intents::COMPLETED);
@@ -98,10 +100,10 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let (done, cancel_rest) =
             (result.is_completion_condition_fulfilled, result.is_cancel_remaining_instances);
         let plan = element::plan_ad_hoc(tx, scope, &result.activate_elements, done, cancel_rest)
-            .or_else(|why| result_refused(&job, &why))?;
+            .or_else(|problem| result_refused(&job, &problem))?;
         removed(tx, &job, named);
         scope::set_local(tx, scope, variables);
-        element::ad_hoc_goes_on(tx, scope, plan);
+        element::execute_ad_hoc_plan(tx, scope, plan);
         return job_event(&job, record.variables, intents::COMPLETED);
     }
     removed(tx, &job, named);
@@ -112,7 +114,7 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     job_event(&job, record.variables, intents::COMPLETED)
 }
 
-/// Takes a completed job away, after its process instance got its business id.
+/// Removes a completed job, after assigning the business id if there is one.
 fn removed(tx: &mut Transaction<'_>, job: &Job, named: Option<Event>) {
     if let Some(named) = named {
         tx.emit(named);
@@ -120,9 +122,9 @@ fn removed(tx: &mut Transaction<'_>, job: &Job, named: Option<Event>) {
     tx.emit(Event::JobRemoved { key: job.key, element_instance: job.element_instance });
 }
 
-fn result_refused<T>(job: &Job, why: &str) -> Result<T, super::Refusal> {
+fn result_refused<T>(job: &Job, problem: &str) -> Result<T, Refusal> {
     let key = job.key;
-    let reason = format!("Expected to complete job with key '{key}' with a result, but {why}");
+    let reason = format!("Expected to complete job with key '{key}' with a result, but {problem}");
     reject(RejectionType::InvalidArgument, reason)
 }
 
@@ -131,7 +133,7 @@ pub fn fail(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
     let (key, element_instance) = {
-        let job = in_work(tx, command, "fail")?;
+        let job = reportable(tx, command, "fail")?;
         check_lease(job, &record.job_lease_token)?;
         (job.key, job.element_instance)
     };
@@ -154,7 +156,7 @@ pub fn fail(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     job_event(job, record.variables, intents::FAILED)
 }
 
-/// Most bytes of an error's message that are kept: stack traces can be huge, and many jobs fail.
+/// Maximum stored size of an error message. Stack traces can be huge, and many jobs fail.
 const MESSAGE_BYTES: usize = 10_000;
 
 fn shortened(mut message: String) -> String {
@@ -181,7 +183,7 @@ fn no_retries(tx: &mut Transaction<'_>, key: Key) {
 pub fn throw_error(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
-    let mut job = in_work(tx, command, "throw an error for")?.clone();
+    let mut job = reportable(tx, command, "throw an error for")?.clone();
     check_lease(&job, &record.job_lease_token)?;
     if job.listener.is_some() {
         let reason = format!(
@@ -221,7 +223,7 @@ fn uncaught(tx: &mut Transaction<'_>, job: &Job) {
     incident::raise(tx, job.element_instance, kind, message, Some(job.key));
 }
 
-fn check_retries(key: Key, retries: i32) -> Result<(), super::Refusal> {
+fn check_retries(key: Key, retries: i32) -> Result<(), Refusal> {
     if retries > 0 {
         return Ok(());
     }
@@ -232,7 +234,7 @@ fn check_retries(key: Key, retries: i32) -> Result<(), super::Refusal> {
     reject(RejectionType::InvalidArgument, reason)
 }
 
-fn check_active(job: &Job) -> Result<(), super::Refusal> {
+fn check_active(job: &Job) -> Result<(), Refusal> {
     if job.state == JobState::Activated {
         return Ok(());
     }
@@ -261,7 +263,7 @@ pub fn update_timeout(tx: &mut Transaction<'_>, command: &CommandInput) -> Proce
     updated(tx, job.key, changes, intents::TIMEOUT_UPDATED)
 }
 
-/// JOB UPDATE: retries, timeout and priority, as far as the changed attributes name them.
+/// JOB UPDATE: those of retries, timeout and priority that the changed attributes list.
 pub fn update(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
     let job = existing(tx, command, "update")?;
@@ -281,7 +283,7 @@ pub fn update(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     updated(tx, job.key, changes, intents::UPDATED)
 }
 
-/// What is set of a job.
+/// The attributes to update.
 #[derive(Default)]
 struct Changes {
     retries: Option<i32>,

@@ -1,19 +1,19 @@
-//! Handing a batch of jobs to a worker.
+//! Activation of job batches.
 
 use std::sync::Arc;
 
-use super::{Processed, Refusal, event, reject};
+use super::outcome::{Processed, Refusal, event, reject};
 use crate::api::{CommandInput, Tenants};
-use crate::event::Event;
 use crate::jobs;
+use crate::state::Event;
 use crate::transaction::Transaction;
 use beegate_model::intent::job_batch;
 use beegate_model::{DEFAULT_TENANT, Key, Millis, RejectionType, ValueType};
 use beegate_wire::record::{JobBatchRecord, JobRecord, JobTenants, Leasing, Property, Record};
 
-/// Room for the batch's own properties, beside its jobs.
+/// Bytes reserved for the batch's own properties.
 const BATCH_OVERHEAD_BYTES: usize = 512;
-/// Room for a job's key and the header of the array it is in.
+/// Bytes reserved for a job's key and the header of its array.
 const KEY_BYTES: usize = 10;
 
 /// JOB_BATCH ACTIVATE.
@@ -31,8 +31,8 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let Leasing { with_lease } = Leasing::from_bytes(&command.value)?;
     let batch = take(tx, &record, &command.tenants, (deadline, with_lease), command.value.len());
     let Batch { keys, jobs, oversized, truncated } = batch;
-    // Nothing is written for an empty batch: idle workers must not fill a journal. The key of a
-    // batch is used by nobody.
+    // An empty batch emits no event, so that idle workers do not fill the log. Nothing refers to
+    // its key.
     let key = tx.new_key();
     if !keys.is_empty() {
         tx.emit(Event::KeyUsed { key });
@@ -51,7 +51,7 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 }
 
 fn validate(record: &JobBatchRecord) -> Result<(), Refusal> {
-    // A type of blanks is a type, whatever the text says (a recorded broker takes it).
+    // Despite the message, a type of only spaces is valid: a recorded broker accepts it.
     let problem = if record.job_type.is_empty() {
         "type to be present, but it was blank".to_owned()
     } else if record.timeout < 1 {
@@ -68,28 +68,28 @@ fn validate(record: &JobBatchRecord) -> Result<(), Refusal> {
 struct Batch {
     keys: Vec<Key>,
     jobs: Vec<JobRecord>,
-    /// A job that no batch can carry, and its size.
+    /// A job that is too large for any batch, and its size.
     oversized: Option<(Key, usize)>,
     /// Whether jobs were left out because the batch is full.
     truncated: bool,
 }
 
-/// Takes jobs, oldest first, until there are enough or the record is full.
+/// Collects jobs in activation order until there are enough or the record is full.
 fn take(
     tx: &Transaction<'_>,
-    wanted: &JobBatchRecord,
+    requested: &JobBatchRecord,
     granted: &Tenants,
     (deadline, with_lease): (Millis, bool),
     command_bytes: usize,
 ) -> Batch {
-    let max = usize::try_from(wanted.max_jobs_to_activate).unwrap_or(0);
+    let max = usize::try_from(requested.max_jobs_to_activate).unwrap_or(0);
     let overhead = BATCH_OVERHEAD_BYTES + command_bytes;
     let mut batch = Batch { keys: Vec::new(), jobs: Vec::new(), oversized: None, truncated: false };
-    let tenants = tenants(wanted, granted);
+    let tenants = tenants(requested, granted);
     let mut bytes = overhead;
-    for key in tx.state.jobs.activatable(&wanted.job_type, &tenants, max) {
+    for key in tx.state.jobs.activatable(&requested.job_type, &tenants, max) {
         let Some(job) = tx.state.jobs.get(key) else { continue };
-        let (worker, fetch) = (&wanted.worker, &wanted.variables);
+        let (worker, fetch) = (&requested.worker, &requested.variables);
         let record = jobs::activated_record(tx, job, worker, deadline, fetch, with_lease);
         let size = record.encoded_len() + KEY_BYTES;
         if bytes + size > tx.config.max_record_bytes {
@@ -106,13 +106,13 @@ fn take(
     batch
 }
 
-/// The tenants asked for that the caller may see; none named means the default tenant
+/// The requested tenants that the caller may access. An empty list means the default tenant
 /// (command-api §2.6).
-fn tenants<'a>(wanted: &'a JobBatchRecord, granted: &Tenants) -> Vec<&'a str> {
-    let named = wanted.tenant_ids.iter().map(String::as_str);
-    let wanted: Vec<&str> = match wanted.tenant_ids.is_empty() {
+fn tenants<'a>(requested: &'a JobBatchRecord, granted: &Tenants) -> Vec<&'a str> {
+    let named = requested.tenant_ids.iter().map(String::as_str);
+    let requested: Vec<&str> = match requested.tenant_ids.is_empty() {
         true => vec![DEFAULT_TENANT],
         false => named.collect(),
     };
-    wanted.into_iter().filter(|tenant| granted.contains(tenant)).collect()
+    requested.into_iter().filter(|tenant| granted.contains(tenant)).collect()
 }

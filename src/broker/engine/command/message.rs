@@ -1,11 +1,11 @@
-//! Publishing messages, and correlating them with an answer.
+//! Commands that publish and correlate messages.
 
 use std::collections::BTreeSet;
 
-use super::{Outcome, Processed, check_size, event, reject};
+use super::outcome::{Outcome, Processed, check_size, event, reject};
 use crate::api::CommandInput;
 use crate::correlation;
-use crate::start_event;
+use crate::element;
 use crate::state::{Address, Message, entries};
 use crate::transaction::Transaction;
 use beegate_model::intent::message;
@@ -30,8 +30,8 @@ pub fn publish(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::AlreadyExists, reason);
     }
-    // A huge time to live means "for good"; a JVM broker's deadline overflows and the message is
-    // gone at once (recorded: grpc/publish-message-big-ttl).
+    // A huge time to live means forever. In a JVM broker the deadline overflows and the message
+    // expires at once (recorded: grpc/publish-message-big-ttl).
     let deadline = tx.now + Millis(record.time_to_live);
     record.deadline = deadline.0;
     let key = tx.new_key();
@@ -50,7 +50,7 @@ pub fn publish(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     event(key, ValueType::Message, message::PUBLISHED, &record)
 }
 
-/// MESSAGE_CORRELATION CORRELATE: answered when an instance took the message.
+/// MESSAGE_CORRELATION CORRELATE: responds when an instance has accepted the message.
 pub fn correlate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = MessageCorrelationRecord::from_bytes(&command.value)?;
     entries(&record.variables)?;
@@ -60,9 +60,9 @@ pub fn correlate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed 
         name: record.name.as_str().into(),
         correlation_key: record.correlation_key.as_str().into(),
     };
-    let nobody = BTreeSet::new();
-    if correlation::candidates(tx, &address, &nobody).is_empty()
-        && start_event::ready(tx, &address, &nobody).is_empty()
+    let none_correlated = BTreeSet::new();
+    if correlation::candidates(tx, &address, &none_correlated).is_empty()
+        && element::ready_start_subscriptions(tx, &address, &none_correlated).is_empty()
     {
         return reject(RejectionType::NotFound, correlation::no_subscription(&address));
     }

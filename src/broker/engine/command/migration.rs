@@ -1,8 +1,9 @@
-//! Letting a running process instance go on with another process definition.
+//! The command that migrates a process instance to another definition.
 
 use std::sync::Arc;
 
-use super::{Processed, Refusal, event, reject, suspension};
+use super::outcome::{Processed, Refusal, event, reject};
+use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
 use crate::state::{Definition, ElementInstance, MigrationPlan, Phase, State};
@@ -89,7 +90,7 @@ fn plan(
     Ok(plan)
 }
 
-/// Whether an element instance can go on as the element that it is mapped to.
+/// Checks that an element instance can be migrated to the element it is mapped to.
 fn check(
     state: &State,
     key: Key,
@@ -134,17 +135,17 @@ fn check(
 }
 
 fn is_like(source: &Element, target: &Element) -> bool {
-    let keeps_task = |element: &Element| match &element.kind {
+    let is_native = |element: &Element| match &element.kind {
         ElementKind::UserTask(task) => Some(task.native),
         _ => None,
     };
     source.bpmn_element_type() == target.bpmn_element_type()
         && source.bpmn_event_type() == target.bpmn_event_type()
-        && keeps_task(source) == keeps_task(target)
+        && is_native(source) == is_native(target)
         && source.multi_instance.is_some() == target.multi_instance.is_some()
 }
 
-/// A token waits on the flow of the same id.
+/// Maps each flow with a token to the target's flow with the same id.
 fn map_flows(
     key: Key,
     instance: &ElementInstance,

@@ -1,7 +1,7 @@
-//! Clients' commands: one processor per command, found by value type and intent.
+//! Client commands: one processor per command, selected by value type and intent.
 //!
-//! A processor reads the record, checks it against the state and either emits the events of its
-//! success or returns a [`Refusal`]; it never does half of its work.
+//! A processor reads the record and validates it against the state. It then either emits all its
+//! events or returns a [`Refusal`], never part of both.
 
 mod ad_hoc;
 mod business_id;
@@ -13,7 +13,6 @@ mod creation;
 mod decision;
 mod deployment;
 mod expression;
-mod given;
 mod incident;
 mod job;
 mod job_batch;
@@ -27,15 +26,16 @@ mod signal;
 mod suspension;
 mod user_task;
 mod variable;
+mod variables_scope;
 
-pub use outcome::{Outcome, Processed, Refusal, check_size, event, reject};
+use outcome::{Outcome, Processed, Refusal, reject};
 
 use super::api::{CommandInput, Response};
 use super::overload;
 use super::transaction::Transaction;
 use beegate_model::{CommandKind, ErrorCode, RejectionType, ValueType};
 
-/// Executes a command and answers it.
+/// Executes a command and responds to it.
 pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
     let request = command.request;
     let response = match dispatch(tx, &command) {
@@ -63,7 +63,7 @@ fn refused(command: CommandInput, refusal: Refusal) -> Response {
     }
 }
 
-/// The value types of commands a broker takes from clients (recorded: raw/null-valuetype).
+/// The value types that a broker accepts from clients (recorded: raw/null-valuetype).
 const HANDLED: [ValueType; 22] = [
     ValueType::Job,
     ValueType::Deployment,
@@ -139,7 +139,7 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         CommandKind::SuspendProcessInstance => suspension::suspend(tx, command),
         CommandKind::ResumeProcessInstance => suspension::resume(tx, command),
         CommandKind::AssignBusinessId => business_id::assign(tx, command),
-        // Keeps neither users nor history, and runs nothing on many instances at once.
+        // The engine has no identities, history or batch operations.
         newer => {
             let reason = format!(
                 "Expected to process a command of type {}, but {} is not supported by the embedded \
@@ -152,8 +152,8 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     }
 }
 
-/// A JVM broker leaves an unknown intent without an answer (command-api §5.2); a client is better
-/// served by being told.
+/// Rejects an unknown command. A JVM broker never responds to an unknown intent (command-api §5.2);
+/// an error is more useful.
 fn unknown(command: &CommandInput) -> Processed {
     if HANDLED.contains(&command.value_type) {
         let reason = format!(

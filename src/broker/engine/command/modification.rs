@@ -1,11 +1,12 @@
-//! Repairing a process instance: elements begin and end where no flow and no event says so.
+//! Process instance modification: activates and terminates elements outside the normal flow.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::by_element::{self, refuse};
-use super::{Processed, Refusal, check_size, event, reject, suspension};
+use super::outcome::{Processed, Refusal, check_size, event, reject};
+use super::suspension;
 use crate::api::CommandInput;
-use crate::element::{self, Ambiguous, Place};
+use crate::element::{self, Ambiguous, Target};
 use crate::state::{ElementInstance, Entries, Phase, State, entries};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, Process};
@@ -15,14 +16,14 @@ use beegate_wire::record::{
     ActivateInstruction, ModificationByElement, ProcessInstanceModificationRecord, Record,
 };
 
-/// An element to activate, checked.
+/// A validated activate instruction.
 struct Activation {
     element: ElementIndex,
     ancestor: Option<Key>,
     variables: Vec<(ElementIndex, Entries)>,
 }
 
-/// PROCESS_INSTANCE_MODIFICATION MODIFY: all instructions are carried out, or none.
+/// PROCESS_INSTANCE_MODIFICATION MODIFY: executes all instructions or none.
 pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ProcessInstanceModificationRecord::from_bytes(&command.value)?;
     let key = Key(record.process_instance_key);
@@ -46,8 +47,10 @@ pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     {
         let Activation { element, ancestor, variables } = activation;
         // An earlier instruction may have entered the scope.
-        let Ok(place) = element::place(tx.state, key, ancestor, element) else { continue };
-        let scopes = element::begin_at(tx, place, element, variables);
+        let Ok(target_scope) = element::target_scope(tx.state, key, ancestor, element) else {
+            continue;
+        };
+        let scopes = element::activate_at(tx, target_scope, element, variables);
         instruction.ancestor_scope_keys = scopes.into_iter().map(|scope| scope.0).collect();
     }
     for key in ended {
@@ -95,7 +98,7 @@ fn activation(
     let Some(element) = process.find(id) else {
         return refuse(process, &format!("element '{id}' could not be found"));
     };
-    if let Err(problem) = element::can_begin_at(process, element) {
+    if let Err(problem) = element::can_activate(process, element) {
         let problem = format!(
             "it contains one or more activate instructions for elements that are unsupported: \
              '{id}'. {problem}."
@@ -103,7 +106,7 @@ fn activation(
         return refuse(process, &problem);
     }
     let ancestor = ancestor(tx.state, instance, process, element, instruction)?;
-    if let Err(Ambiguous) = element::place(tx.state, instance.key, ancestor, element) {
+    if let Err(Ambiguous) = element::target_scope(tx.state, instance.key, ancestor, element) {
         let problem = format!(
             "it contains one or more activate instructions for an element that has a flow scope \
              with more than one active instance: '{id}'. Can't decide in which instance of the \
@@ -116,7 +119,7 @@ fn activation(
     Ok(Activation { element, ancestor, variables })
 }
 
-/// The scope that an instruction names; neither 0 nor a negative number names one.
+/// The ancestor scope of an instruction. Zero and negative keys mean none.
 fn ancestor(
     state: &State,
     instance: &ElementInstance,
@@ -174,7 +177,7 @@ fn variables(
     Ok(variables)
 }
 
-/// The element instances to end. A scope that would be left empty ends in place of what it contains.
+/// The element instances to terminate, including the scopes that would be left empty.
 fn terminations(
     tx: &Transaction<'_>,
     instance: &ElementInstance,
@@ -185,13 +188,13 @@ fn terminations(
     let process = &instance.definition.process;
     let keys = record.terminate_instructions.iter().map(|i| Key(i.element_instance_key));
     let keys: BTreeSet<Key> = keys.collect();
-    let is_there = |key: &Key| {
+    let is_active = |key: &Key| {
         let found = state.elements.get(*key);
         found.is_some_and(|found| {
             found.process_instance == instance.key && found.phase != Phase::Terminating
         })
     };
-    let unknown: Vec<&Key> = keys.iter().filter(|key| !is_there(key)).collect();
+    let unknown: Vec<&Key> = keys.iter().filter(|key| !is_active(key)).collect();
     if !unknown.is_empty() {
         let problem = format!(
             "it contains one or more terminate instructions with an element instance that could \
@@ -200,11 +203,11 @@ fn terminations(
         );
         return refuse(process, &problem);
     }
-    let places = activations.iter().filter_map(|activation| {
-        element::place(state, instance.key, activation.ancestor, activation.element).ok()
+    let targets = activations.iter().filter_map(|activation| {
+        element::target_scope(state, instance.key, activation.ancestor, activation.element).ok()
     });
-    let kept: BTreeSet<Key> = places.map(|Place { scope, .. }| scope).collect();
-    let ended = with_emptied_scopes(state, keys, &kept);
+    let retained: BTreeSet<Key> = targets.map(|Target { scope, .. }| scope).collect();
+    let ended = with_emptied_scopes(state, keys, &retained);
     if ended.contains(&instance.key) && instance.caller.is_some() {
         return refuse(
             process,
@@ -216,7 +219,11 @@ fn terminations(
     Ok(ended.into_iter().collect())
 }
 
-fn with_emptied_scopes(state: &State, ended: BTreeSet<Key>, kept: &BTreeSet<Key>) -> BTreeSet<Key> {
+fn with_emptied_scopes(
+    state: &State,
+    ended: BTreeSet<Key>,
+    retained: &BTreeSet<Key>,
+) -> BTreeSet<Key> {
     let scope_of = |key: &Key| state.elements.get(*key).and_then(|found| found.scope);
     let mut all = ended.clone();
     let mut pending: Vec<Key> = ended.into_iter().collect();
@@ -229,7 +236,7 @@ fn with_emptied_scopes(state: &State, ended: BTreeSet<Key>, kept: &BTreeSet<Key>
             .elements
             .get(scope)
             .is_some_and(|found| found.children == *count && found.tokens.is_empty());
-        if empty && !kept.contains(&scope) && all.insert(scope) {
+        if empty && !retained.contains(&scope) && all.insert(scope) {
             pending.push(scope);
         }
     }

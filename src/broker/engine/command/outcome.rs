@@ -1,4 +1,4 @@
-//! What a command comes to, and the words for it that processors share.
+//! The result types and helpers that command processors share.
 
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::DecodeError;
@@ -7,12 +7,12 @@ use beegate_wire::record::{Document, Record};
 use crate::api::Response;
 use crate::transaction::Transaction;
 
-/// Why a command has no success.
+/// The reason why a command failed.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Refusal {
     /// The command's record is unreadable.
     Unreadable(DecodeError),
-    /// The command is understood and cannot be carried out.
+    /// The command is rejected.
     Rejected(RejectionType, String),
 }
 
@@ -22,23 +22,23 @@ impl From<DecodeError> for Refusal {
     }
 }
 
-/// What a processor has to say to the client now.
+/// The result of an accepted command.
 pub enum Outcome {
     /// The success reply.
     Done(Response),
-    /// The reply comes later, by whoever finishes what was begun.
+    /// The reply is sent later, when the operation finishes.
     Held,
 }
 
-/// What a processor returns.
+/// The return type of a processor.
 pub type Processed = Result<Outcome, Refusal>;
 
-/// A refusal with its reason.
+/// Rejects a command.
 pub fn reject<T>(rejection: RejectionType, reason: impl Into<String>) -> Result<T, Refusal> {
     Err(Refusal::Rejected(rejection, reason.into()))
 }
 
-/// Refuses variables that are larger than one command may carry.
+/// Rejects variables that exceed the size limit of a command.
 pub fn check_size(tx: &Transaction<'_>, variables: &Document) -> Result<(), Refusal> {
     let (bytes, limit) = (variables.as_msgpack().len(), tx.config.max_document_bytes);
     if bytes <= limit {

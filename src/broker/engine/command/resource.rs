@@ -1,10 +1,10 @@
 //! Deleting deployed resources.
 
-use super::{Outcome, Processed, event, reject};
+use super::outcome::{Outcome, Processed, event, reject};
 use crate::api::CommandInput;
 use crate::deletion;
-use crate::event::Event;
-use crate::remote::RemoteCommand;
+use crate::state::Event;
+use crate::state::RemoteCommand;
 use crate::state::Resource;
 use crate::transaction::Transaction;
 use beegate_model::intent::resource_deletion;
@@ -31,7 +31,7 @@ pub fn delete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     Ok(Outcome::Held)
 }
 
-/// Deletes decisions or a form.
+/// Deletes a DMN resource or a form.
 fn delete_other(
     tx: &mut Transaction<'_>,
     resource: &Resource,

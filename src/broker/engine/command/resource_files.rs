@@ -1,10 +1,10 @@
-//! The part of a deployment that is no BPMN: decisions and forms.
+//! The resources of a deployment other than BPMN: decisions and forms.
 
 use std::sync::Arc;
 
 use md5::{Digest, Md5};
 
-use crate::event::Event;
+use crate::state::Event;
 use crate::state::{Resource, ResourceKind};
 use crate::transaction::Transaction;
 use beegate_dmn::DecisionRequirements;
@@ -30,8 +30,7 @@ pub struct Candidate {
     pub duplicate_of: Option<Arc<Resource>>,
 }
 
-/// Reads a file that is no process; none when its name says that it is one, or nothing known. `all`
-/// are the files of the deployment.
+/// Parses a DMN file or a form; `None` for any other file name. `all` are the deployment's files.
 pub fn read(
     tx: &Transaction<'_>,
     tenant: &str,
@@ -70,8 +69,8 @@ fn candidate(kind: ResourceKind, file: &DeploymentResource, id: &str) -> Candida
     }
 }
 
-/// The files that a file imports, and those that these import: of the deployment, or else the newest
-/// that were deployed before. What is missing is told by who reads the file.
+/// The transitive imports of a file, taken from the deployment or else from the latest deployed
+/// versions. The parser reports missing ones.
 fn library(
     tx: &Transaction<'_>,
     tenant: &str,
@@ -79,14 +78,14 @@ fn library(
     all: &[DeploymentResource],
 ) -> Vec<Bytes> {
     let namespaces = |content: &Bytes| DecisionRequirements::namespaces(content).ok();
-    let Some((own, mut wanted)) = namespaces(&file.resource.0) else { return Vec::new() };
-    if wanted.is_empty() {
+    let Some((own, mut requested)) = namespaces(&file.resource.0) else { return Vec::new() };
+    if requested.is_empty() {
         return Vec::new();
     }
-    let brought = all.iter().filter(|other| other.resource_name.ends_with(".dmn"));
-    let brought = brought.map(|other| &other.resource.0);
+    let in_deployment = all.iter().filter(|other| other.resource_name.ends_with(".dmn"));
+    let in_deployment = in_deployment.map(|other| &other.resource.0);
     let known = tx.state.resources.graphs(tenant).map(|graph| &graph.content);
-    let known: Vec<(&Bytes, String, Vec<String>)> = brought
+    let known: Vec<(&Bytes, String, Vec<String>)> = in_deployment
         .chain(known)
         .filter_map(|content| {
             let (namespace, imports) = namespaces(content)?;
@@ -94,7 +93,7 @@ fn library(
         })
         .collect();
     let (mut found, mut seen) = (Vec::new(), vec![own]);
-    while let Some(namespace) = wanted.pop() {
+    while let Some(namespace) = requested.pop() {
         if seen.contains(&namespace) {
             continue;
         }
@@ -102,7 +101,7 @@ fn library(
         {
             // A copy: a view would keep the whole command alive.
             found.push(Bytes::copy_from_slice(content));
-            wanted.extend(imports.iter().cloned());
+            requested.extend(imports.iter().cloned());
         }
         seen.push(namespace);
     }
@@ -128,7 +127,7 @@ fn read_form(file: &DeploymentResource) -> Result<Candidate, String> {
     Ok(Candidate { version_tag, ..candidate(ResourceKind::Form, file, id) })
 }
 
-/// What two resources of one deployment must not share.
+/// Checks that two resources of one deployment share no id.
 pub fn check_unique(earlier: &[Candidate], found: &Candidate, problems: &mut String) {
     for other in earlier.iter().filter(|other| other.kind == found.kind) {
         let (first, second) = (&other.file.resource_name, &found.file.resource_name);
@@ -148,7 +147,7 @@ pub fn check_unique(earlier: &[Candidate], found: &Candidate, problems: &mut Str
     }
 }
 
-/// Makes new versions of all candidates.
+/// Creates new versions of all candidates.
 pub fn add(
     tx: &mut Transaction<'_>,
     candidates: Vec<Candidate>,
@@ -182,7 +181,7 @@ pub fn add(
     added
 }
 
-/// Adds to the reply of a deployment what it says of a resource.
+/// Adds a resource's metadata to the deployment's response.
 pub fn describe(
     tx: &Transaction<'_>,
     record: &mut DeploymentRecord,

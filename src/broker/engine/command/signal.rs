@@ -1,9 +1,9 @@
 //! Broadcasting signals.
 
-use super::{Processed, check_size, event};
+use super::outcome::{Processed, check_size, event};
 use crate::api::CommandInput;
-use crate::event::Event;
 use crate::signal;
+use crate::state::Event;
 use crate::state::entries;
 use crate::transaction::Transaction;
 use beegate_model::ValueType;

@@ -1,8 +1,8 @@
-//! Suspending process instances, and what cannot be done with them meanwhile.
+//! Commands that suspend and resume process instances, and the check that guards suspended ones.
 
-use super::{Processed, Refusal, event, reject};
+use super::outcome::{Processed, Refusal, event, reject};
 use crate::api::CommandInput;
-use crate::event::Event;
+use crate::state::Event;
 use crate::state::{ElementInstance, Phase};
 use crate::suspension;
 use crate::transaction::Transaction;
@@ -38,7 +38,7 @@ pub fn resume(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     event(key, ValueType::ProcessInstance, process_instance::RESUMED, &record)
 }
 
-/// The process instance that a command names, as its answer tells of it.
+/// The record of the process instance that a command addresses.
 fn existing(
     tx: &Transaction<'_>,
     command: &CommandInput,
@@ -63,7 +63,7 @@ fn existing(
     }
 }
 
-/// A process instance as replies show it.
+/// The record of a process instance, for responses.
 pub fn record(instance: &ElementInstance) -> ProcessInstanceRecord {
     ProcessInstanceRecord {
         bpmn_element_type: "PROCESS".into(),
@@ -77,8 +77,8 @@ pub fn record(instance: &ElementInstance) -> ProcessInstanceRecord {
     }
 }
 
-/// Refuses what would move an element instance on whose process instance is suspended. `what` was
-/// expected.
+/// Rejects a command that would advance a suspended process instance. `what` names the action in
+/// the rejection.
 pub fn check(tx: &Transaction<'_>, element_instance: Key, what: &str) -> Result<(), Refusal> {
     match suspension::of(tx.state, element_instance) {
         None => Ok(()),

@@ -1,6 +1,7 @@
-//! What people do with their tasks.
+//! Commands on user tasks.
 
-use super::{Outcome, Processed, Refusal, check_size, reject, suspension};
+use super::outcome::{Outcome, Processed, Refusal, check_size, reject};
+use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
 use crate::state::{UserTask, UserTaskChange, entries};
@@ -45,7 +46,7 @@ fn existing(
     }
 }
 
-/// The action a reply names: the command's, or what the command did.
+/// The action for the response: that of the command, or the default.
 fn action(record: &UserTaskRecord, default: &str) -> String {
     match record.action.as_str() {
         "" => default.to_owned(),
@@ -53,7 +54,7 @@ fn action(record: &UserTaskRecord, default: &str) -> String {
     }
 }
 
-/// Carries out a change that the command asks for; it is answered when that is done.
+/// Starts a change. The response is sent when it is done.
 fn change(
     tx: &mut Transaction<'_>,
     command: &CommandInput,
@@ -65,14 +66,14 @@ fn change(
     Ok(Outcome::Held)
 }
 
-/// USER_TASK ASSIGN: whoever had the task before.
+/// USER_TASK ASSIGN: replaces any previous assignee.
 pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = UserTaskRecord::from_bytes(&command.value)?;
     let task = existing(tx, command, "assign")?;
     assigned(tx, command, task, record.assignee)
 }
 
-/// USER_TASK CLAIM: only a task that nobody else has.
+/// USER_TASK CLAIM: only if the task has no other assignee.
 pub fn claim(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = UserTaskRecord::from_bytes(&command.value)?;
     let task = existing(tx, command, "claim")?;

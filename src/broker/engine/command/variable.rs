@@ -1,9 +1,9 @@
-//! Setting variables from outside.
+//! The command that sets variables.
 
-use super::{Processed, check_size, event, reject};
+use super::outcome::{Processed, check_size, event, reject};
 use crate::api::CommandInput;
-use crate::event::Event;
 use crate::scope;
+use crate::state::Event;
 use crate::state::entries;
 use crate::transaction::Transaction;
 use beegate_model::intent::variable_document;

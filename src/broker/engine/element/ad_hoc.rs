@@ -1,31 +1,32 @@
-//! Ad-hoc sub-processes: each element that begins in one has a scope of its own, in which the flows
-//! out of it are followed. The end of such a scope decides whether the sub-process is done; where a
-//! worker drives it, that worker is asked each time.
+//! Ad-hoc sub-processes. Each activated element gets a scope of its own, in which its outgoing
+//! flows are taken. When such a scope completes, the completion condition is evaluated or, if a
+//! worker drives the sub-process, a new job is created.
 
+use super::context::{Context, Failure};
 use super::lifecycle::{self, activated};
-use super::{Context, Failure, events, expression, job_task};
-use crate::event::Event;
+use super::{expression, job_task, subscriptions};
 use crate::scope;
+use crate::state::Event;
+use crate::state::Step;
 use crate::state::{
     ElementInstance, Entries, Entry, IncidentKind, Job, Name, Part, Phase, entries,
 };
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::{AdHoc, ElementIndex, ElementKind};
 use beegate_feel::Value;
 use beegate_model::Key;
 use beegate_wire::record::ActivateElement;
 
-/// The variable by which workers learn what can begin.
+/// The variable that lists the activatable elements for workers.
 const ELEMENTS: &str = "adHocSubProcessElements";
 
-/// Enters the sub-process and begins the elements that it names.
+/// Enters the sub-process and activates the elements of its active elements collection.
 pub fn begin(tx: &mut Transaction<'_>, context: &Context, model: &AdHoc) -> Result<(), Failure> {
     let known = vec![(Name(ELEMENTS.into()), expression::bytes(&model.elements))];
     scope::set_local(tx, context.key, known);
     let elements = elements(tx, context, model)?;
     let job = new_job(tx, context, model)?;
-    events::subscribe(tx, context)?;
+    subscriptions::subscribe(tx, context)?;
     activated(tx, context);
     let output = model.output.as_ref().map(|output| Name(output.collection.as_str().into()));
     let ends_when_empty = model.completion_condition.is_none() && model.worker.is_none();
@@ -33,12 +34,12 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, model: &AdHoc) -> Resu
     let elements = elements.into_iter().map(|element| (element, Entries::new()));
     activate(tx, context.key, elements.collect());
     if let Some(job) = job {
-        ask(tx, context.key, job);
+        replace_job(tx, context.key, job);
     }
     Ok(())
 }
 
-/// Begins elements, each with variables of its own.
+/// Activates elements, each with its local variables.
 fn activate(tx: &mut Transaction<'_>, sub_process: Key, elements: Vec<(ElementIndex, Entries)>) {
     for (element, variables) in elements {
         let index = tx.state.loops.get(sub_process).map_or(0, |found| found.begun);
@@ -82,15 +83,16 @@ fn inside(context: &Context, id: &str) -> Option<ElementIndex> {
     process.find(id).filter(|found| process.element(*found).flow_scope == Some(context.index))
 }
 
-/// The job that asks the worker what comes next; none where no worker drives the sub-process.
+/// The job in which the worker decides what happens next; `None` if no worker drives the
+/// sub-process.
 fn new_job(tx: &Transaction<'_>, context: &Context, model: &AdHoc) -> Result<Option<Job>, Failure> {
     let Some(worker) = &model.worker else { return Ok(None) };
     let job = job_task::new_job(tx, context, worker)?;
     Ok(Some(Job { for_ad_hoc: true, ..job }))
 }
 
-/// Asks the worker, and not twice at once: what it was asked before is out of date.
-pub fn ask(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
+/// Creates the worker's job. It replaces an open one, which is outdated.
+pub fn replace_job(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
     let Some(container) = tx.state.elements.get(sub_process) else { return };
     if container.phase != Phase::Active || container.interrupted {
         return;
@@ -101,8 +103,8 @@ pub fn ask(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
     job_task::create(tx, job);
 }
 
-/// The job that asks again, when an event sub-process ends in a sub-process that a worker drives.
-pub fn asks_again(
+/// The next job of a worker-driven sub-process in which an event sub-process has completed.
+pub fn job_after_event_sub_process(
     tx: &Transaction<'_>,
     ended: &Context,
     scope: Key,
@@ -113,7 +115,7 @@ pub fn asks_again(
     next_job(tx, scope)
 }
 
-/// The next job of a sub-process, unless it is about to be done.
+/// The next job of a sub-process, unless it is about to complete.
 fn next_job(tx: &Transaction<'_>, sub_process: Key) -> Result<Option<Job>, Failure> {
     let Some(container) = tx.state.elements.get(sub_process) else { return Ok(None) };
     let context = Context::of(container);
@@ -127,7 +129,7 @@ fn next_job(tx: &Transaction<'_>, sub_process: Key) -> Result<Option<Job>, Failu
     }
 }
 
-/// What began with one element has ended.
+/// Completes the scope of one activated element.
 pub fn flow_completed(
     tx: &mut Transaction<'_>,
     context: &Context,
@@ -146,28 +148,28 @@ pub fn flow_completed(
     };
     tx.emit(Event::ElementCompleted { key: context.key });
     if let Some(job) = job {
-        ask(tx, sub_process, job);
+        replace_job(tx, sub_process, job);
     }
     let elements = Vec::new();
-    go_on(tx, sub_process, Plan { elements, done, cancel_rest: done && model.cancel_remaining });
+    execute(tx, sub_process, Plan { elements, done, cancel_rest: done && model.cancel_remaining });
     Ok(())
 }
 
-/// How an ad-hoc sub-process goes on.
+/// Validated instructions for an ad-hoc sub-process.
 pub struct Plan {
     elements: Vec<(ElementIndex, Entries)>,
     done: bool,
     cancel_rest: bool,
 }
 
-/// What somebody wants of an active ad-hoc sub-process.
+/// Validates instructions for an active ad-hoc sub-process.
 ///
 /// # Errors
-/// Why it cannot be, as the end of a sentence.
+/// The reason, as the end of a rejection sentence.
 pub fn plan(
     tx: &Transaction<'_>,
     sub_process: Key,
-    wanted: &[ActivateElement],
+    requested: &[ActivateElement],
     done: bool,
     cancel_rest: bool,
 ) -> Result<Plan, String> {
@@ -179,11 +181,11 @@ pub fn plan(
     let Some(context) = found.map(Context::of) else {
         return Err("it is not active".to_owned());
     };
-    if done && !wanted.is_empty() {
+    if done && !requested.is_empty() {
         return Err("it cannot be done and activate elements at once".to_owned());
     }
-    let mut elements = Vec::with_capacity(wanted.len());
-    for ActivateElement { element_id, variables } in wanted {
+    let mut elements = Vec::with_capacity(requested.len());
+    for ActivateElement { element_id, variables } in requested {
         let Some(element) = inside(&context, element_id) else {
             return Err(format!("it contains no element with id '{element_id}'"));
         };
@@ -197,8 +199,8 @@ pub fn plan(
     Ok(Plan { elements, done, cancel_rest })
 }
 
-/// Carries a plan out.
-pub fn go_on(tx: &mut Transaction<'_>, sub_process: Key, plan: Plan) {
+/// Executes a plan.
+pub fn execute(tx: &mut Transaction<'_>, sub_process: Key, plan: Plan) {
     let Plan { elements, done, cancel_rest } = plan;
     if done {
         tx.emit(Event::LoopCut { key: sub_process });

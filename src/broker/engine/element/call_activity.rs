@@ -1,21 +1,22 @@
-//! Processes that are run as a part of another one.
+//! Call activities.
 
 use std::sync::Arc;
 
-use super::{Context, Failure, expression, lifecycle, process};
+use super::context::{Context, Failure};
+use super::{expression, lifecycle, process};
 use crate::scope;
 use crate::state::{Definition, Entries, IncidentKind, Phase, entries};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Binding, CallActivity, ElementIndex, ElementKind};
 use beegate_model::Key;
 
-/// The process that an activity calls.
+/// Resolves the called process.
 pub fn called(
     tx: &Transaction<'_>,
     context: &Context,
     call: &CallActivity,
 ) -> Result<Arc<Definition>, Failure> {
-    let id = expression::text(tx, context.key, &call.process_id)?;
+    let id = expression::string(tx, context.key, &call.process_id)?;
     let failure = |message: String| Failure::new(IncidentKind::CalledElement, message);
     let definitions = &tx.state.definitions;
     let tenant = &context.definition.tenant;
@@ -52,7 +53,7 @@ pub fn called(
     Ok(found.clone())
 }
 
-/// How many processes call each other down to this one.
+/// The call depth of this process instance.
 fn depth(tx: &Transaction<'_>, context: &Context) -> usize {
     tx.state.elements.get(context.process_instance).map_or(0, |process| process.depth)
 }
@@ -65,7 +66,7 @@ pub fn start(
     definition: &Arc<Definition>,
 ) {
     let variables = if call.propagate_all_parent_variables {
-        // What the state puts together can be taken apart.
+        // A document built from the state is always readable.
         entries(&scope::collect(tx.state, context.key, &[])).unwrap_or_default()
     } else {
         let own = tx.state.variables.local(context.key);
@@ -75,7 +76,7 @@ pub fn start(
     process::start_called(tx, definition, variables, context.key, depth);
 }
 
-/// The called process has ended with these variables.
+/// Completes a call activity with the variables of the called process.
 pub fn returned(tx: &mut Transaction<'_>, key: Key, variables: Entries) {
     let instance = tx.state.elements.get(key).filter(|call| call.phase == Phase::Active);
     let Some(instance) = instance else { return };

@@ -1,18 +1,19 @@
-//! Compensation: undoing activities that are done.
+//! Compensation of completed activities.
 //!
-//! The handlers run inside of the event that throws: it is done when they are, and they end with
-//! it.
+//! The handlers run as children of the throw event: it completes when they do, and they are
+//! terminated with it.
 
-use super::{Context, lifecycle};
-use crate::event::Event;
+use super::context::Context;
+use super::lifecycle;
+use crate::state::Event;
+use crate::state::Step;
 use crate::state::{Compensation, ElementInstance};
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_model::Key;
 
-/// Notes what would undo an activity that is done.
-pub fn remember(tx: &mut Transaction<'_>, context: &Context) {
+/// Registers the compensation handlers of a completed activity.
+pub fn register(tx: &mut Transaction<'_>, context: &Context) {
     let Some(scope) = context.scope else { return };
     let process = &context.definition.process;
     if matches!(context.element().kind, ElementKind::SubProcess | ElementKind::EventSubProcess)
@@ -34,7 +35,7 @@ pub fn remember(tx: &mut Transaction<'_>, context: &Context) {
     }
 }
 
-/// Compensates an activity, or all that is done in the scope of the event that throws.
+/// Compensates one activity, or all completed activities in the scope of the throw event.
 pub fn begin(tx: &mut Transaction<'_>, context: &Context, activity: Option<ElementIndex>) {
     let mut handlers = Vec::new();
     for scope in scopes(tx, context) {
@@ -56,7 +57,8 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, activity: Option<Eleme
     }
 }
 
-/// The scope of the event; an event sub-process compensates what was done around it, too.
+/// The scopes to compensate: that of the event and, for an event sub-process, the enclosing one
+/// too.
 fn scopes(tx: &Transaction<'_>, context: &Context) -> Vec<Key> {
     let mut scopes = Vec::new();
     let mut current = context.scope.and_then(|scope| tx.state.elements.get(scope));

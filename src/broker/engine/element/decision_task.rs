@@ -1,32 +1,33 @@
 //! Business rule tasks that evaluate a deployed decision.
 
-use super::{Context, Failure, expression};
+use super::context::{Context, Failure};
+use super::expression;
 use crate::decision;
-use crate::event::Event;
+use crate::state::Event;
 use crate::state::{DeployedDecision, Entries, IncidentKind, Name};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Binding, CalledDecision};
 use beegate_wire::record::DecisionEvaluationRecord;
 
-/// The result of the decision, as the variable it becomes.
+/// Evaluates the decision and returns its result variable.
 pub fn run(
     tx: &mut Transaction<'_>,
     context: &Context,
     task: &CalledDecision,
 ) -> Result<Entries, Failure> {
-    let id = expression::text(tx, context.key, &task.decision_id)?;
+    let id = expression::string(tx, context.key, &task.decision_id)?;
     let found = find(tx, context, &id, &task.binding)?;
     let record = decision::evaluate(tx, &found, &expression::visible(tx, context.key));
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
-    let told = DecisionEvaluationRecord {
+    let exported = DecisionEvaluationRecord {
         bpmn_process_id: context.definition.process_id().to_owned(),
         process_definition_key: context.definition.key.0,
         process_instance_key: context.process_instance.0,
         element_instance_key: context.key.0,
         ..record.clone()
     };
-    tx.evaluated(key, &told);
+    tx.evaluated(key, &exported);
     if !record.failed_decision_id.is_empty() {
         let kind = IncidentKind::DecisionEvaluation;
         return Err(Failure::new(kind, record.evaluation_failure_message));

@@ -1,13 +1,14 @@
-//! Errors and escalations: thrown inside of a scope, caught by the nearest event for them.
+//! Errors and escalations: thrown in a scope and caught by the nearest matching event.
 
-use super::{Context, Failure, events, expression};
+use super::context::{Context, Failure};
+use super::{catch_event, expression};
 use crate::state::{Entries, IncidentKind, Phase};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_feel::Expression;
 use beegate_model::Key;
 
-/// What is thrown, with its code.
+/// A thrown error or escalation, with its code.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Thrown<'a> {
     /// An error.
@@ -17,7 +18,7 @@ pub enum Thrown<'a> {
 }
 
 impl Thrown<'_> {
-    /// Whether an event catches this: by its code, or as one of all.
+    /// Whether an event catches this, either by its code or as a catch-all.
     fn is_caught_by(self, trigger: &Trigger, by_code: bool) -> bool {
         let (code, caught) = match (self, trigger) {
             (Self::Error(code), Trigger::Error(caught))
@@ -31,10 +32,10 @@ impl Thrown<'_> {
     }
 }
 
-/// An event that catches what was thrown.
+/// A matching catch event.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Catcher {
-    /// The activity or scope that the event watches.
+    /// The activity or scope that the event is attached to.
     watched: Key,
     /// A boundary event, or the start event of an event sub-process.
     event: ElementIndex,
@@ -57,7 +58,7 @@ pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> O
             };
             trigger.is_some_and(|trigger| thrown.is_caught_by(trigger, by_code))
         };
-        // An event for just this code goes before one for all.
+        // An event with this code takes precedence over a catch-all.
         let nearest = |events: &[ElementIndex]| {
             let by_code = events.iter().find(|event| catches(event, true));
             by_code.or_else(|| events.iter().find(|event| catches(event, false))).copied()
@@ -71,12 +72,12 @@ pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> O
     None
 }
 
-/// Lets the event happen that catches what was thrown.
+/// Triggers the catch event.
 pub fn catch(tx: &mut Transaction<'_>, catcher: &Catcher, variables: Entries) {
-    events::trigger(tx, catcher.watched, catcher.event, variables);
+    catch_event::trigger(tx, catcher.watched, catcher.event, variables);
 }
 
-/// What the incident says of an error that nothing catches: also what would have been caught.
+/// The incident message for an uncaught error. It lists the available error events.
 pub fn uncaught(tx: &Transaction<'_>, thrower: Key, code: &str, message: &str) -> String {
     let elements = &tx.state.elements;
     let around = std::iter::successors(elements.get(thrower), |i| elements.get(i.container()?));
@@ -89,24 +90,24 @@ pub fn uncaught(tx: &Transaction<'_>, thrower: Key, code: &str, message: &str) -
         let catching = watching.map(|event| process.element(*event)).filter(|e| e.catches_errors());
         events.extend(catching.map(|event| event.id.as_str()));
     }
-    let said =
+    let detail =
         if message.is_empty() { String::new() } else { format!(" with message '{message}'") };
     let available = match events.as_slice() {
         [] => "No error events are available in the scope.".to_owned(),
         events => format!("Available error events are [{}]", events.join(", ")),
     };
     format!(
-        "Expected to throw an error event with the code '{code}'{said}, but it was not caught. {available}"
+        "Expected to throw an error event with the code '{code}'{detail}, but it was not caught. {available}"
     )
 }
 
-/// Finds who will catch the error of an end event.
+/// Finds the catch event for an error end event.
 pub fn prepare(
     tx: &Transaction<'_>,
     context: &Context,
     code: &Expression,
 ) -> Result<Catcher, Failure> {
-    let code = expression::text(tx, context.key, code)?;
+    let code = expression::string(tx, context.key, code)?;
     find_catcher(tx, context.key, Thrown::Error(&code)).ok_or_else(|| {
         let message = uncaught(tx, context.key, &code, "");
         Failure::new(IncidentKind::UnhandledErrorEvent, message)

@@ -1,15 +1,14 @@
-//! Event sub-processes: begun by their start event inside of the scope they are in, beside what
-//! runs there or in its place.
+//! Event sub-processes, interrupting and non-interrupting.
 
-use super::{events, lifecycle};
-use crate::event::Event;
+use super::{lifecycle, subscriptions};
+use crate::state::Event;
+use crate::state::Step;
 use crate::state::{ElementInstance, Entry, Occurrence, Phase};
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::Key;
 
-/// Lets a start event happen in the scope that contains its sub-process.
+/// Triggers the start event of an event sub-process in `scope`.
 pub fn trigger(tx: &mut Transaction<'_>, scope: Key, occurrence: Occurrence) {
     let Some(container) = tx.state.elements.get(scope) else { return };
     if container.phase != Phase::Active || container.interrupted {
@@ -27,22 +26,22 @@ pub fn trigger(tx: &mut Transaction<'_>, scope: Key, occurrence: Occurrence) {
     let job = container.job;
     tx.emit(Event::ScopeInterrupted { key: scope, interruption: occurrence });
     if let Some(key) = job {
-        // Nobody decides any more what else begins in it.
+        // An interrupted ad-hoc sub-process needs no more decisions from its worker.
         tx.emit(Event::JobRemoved { key, element_instance: scope });
     }
-    // The scope's boundary events go on watching.
-    events::stop_waiting(tx, scope, |event: ElementIndex| starts.contains(&event));
+    // The scope's boundary events stay subscribed.
+    subscriptions::stop_waiting(tx, scope, |event: ElementIndex| starts.contains(&event));
     let children = tx.state.elements.children(scope);
     if children.is_empty() {
-        return take_over(tx, scope);
+        return activate_interrupting(tx, scope);
     }
     for child in children {
         tx.push(Step::Terminate { key: child });
     }
 }
 
-/// Begins the sub-process that waited for the end of all else in its scope.
-pub fn take_over(tx: &mut Transaction<'_>, scope: Key) {
+/// Activates the interrupting sub-process once all other children of its scope have terminated.
+pub fn activate_interrupting(tx: &mut Transaction<'_>, scope: Key) {
     let container = tx.state.elements.get(scope);
     if let Some(occurrence) = container.and_then(|container| container.interruption.clone()) {
         begin(tx, scope, occurrence);

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::Failure;
+use super::context::Failure;
 use crate::cluster_variables::ClusterVariables;
 use crate::scope;
 use crate::state::{IncidentKind, Name};
@@ -11,14 +11,14 @@ use beegate_feel::{Budget, Evaluation, Expression, FeelError, Scope, Value, Warn
 use beegate_model::{DEFAULT_TENANT, Key};
 use beegate_wire::msgpack::{Reader, Writer};
 
-/// Bytes of a variable that are read in the time of one step of an evaluation.
+/// Number of variable bytes whose decoding costs as much as one evaluation step.
 const BYTES_PER_STEP: usize = 4;
 
 /// The variables visible in a scope, as FEEL sees them.
 struct Visible<'a> {
     tx: &'a Transaction<'a>,
     scope: Key,
-    /// Values that are not in the state yet and go before it; of two with one name the later.
+    /// Values that are not in the state yet and shadow it. For a repeated name, the last one wins.
     pending: &'a [(String, Value)],
 }
 
@@ -40,7 +40,7 @@ impl Scope for Visible<'_> {
 }
 
 impl Visible<'_> {
-    /// Variables of the process go before those of the cluster.
+    /// Process variables take precedence over cluster variables.
     fn of_cluster(&self, name: &str) -> Option<Bytes> {
         if name != ClusterVariables::NAME {
             return None;
@@ -69,7 +69,7 @@ fn explained(
     result.map_err(|error| Failure::new(IncidentKind::ExtractValue, expression.failure(&error)))
 }
 
-/// The value of an expression in a scope where these variables are about to be set.
+/// Evaluates an expression as if the `pending` variables were already set.
 pub fn value_after(
     tx: &Transaction<'_>,
     scope: Key,
@@ -79,8 +79,8 @@ pub fn value_after(
     explained(tx, scope, pending, expression).map(|evaluation| evaluation.value)
 }
 
-/// The value of an expression in a scope, as `read` understands it. `types` are those it may have,
-/// as incidents name them.
+/// Evaluates an expression and converts the result with `read`. `types` names the accepted types
+/// for the incident message.
 pub fn read<T>(
     tx: &Transaction<'_>,
     scope: Key,
@@ -91,7 +91,7 @@ pub fn read<T>(
     formatted(tx, scope, expression, types, "value", read)
 }
 
-/// The same where a text of the right type may have the wrong format.
+/// Like [`read`], for results that may have the right type but an invalid format.
 pub fn formatted<T>(
     tx: &Transaction<'_>,
     scope: Key,
@@ -134,7 +134,7 @@ fn explain(mut message: String, warnings: &[Warning]) -> String {
     message
 }
 
-/// The type of a result as incidents name it.
+/// The name of a result's type in incident messages.
 fn result_type(value: &Value) -> &'static str {
     match value.type_name() {
         "null" => "NULL",
@@ -151,20 +151,24 @@ fn result_type(value: &Value) -> &'static str {
     }
 }
 
-/// Whether a condition is true. What is no boolean, or cannot be evaluated, is not.
+/// Whether a condition is true. A non-boolean result or a failed evaluation counts as false.
 pub fn holds(tx: &Transaction<'_>, scope: Key, condition: &Expression) -> bool {
     value_after(tx, scope, &[], condition).is_ok_and(|value| value.as_bool() == Some(true))
 }
 
-/// Text.
-pub fn text(tx: &Transaction<'_>, scope: Key, expression: &Expression) -> Result<String, Failure> {
+/// Evaluates to a string.
+pub fn string(
+    tx: &Transaction<'_>,
+    scope: Key,
+    expression: &Expression,
+) -> Result<String, Failure> {
     if let Some(text) = expression.static_text() {
         return Ok(text.to_owned());
     }
     read(tx, scope, expression, "'STRING'", |value| value.as_str().map(str::to_owned))
 }
 
-/// Text or a number, as text: what instances are told apart by.
+/// Evaluates a correlation key: a string, or a number converted to a string.
 pub fn correlation_key(
     tx: &Transaction<'_>,
     scope: Key,
@@ -183,7 +187,7 @@ pub fn correlation_key(
     })
 }
 
-/// A condition's truth among variables that exist for it alone.
+/// Evaluates to a boolean, as if the `pending` variables were set.
 pub fn boolean_after(
     tx: &Transaction<'_>,
     scope: Key,
@@ -193,12 +197,8 @@ pub fn boolean_after(
     formatted_after(tx, scope, pending, expression, "'BOOLEAN'", "boolean", Value::as_bool)
 }
 
-/// A number without a fraction, such as one of retries.
-pub fn whole_number(
-    tx: &Transaction<'_>,
-    scope: Key,
-    expression: &Expression,
-) -> Result<i32, Failure> {
+/// Evaluates to an integer, such as a number of retries.
+pub fn integer(tx: &Transaction<'_>, scope: Key, expression: &Expression) -> Result<i32, Failure> {
     read(tx, scope, expression, "'NUMBER'", |value| {
         let number = match value {
             Value::String(text) => text.trim().parse().ok(),
@@ -208,7 +208,7 @@ pub fn whole_number(
     })
 }
 
-/// A value as a variable's content.
+/// Encodes a value as MsgPack.
 pub fn bytes(value: &Value) -> Bytes {
     let mut out = Writer::default();
     value.to_msgpack(&mut out);

@@ -1,8 +1,9 @@
-//! The deployed forms that user tasks are done with.
+//! Resolution of the forms that user tasks link to.
 
 use std::sync::Arc;
 
-use super::{Context, Failure, expression};
+use super::context::{Context, Failure};
+use super::expression;
 use crate::state::{IncidentKind, Resource};
 use crate::transaction::Transaction;
 use beegate_bpmn::Binding;
@@ -16,7 +17,7 @@ pub fn linked(
     id: &Expression,
     binding: &Binding,
 ) -> Result<Key, Failure> {
-    let id = expression::text(tx, context.key, id)?;
+    let id = expression::string(tx, context.key, id)?;
     let process = &context.definition;
     let fits = |form: &&Arc<Resource>| match binding {
         Binding::Latest => true,

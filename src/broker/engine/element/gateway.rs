@@ -1,6 +1,7 @@
-//! Which flows go on: choosing, forking and joining.
+//! Selection of outgoing flows, forks and parallel joins.
 
-use super::{Context, Failure, expression};
+use super::context::{Context, Failure};
+use super::expression;
 use crate::state::{ElementInstance, IncidentKind};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Branching, Element, ElementKind, FlowIndex};
@@ -10,8 +11,8 @@ pub fn is_join(element: &Element) -> bool {
     matches!(element.kind, ElementKind::ParallelGateway) && element.incoming.len() > 1
 }
 
-/// Whether the tokens an element consumes are there. They are not if a terminate end event took
-/// them away, or if two tokens on one flow called a join twice.
+/// Whether the tokens that an element consumes are present. They are missing if a terminate end
+/// event discarded them, or if two tokens on one flow queued the same join twice.
 pub fn tokens_present(container: &ElementInstance, consumed: &[FlowIndex]) -> bool {
     consumed.iter().all(|flow| container.tokens.contains_key(flow))
 }
@@ -22,14 +23,14 @@ pub fn flows_to_take(tx: &Transaction<'_>, context: &Context) -> Result<Vec<Flow
     match &element.kind {
         ElementKind::ExclusiveGateway(branching) => Ok(vec![first(tx, context, *branching)?]),
         ElementKind::InclusiveGateway(branching) => every(tx, context, *branching),
-        // The event that happened was activated in the gateway's place.
+        // The triggered event was activated instead of the gateway's flows.
         ElementKind::EventBasedGateway => Ok(Vec::new()),
         _ => Ok(element.outgoing.clone()),
     }
 }
 
-/// Whether the condition of a flow is fulfilled; a flow without one has none to tell. What is no
-/// boolean is not true.
+/// Whether the condition of a flow is true; `None` without a condition. A non-boolean counts as
+/// false.
 fn holds(
     tx: &Transaction<'_>,
     context: &Context,
@@ -44,8 +45,8 @@ fn holds(
     }
 }
 
-/// The first flow whose condition holds, else the default flow. A flow without a condition is
-/// taken where it is the only one.
+/// The first flow whose condition is true, or else the default flow. A flow without a condition is
+/// taken only if it is the only one.
 fn first(
     tx: &Transaction<'_>,
     context: &Context,
@@ -65,7 +66,7 @@ fn first(
     branching.default.ok_or_else(no_flow)
 }
 
-/// All flows whose condition holds, else the default flow.
+/// All flows whose condition is true, or else the default flow.
 fn every(
     tx: &Transaction<'_>,
     context: &Context,

@@ -1,22 +1,22 @@
-//! Joining inclusive gateways: they wait as long as another token can still come.
+//! Joining inclusive gateways, which wait as long as another token can still arrive.
 
 use std::collections::BTreeSet;
 
 use super::lifecycle;
+use crate::state::Step;
 use crate::state::{ElementInstance, Phase};
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Process};
 use beegate_model::Key;
 
-/// Whether an element joins what an inclusive gateway split.
+/// Whether an element is an inclusive gateway with several incoming flows.
 pub fn is_inclusive_join(element: &Element) -> bool {
     matches!(element.kind, ElementKind::InclusiveGateway(_)) && element.incoming.len() > 1
 }
 
-/// Has the joins of a scope looked at where tokens wait: something ended that could have sent
-/// another one.
-pub fn look_again(tx: &mut Transaction<'_>, scope: Key) {
+/// Queues a check of each join with waiting tokens, after an element ended that could have sent
+/// another token.
+pub fn recheck(tx: &mut Transaction<'_>, scope: Key) {
     let Some(container) = tx.state.elements.get(scope) else { return };
     if container.phase != Phase::Active {
         return;
@@ -30,35 +30,35 @@ pub fn look_again(tx: &mut Transaction<'_>, scope: Key) {
     }
 }
 
-/// Begins the gateway if no further token can reach it.
+/// Activates the gateway if no further token can reach it.
 pub fn join(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) {
     let Some(container) = tx.state.elements.get(scope) else { return };
     let incoming = &container.definition.process.element(element).incoming;
     let taken = |flow: &FlowIndex| container.tokens.contains_key(flow);
     let (consumed, missing): (Vec<_>, Vec<_>) = incoming.iter().copied().partition(taken);
-    if !consumed.is_empty() && !can_come(container, element, &missing) {
+    if !consumed.is_empty() && !can_arrive(container, element, &missing) {
         lifecycle::activate(tx, element, scope, consumed, None);
     }
 }
 
-/// Whether a token can still come over one of these flows.
-fn can_come(container: &ElementInstance, join: ElementIndex, flows: &[FlowIndex]) -> bool {
+/// Whether a token can still arrive on one of these flows.
+fn can_arrive(container: &ElementInstance, join: ElementIndex, flows: &[FlowIndex]) -> bool {
     if flows.is_empty() {
         return false;
     }
     let process = &container.definition.process;
     let sources = upstream(process, join, flows);
-    let on_its_way = container.tokens.keys().map(|flow| process.flow(*flow).target);
-    let (waiting, moving): (Vec<_>, Vec<_>) = on_its_way
+    let targets = container.tokens.keys().map(|flow| process.flow(*flow).target);
+    let (waiting, moving): (Vec<_>, Vec<_>) = targets
         .filter(|element| *element != join)
         .partition(|element| is_inclusive_join(process.element(*element)));
     let moving: Vec<_> = container.running.keys().copied().chain(moving).collect();
     let comes = |elements: &[ElementIndex]| elements.iter().any(|e| sources.contains(e));
-    // Joins that wait for each other alone would wait for ever.
+    // Joins that wait only for each other would deadlock.
     comes(&moving) || (!moving.is_empty() && comes(&waiting))
 }
 
-/// The elements from which a path leads over one of the flows, not through the join itself.
+/// The elements with a path to one of the flows that does not pass through the join.
 fn upstream(process: &Process, join: ElementIndex, flows: &[FlowIndex]) -> BTreeSet<ElementIndex> {
     let mut found = BTreeSet::new();
     let mut next: Vec<_> = flows.iter().map(|flow| process.flow(*flow).source).collect();

@@ -1,28 +1,29 @@
-//! Tasks that workers do.
+//! Tasks that are implemented by job workers.
 
 use std::sync::Arc;
 
-use super::{Context, Failure, expression, user_task};
-use crate::event::Event;
+use super::context::{Context, Failure};
+use super::{expression, user_task};
 use crate::jobs;
+use crate::state::Event;
 use crate::state::{Job, JobState};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
 use beegate_model::Key;
 use beegate_wire::msgpack::Writer;
 
-/// The job of a task, its key not given yet.
+/// Builds the job of a task, without a key.
 pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Result<Job, Failure> {
-    let job_type = expression::text(tx, context.key, &task.job_type)?;
-    let retries = expression::whole_number(tx, context.key, &task.retries)?;
+    let job_type = expression::string(tx, context.key, &task.job_type)?;
+    let retries = expression::integer(tx, context.key, &task.retries)?;
     let priority = match &task.priority {
-        Some(priority) => expression::whole_number(tx, context.key, priority)?,
+        Some(priority) => expression::integer(tx, context.key, priority)?,
         None => 0,
     };
     Ok(Job { priority, ..job(context, &job_type, retries, &task.headers) })
 }
 
-/// The job that stands for a user task, its key not given yet.
+/// Builds the job of a job-based user task, without a key.
 pub fn new_user_task_job(
     tx: &Transaction<'_>,
     context: &Context,
@@ -33,7 +34,7 @@ pub fn new_user_task_job(
     Ok(job(context, user_task::JOB_TYPE, user_task::RETRIES, &headers))
 }
 
-/// A job for an element, its key not given yet.
+/// Builds a job for an element, without a key.
 pub fn job(context: &Context, job_type: &str, retries: i32, headers: &[(String, String)]) -> Job {
     Job {
         key: Key::NONE,
@@ -58,7 +59,7 @@ pub fn job(context: &Context, job_type: &str, retries: i32, headers: &[(String, 
     }
 }
 
-/// The headers that a model gives an element.
+/// The task headers of an element.
 pub fn headers_of(element: &Element) -> &[(String, String)] {
     match &element.kind {
         ElementKind::JobTask(task) => &task.headers,
@@ -81,7 +82,7 @@ pub fn encode_headers(headers: &[(String, String)]) -> bytes::Bytes {
     out.finish()
 }
 
-/// Lets workers have the job.
+/// Creates the job and offers it to workers.
 pub fn create(tx: &mut Transaction<'_>, job: Job) {
     let key = tx.new_key();
     tx.emit(Event::JobCreated { job: Box::new(Job { key, ..job }) });

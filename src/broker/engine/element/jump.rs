@@ -1,22 +1,23 @@
-//! Going on at an element that no flow led to: what start instructions and modifications ask for.
+//! Direct activation of an element, for start instructions and modifications.
 //!
-//! The sub-processes around the element are entered, too, where they are not there yet; they begin
-//! neither at their start event nor with their inputs.
+//! Enclosing sub-processes are activated too if they have no instance yet, without their start
+//! events and input mappings.
 
-use super::{Context, Failure, events, lifecycle};
-use crate::event::Event;
+use super::context::{Context, Failure};
+use super::{lifecycle, subscriptions};
 use crate::incident;
 use crate::scope;
+use crate::state::Event;
 use crate::state::{ElementInstance, Entries, Phase, State};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Process};
 use beegate_model::Key;
 
-/// Whether an instance can go on at this element; else what stands against it.
+/// Checks that an element can be activated directly.
 ///
 /// # Errors
 /// The reason, as a sentence.
-pub fn can_begin_at(process: &Process, index: ElementIndex) -> Result<(), &'static str> {
+pub fn can_activate(process: &Process, index: ElementIndex) -> Result<(), &'static str> {
     let element = process.element(index);
     let after_event_gateway = element.incoming.iter().any(|flow| {
         matches!(process.element(process.flow(*flow).source).kind, ElementKind::EventBasedGateway)
@@ -47,33 +48,32 @@ pub fn can_begin_at(process: &Process, index: ElementIndex) -> Result<(), &'stat
     }
 }
 
-/// The scopes around an element, innermost first, the process last.
+/// The enclosing scopes of an element, innermost first, ending with the process.
 pub fn scopes(process: &Process, index: ElementIndex) -> impl Iterator<Item = ElementIndex> + '_ {
     std::iter::successors(process.element(index).flow_scope, |scope| {
         process.element(*scope).flow_scope
     })
 }
 
-/// Where an element is going to begin.
+/// The scope in which an element will be activated.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Place {
-    /// The innermost scope that is there.
+pub struct Target {
+    /// The innermost existing scope.
     pub scope: Key,
-    /// The scopes that have to be entered in it, outermost first.
+    /// The scopes that must be activated inside it, outermost first.
     pub missing: Vec<ElementIndex>,
 }
 
-/// Finds the scope for an element in a process instance, or in one of its scopes when `ancestor`
-/// names it.
+/// Finds the scope for an element in a process instance, or below `ancestor` if that is given.
 ///
 /// # Errors
-/// When a scope is there more than once, so that nobody can tell which is meant.
-pub fn place(
+/// A scope has several instances, so the target is ambiguous.
+pub fn target_scope(
     state: &State,
     process_instance: Key,
     ancestor: Option<Key>,
     element: ElementIndex,
-) -> Result<Place, Ambiguous> {
+) -> Result<Target, Ambiguous> {
     let root = ancestor.unwrap_or(process_instance);
     let Some(from) = state.elements.get(root) else { return Err(Ambiguous) };
     let (start, process) = (from.element, &from.definition.process);
@@ -96,22 +96,22 @@ pub fn place(
         }
     }
     missing.reverse();
-    Ok(Place { scope, missing })
+    Ok(Target { scope, missing })
 }
 
-/// More than one instance of a scope is there.
+/// A scope has more than one active instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ambiguous;
 
-/// Begins an element at its place, after these variables were set: for scopes by their element, and
-/// for the element itself. Returns the keys of its scopes, innermost first.
+/// Activates an element after setting `variables`, which are keyed by the element of their scope.
+/// Returns the keys of its scopes, innermost first.
 pub fn begin(
     tx: &mut Transaction<'_>,
-    place: Place,
+    target_scope: Target,
     element: ElementIndex,
     variables: Vec<(ElementIndex, Entries)>,
 ) -> Vec<Key> {
-    let Place { mut scope, missing } = place;
+    let Target { mut scope, missing } = target_scope;
     for next in missing {
         match enter(tx, next, scope) {
             Some(entered) => scope = entered,
@@ -136,14 +136,14 @@ pub fn begin(
     scopes
 }
 
-/// Enters a sub-process without beginning anything in it.
+/// Activates a sub-process without starting anything in it.
 fn enter(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) -> Option<Key> {
     let new = ElementInstance::inside(tx.state.elements.get(scope)?, element);
     let key = tx.new_key();
     let instance = Box::new(ElementInstance { key, ..new });
     let context = Context::of(&instance);
     tx.emit(Event::ElementActivating { instance, consumed: Vec::new() });
-    let subscribed = events::subscribe(tx, &context);
+    let subscribed = subscriptions::subscribe(tx, &context);
     tx.emit(Event::ElementActivated { key });
     if let Err(Failure { kind, message }) = subscribed {
         incident::raise(tx, key, kind, message, None);

@@ -1,54 +1,25 @@
-//! The life that all element instances share; see `LIFECYCLE.md`.
+//! The lifecycle that all element instances share; see `LIFECYCLE.md`.
 
+use super::context::{Context, Failure};
 use super::{
-    Context, Failure, ad_hoc, call_activity, compensation, decision_task, event_sub_process,
-    events, gateway, inclusive_join, job_task, listener, mapping, multi_instance, process, script,
-    task_listener, throw_event, user_task,
+    ad_hoc, call_activity, compensation, decision_task, event_sub_process, gateway, inclusive_join,
+    job_task, listener, mapping, multi_instance, process, script, subscriptions, task_listener,
+    throw_event, user_task,
 };
-use crate::condition;
-use crate::event::Event;
-use crate::jobs;
+
+use crate::state::Event;
+
 use crate::overload;
-use crate::remote::{self, RemoteCommand};
+
+use crate::state::Step;
 use crate::state::{ElementInstance, Entries, ListenerEvent, Occurrence, Part, Phase};
-use crate::step::Step;
 use crate::suspension;
 use crate::transaction::Transaction;
 use crate::{incident, scope};
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Throw, Trigger};
 use beegate_model::Key;
 
-/// Does one step.
-pub fn run(tx: &mut Transaction<'_>, step: Step) {
-    let Some(step) = suspension::pass(tx, step) else { return };
-    match step {
-        Step::Activate { element, scope, consumed } => {
-            activate(tx, element, scope, consumed, None);
-        }
-        Step::Join { element, scope } => inclusive_join::join(tx, element, scope),
-        Step::CheckCondition { wait } => condition::check(tx, &wait),
-        Step::Prepare { key } => prepare(tx, key),
-        Step::Complete { key } => {
-            // An event may have begun something in a scope that was about to end.
-            if tx.state.elements.get(key).is_some_and(ElementInstance::is_empty) {
-                complete(tx, key, Entries::new());
-            }
-        }
-        Step::HandOver { key } => hand_over(tx, key),
-        Step::Iterate { key } => multi_instance::iterate(tx, key),
-        Step::Return { key, variables } => call_activity::returned(tx, key, variables),
-        Step::CheckScope { key } => check_scope(tx, key),
-        Step::Terminate { key } => terminate(tx, key, None),
-        Step::Execute(command) => {
-            let own = tx.config.partition;
-            remote::execute(tx, own, *command);
-        }
-        Step::Offer { key } => jobs::offer(tx, key),
-        Step::ListenAgain { to, id } => tx.send(to, RemoteCommand::ListenAgain(id)),
-    }
-}
-
-/// Begins an element in a scope. `carried` is what the event that led here carried, if one did.
+/// Activates an element in a scope. `carried` holds the variables of the triggering event, if any.
 pub fn activate(
     tx: &mut Transaction<'_>,
     element: ElementIndex,
@@ -68,7 +39,7 @@ pub fn activate(
     begin(tx, instance, consumed, carried.unwrap_or_default());
 }
 
-/// Gives a new instance its key and its variables, and begins it.
+/// Assigns a new instance its key and local variables, and activates it.
 pub fn begin(
     tx: &mut Transaction<'_>,
     mut instance: Box<ElementInstance>,
@@ -86,20 +57,20 @@ pub fn begin(
     key
 }
 
-/// The context of an instance in this phase.
+/// The context of an instance, if it is in this phase.
 fn context(tx: &Transaction<'_>, key: Key, phase: Phase) -> Option<Context> {
     tx.state.elements.get(key).filter(|instance| instance.phase == phase).map(Context::of)
 }
 
-/// Prepares an activating element; what fails becomes an incident.
-fn prepare(tx: &mut Transaction<'_>, key: Key) {
+/// Prepares an activating element. A failure raises an incident.
+pub fn prepare(tx: &mut Transaction<'_>, key: Key) {
     let Some(context) = context(tx, key, Phase::Activating) else { return };
     if let Err(Failure { kind, message }) = try_prepare(tx, &context) {
         incident::raise(tx, key, kind, message, None);
     }
 }
 
-/// Evaluates, then emits: a failure leaves nothing half done.
+/// Evaluates before it emits, so a failure leaves no partial state.
 fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
     if let (Part::Body, Some(model)) = (context.part, &context.element().multi_instance) {
         if listener::next(tx, context, ListenerEvent::BeforeAll)? {
@@ -112,7 +83,7 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
         process::enter(tx, context);
         return Ok(());
     }
-    if !listener::is_under_way(tx, context) {
+    if !listener::has_started(tx, context) {
         mapping::apply_inputs(tx, context)?;
     }
     if listener::next(tx, context, ListenerEvent::Start)? {
@@ -121,31 +92,31 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
     match &context.element().kind {
         ElementKind::JobTask(task) => {
             let job = job_task::new_job(tx, context, task)?;
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             job_task::create(tx, job);
         }
         ElementKind::UserTask(task) if task.native => {
             let task = user_task::new_task(tx, context, task)?;
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             user_task::create(tx, task);
         }
         ElementKind::UserTask(task) => {
             let job = job_task::new_user_task_job(tx, context, task)?;
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             job_task::create(tx, job);
         }
         ElementKind::DecisionTask(task) => {
             let result = decision_task::run(tx, context, task)?;
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             complete(tx, context.key, result);
         }
         ElementKind::ScriptTask(task) => {
             let result = script::run(tx, context, task)?;
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             complete(tx, context.key, result);
         }
@@ -158,11 +129,11 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
         | ElementKind::EventBasedGateway
             if !context.triggered =>
         {
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
         }
         ElementKind::Process | ElementKind::SubProcess | ElementKind::EventSubProcess => {
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             process::enter(tx, context);
         }
@@ -172,12 +143,12 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
         ElementKind::AdHocSubProcess(model) => ad_hoc::begin(tx, context, model)?,
         ElementKind::CallActivity(call) => {
             let called = call_activity::called(tx, context, call)?;
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             call_activity::start(tx, context, call, &called);
         }
         ElementKind::PassTask(_) => {
-            events::subscribe(tx, context)?;
+            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             tx.push(Step::Complete { key: context.key });
         }
@@ -196,41 +167,43 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
     Ok(())
 }
 
-/// Notes that an element is ready for its work.
+/// Marks an element as active.
 pub fn activated(tx: &mut Transaction<'_>, context: &Context) {
     tx.emit(Event::ElementActivated { key: context.key });
 }
 
-/// Ends an active element whose work is done and brought these variables.
+/// Completes an active element with these result variables.
 pub fn complete(tx: &mut Transaction<'_>, key: Key, variables: Entries) {
     let Some(context) = context(tx, key, Phase::Active) else { return };
     if !matches!(context.part, Part::Body | Part::Flow(_)) {
-        mapping::take_results(tx, &context, variables);
+        mapping::store_results(tx, &context, variables);
     }
     tx.emit(Event::ElementCompleting { key });
-    // Nothing can interrupt what is done: its events are not waited for any more.
-    events::unsubscribe(tx, key);
-    hand_over(tx, key);
+    // A completing element cannot be interrupted, so its subscriptions are closed.
+    subscriptions::unsubscribe(tx, key);
+    finish(tx, key);
 }
 
-fn hand_over(tx: &mut Transaction<'_>, key: Key) {
+/// Finishes a completing element: applies its outputs and takes its flows. A failure raises an
+/// incident.
+pub fn finish(tx: &mut Transaction<'_>, key: Key) {
     let Some(context) = context(tx, key, Phase::Completing) else { return };
-    if let Err(Failure { kind, message }) = try_hand_over(tx, &context) {
+    if let Err(Failure { kind, message }) = try_finish(tx, &context) {
         incident::raise(tx, key, kind, message, None);
     }
 }
 
-fn try_hand_over(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
+fn try_finish(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
     let kind = &context.element().kind;
     if let (Part::Flow(_), Some(scope), ElementKind::AdHocSubProcess(model)) =
         (context.part, context.scope, kind)
     {
         return ad_hoc::flow_completed(tx, context, model, scope);
     }
-    // What was collected is handed to the scope around.
-    multi_instance::hand_over(tx, context);
+    // The output collection is propagated to the enclosing scope.
+    multi_instance::propagate_output(tx, context);
     if context.part != Part::Body {
-        if !listener::is_under_way(tx, context) {
+        if !listener::has_started(tx, context) {
             mapping::apply_outputs(tx, context)?;
         }
         if listener::next(tx, context, ListenerEvent::End)? {
@@ -253,7 +226,8 @@ fn try_hand_over(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fail
     if flows.len() > 1
         && let Some(reason) = overload::reason(tx, context.process_instance)
     {
-        let message = format!("{reason}; '{}' is not forked before", context.element().id);
+        let message =
+            format!("{reason}; '{}' forks after this incident is resolved", context.element().id);
         overload::hold(tx, context.key, context.process_instance, message);
         return Ok(());
     }
@@ -262,27 +236,27 @@ fn try_hand_over(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fail
         terminate_siblings(tx, scope);
         return Ok(());
     }
-    let decision = ad_hoc::asks_again(tx, context, scope)?;
-    compensation::remember(tx, context);
+    let decision = ad_hoc::job_after_event_sub_process(tx, context, scope)?;
+    compensation::register(tx, context);
     for flow in flows {
         take(tx, context, scope, flow);
     }
     tx.emit(Event::ElementCompleted { key: context.key });
     if let Some(job) = decision {
-        ad_hoc::ask(tx, scope, job);
+        ad_hoc::replace_job(tx, scope, job);
     }
     check_scope(tx, scope);
     Ok(())
 }
 
-/// Puts a token on a flow. Its target begins in a later step, at a join once all are there.
+/// Puts a token on a flow. Its target is activated in a later step; a join waits for all tokens.
 fn take(tx: &mut Transaction<'_>, context: &Context, scope: Key, flow: FlowIndex) {
     if tx.state.elements.get(scope).is_none_or(|container| container.interrupted) {
         return;
     }
     let process = &context.definition.process;
     let element = process.flow(flow).target;
-    // In production a taken flow has a key: whoever counts keys finds the next ones here, too.
+    // Zeebe assigns a key to each taken flow. Skip one too, so that later keys match.
     tx.new_key();
     tx.emit(Event::FlowTaken { scope, flow });
     let target = process.element(element);
@@ -296,11 +270,11 @@ fn take(tx: &mut Transaction<'_>, context: &Context, scope: Key, flow: FlowIndex
     }
 }
 
-/// Ends a scope that has nothing left to do, or that only waited for what it contained.
+/// Ends a scope that has no work left, or that only waited for its children.
 pub fn check_scope(tx: &mut Transaction<'_>, scope: Key) {
     let Some(container) = tx.state.elements.get(scope) else { return };
     if !container.tokens.is_empty() {
-        inclusive_join::look_again(tx, scope);
+        inclusive_join::recheck(tx, scope);
     }
     let Some(container) = tx.state.elements.get(scope) else { return };
     if container.children > 0 {
@@ -308,7 +282,7 @@ pub fn check_scope(tx: &mut Transaction<'_>, scope: Key) {
     }
     match container.phase {
         Phase::Active if container.interruption.is_some() => {
-            event_sub_process::take_over(tx, scope);
+            event_sub_process::activate_interrupting(tx, scope);
         }
         Phase::Active if !multi_instance::is_over(tx, scope) => {}
         Phase::Active if container.tokens.is_empty() => tx.push(Step::Complete { key: scope }),
@@ -317,7 +291,7 @@ pub fn check_scope(tx: &mut Transaction<'_>, scope: Key) {
     }
 }
 
-/// Ends everything in a scope that a terminate end event was reached in.
+/// Terminates all children of a scope in which a terminate end event was reached.
 fn terminate_siblings(tx: &mut Transaction<'_>, scope: Key) {
     tx.emit(Event::TokensDropped { scope });
     for child in tx.state.elements.children(scope) {
@@ -326,21 +300,21 @@ fn terminate_siblings(tx: &mut Transaction<'_>, scope: Key) {
     check_scope(tx, scope);
 }
 
-/// Ends an element instance from outside. With an interruption, its event goes on in its place.
+/// Terminates an element instance. The interrupting event, if any, is activated afterwards.
 pub fn terminate(tx: &mut Transaction<'_>, key: Key, interruption: Option<Occurrence>) {
     let Some(instance) = tx.state.elements.get(key) else { return };
     if instance.phase == Phase::Terminating {
         return;
     }
     let job = instance.job;
-    // What is canceled is not suspended any more: workers may have to be told.
+    // Cancellation lifts a suspension, because listener jobs may have to run.
     suspension::end(tx, key);
     tx.emit(Event::ElementTerminating { key, interruption });
     if let Some(job) = job {
         tx.emit(Event::JobRemoved { key: job, element_instance: key });
     }
     task_listener::discard(tx, key);
-    events::unsubscribe(tx, key);
+    subscriptions::unsubscribe(tx, key);
     incident::discard(tx, key);
     let children = tx.state.elements.children(key);
     if children.is_empty() {
@@ -351,8 +325,8 @@ pub fn terminate(tx: &mut Transaction<'_>, key: Key, interruption: Option<Occurr
     }
 }
 
-/// Takes an element instance away that contains nothing any more, once its listeners are done. As
-/// deep in calls as sub-processes are nested, which the reader of the model limits.
+/// Removes a terminating instance without children, once its listeners are done. The recursion is
+/// as deep as sub-processes are nested, which the model parser limits.
 pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
     let Some(instance) = tx.state.elements.get(key) else { return };
     if instance.job.is_some() {
@@ -374,7 +348,7 @@ pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
     if process::ends_after(tx, context.process_instance, context.index) {
         return terminate(tx, context.process_instance, None);
     }
-    // Nothing begins any more in a scope that was interrupted itself meanwhile.
+    // Nothing is activated in a scope that was itself interrupted in the meantime.
     let around = tx.state.elements.get(scope);
     let active = around.is_some_and(|it| it.phase == Phase::Active && !it.interrupted);
     match interruption.filter(|_| active) {

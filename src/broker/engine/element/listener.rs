@@ -1,15 +1,16 @@
-//! What workers do before and after an element.
+//! Execution listeners and task listeners.
 
-use super::{Context, Failure, expression, job_task, lifecycle};
-use crate::event::Event;
+use super::context::{Context, Failure};
+use super::{expression, job_task, lifecycle};
 use crate::scope;
+use crate::state::Event;
+use crate::state::Step;
 use crate::state::{Entries, Job, ListenerEvent, Phase};
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::Listener;
 use beegate_model::Key;
 
-/// Lets a worker do the next listener; false when all are done.
+/// Creates the job of the next listener. Returns false if all are done.
 pub fn next(
     tx: &mut Transaction<'_>,
     context: &Context,
@@ -25,27 +26,27 @@ pub fn next(
     };
     let done = tx.state.elements.get(context.key).map_or(0, |instance| instance.listeners_done);
     let Some(listener) = listeners.get(done) else { return Ok(false) };
-    let job_type = expression::text(tx, context.key, &listener.job_type)?;
-    let retries = expression::whole_number(tx, context.key, &listener.retries)?;
+    let job_type = expression::string(tx, context.key, &listener.job_type)?;
+    let retries = expression::integer(tx, context.key, &listener.retries)?;
     let headers = headers(job_task::headers_of(element), listener);
     let job = job_task::job(context, &job_type, retries, &headers);
     job_task::create(tx, Job { listener: Some(event), ..job });
     Ok(true)
 }
 
-/// The headers of an element, and those of a listener before them.
+/// Merges the headers of an element and a listener. The listener's take precedence.
 pub fn headers(element: &[(String, String)], listener: &Listener) -> Vec<(String, String)> {
     let is_own = |name: &String| listener.headers.iter().any(|(own, _)| own == name);
     let others = element.iter().filter(|(name, _)| !is_own(name));
     listener.headers.iter().chain(others).cloned().collect()
 }
 
-/// Whether some listeners of an element's phase are done: its mappings were applied before them.
-pub fn is_under_way(tx: &Transaction<'_>, context: &Context) -> bool {
+/// Whether a listener of the current phase has completed, which means the mappings were applied.
+pub fn has_started(tx: &Transaction<'_>, context: &Context) -> bool {
     tx.state.elements.get(context.key).is_some_and(|instance| instance.listeners_done > 0)
 }
 
-/// A worker did a listener and brought these variables.
+/// Handles the completion of a listener's job.
 pub fn completed(tx: &mut Transaction<'_>, key: Key, event: ListenerEvent, variables: Entries) {
     let Some(instance) = tx.state.elements.get(key) else { return };
     let (phase, outside) = (instance.phase, instance.scope);
@@ -58,7 +59,7 @@ pub fn completed(tx: &mut Transaction<'_>, key: Key, event: ListenerEvent, varia
     }
     match phase {
         Phase::Activating => tx.push(Step::Prepare { key }),
-        Phase::Completing => tx.push(Step::HandOver { key }),
+        Phase::Completing => tx.push(Step::Finish { key }),
         Phase::Terminating => lifecycle::terminated(tx, key),
         Phase::Active => {}
     }

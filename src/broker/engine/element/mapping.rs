@@ -1,6 +1,7 @@
 //! Input and output mappings.
 
-use super::{Context, Failure, expression};
+use super::context::{Context, Failure};
+use super::expression;
 use crate::scope;
 use crate::state::{Entries, IncidentKind, Name, Part};
 use crate::transaction::Transaction;
@@ -9,7 +10,7 @@ use beegate_feel::{Context as FeelContext, Expression, Value};
 use beegate_model::Key;
 use beegate_wire::msgpack::Reader;
 
-/// Sets the inputs as variables of the element's own scope.
+/// Sets the inputs as local variables of the element.
 pub fn apply_inputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
     let definition = context.definition.clone();
     let inputs = &definition.process.element(context.index).io_mapping.inputs;
@@ -21,8 +22,8 @@ pub fn apply_inputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), F
     Ok(())
 }
 
-/// Sets the outputs as variables of the scope the element is in. An instance of a multi-instance
-/// activity has what it gives to the collection as a variable of its own.
+/// Propagates the outputs to the element's scope. An inner instance of a multi-instance activity
+/// holds its output element as a local variable.
 pub fn apply_outputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
     let definition = context.definition.clone();
     let outputs = &definition.process.element(context.index).io_mapping.outputs;
@@ -31,7 +32,7 @@ pub fn apply_outputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), 
         Part::Whole | Part::Body | Part::Flow(_) => context.scope,
     };
     let Some(target) = target.filter(|_| !outputs.is_empty()) else { return Ok(()) };
-    // A nested target changes a part of the variable that is there.
+    // A nested target updates part of the existing variable.
     let existing = |tx: &Transaction<'_>, name: &str| {
         let bytes = scope::lookup(tx.state, context.key, &Name(name.into()))?;
         Value::from_msgpack(&mut Reader::new(&bytes)).ok()
@@ -41,15 +42,15 @@ pub fn apply_outputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), 
     Ok(())
 }
 
-/// Takes in what the element's work brought: as its own variables when output mappings say what
-/// becomes of them, else where such variables are.
-pub fn take_results(tx: &mut Transaction<'_>, context: &Context, variables: Entries) {
+/// Stores the element's result variables: locally if it has output mappings, otherwise by
+/// propagation.
+pub fn store_results(tx: &mut Transaction<'_>, context: &Context, variables: Entries) {
     let element = context.element();
     if !element.io_mapping.outputs.is_empty() {
         return scope::set_local(tx, context.key, variables);
     }
     if context.triggered && !element.catches_errors() {
-        // What the event carried was made local when the event began.
+        // The event's variables were set locally when the event was activated.
         let carried = tx.state.variables.local(context.key);
         let carried: Entries = carried.map(|(n, v)| (n.clone(), v.clone())).collect();
         if let Some(target) = context.scope {
@@ -59,7 +60,7 @@ pub fn take_results(tx: &mut Transaction<'_>, context: &Context, variables: Entr
     scope::propagate(tx, context.key, variables);
 }
 
-/// What a variable, or a part of one, is made of.
+/// The source of a variable or of one of its parts.
 enum Target<'a> {
     Whole(&'a Expression),
     Parts(Targets<'a>),
@@ -68,7 +69,7 @@ enum Target<'a> {
 /// Targets by name, in the order of their first mapping.
 type Targets<'a> = Vec<(&'a str, Target<'a>)>;
 
-/// Adds a mapping; it replaces what an earlier one said about the same part.
+/// Adds a mapping. It replaces an earlier one with the same target.
 fn add<'a>(targets: &mut Targets<'a>, path: &'a [String], source: &'a Expression) {
     let Some((name, rest)) = path.split_first() else { return };
     let index = match targets.iter().position(|(known, _)| known == name) {
@@ -91,8 +92,8 @@ fn add<'a>(targets: &mut Targets<'a>, path: &'a [String], source: &'a Expression
     }
 }
 
-/// Evaluates mappings one after another, each seeing the variables made before. Mappings into
-/// parts of one variable make one variable, and see it as it was.
+/// Evaluates mappings in order; each sees the variables that earlier ones produced. Mappings into
+/// parts of one variable produce a single variable, and see its previous value.
 fn evaluate(
     tx: &Transaction<'_>,
     scope: Key,
@@ -103,32 +104,32 @@ fn evaluate(
     for mapping in mappings {
         add(&mut targets, &mapping.target, &mapping.source);
     }
-    let mut made: Vec<(String, Value)> = Vec::new();
+    let mut produced: Vec<(String, Value)> = Vec::new();
     for (name, target) in &targets {
         let before = match target {
             Target::Whole(_) => None,
             Target::Parts(_) => existing(tx, name),
         };
-        let value = value_of(tx, scope, target, before, &mut made)?;
-        made.push(((*name).to_owned(), value));
+        let value = value_of(tx, scope, target, before, &mut produced)?;
+        produced.push(((*name).to_owned(), value));
     }
     let entry =
         |(name, value): (String, Value)| (Name(name.into_boxed_str()), expression::bytes(&value));
-    Ok(made.into_iter().map(entry).collect())
+    Ok(produced.into_iter().map(entry).collect())
 }
 
-/// The value of one target. Parts are added to the context that is there `before`; in anything
-/// else there is no place for them.
+/// The value of one target. Parts are merged into the context `before`; if that is another type,
+/// the result is null.
 fn value_of(
     tx: &Transaction<'_>,
     scope: Key,
     target: &Target<'_>,
     before: Option<Value>,
-    made: &mut Vec<(String, Value)>,
+    produced: &mut Vec<(String, Value)>,
 ) -> Result<Value, Failure> {
     let parts = match target {
         Target::Whole(source) => {
-            return expression::value_after(tx, scope, made, source)
+            return expression::value_after(tx, scope, produced, source)
                 .map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure });
         }
         Target::Parts(parts) => parts,
@@ -138,12 +139,12 @@ fn value_of(
         Some(Value::Context(entries)) => (*entries).clone(),
         Some(_) => return Ok(Value::Null),
     };
-    let outside = made.len();
+    let outside = produced.len();
     for (name, part) in parts {
-        let value = value_of(tx, scope, part, entries.get(*name).cloned(), made)?;
+        let value = value_of(tx, scope, part, entries.get(*name).cloned(), produced)?;
         entries.insert((*name).to_owned(), value.clone());
-        made.push(((*name).to_owned(), value));
+        produced.push(((*name).to_owned(), value));
     }
-    made.truncate(outside);
+    produced.truncate(outside);
     Ok(Value::context(entries))
 }

@@ -1,20 +1,21 @@
-//! Carrying the element instances of a process instance over to another definition.
+//! Migration of a process instance's elements to another definition.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Context, Failure, events};
-use crate::event::Event;
+use super::context::{Context, Failure};
+use super::subscriptions;
+use crate::state::Event;
 use crate::state::{Definition, MigrationPlan};
 use crate::transaction::Transaction;
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;
 
-/// Carries `instances` over. What they wait for stays where its event is mapped, ends where it is
-/// not, and begins where the target has an event that nothing is mapped to.
+/// Migrates `instances`. Subscriptions of mapped events stay, those of unmapped events are closed,
+/// and new events of the target are subscribed.
 ///
 /// # Errors
-/// When a new event cannot be waited for; then nothing has happened.
+/// A new event cannot be subscribed. The state is then unchanged.
 pub fn migrate(
     tx: &mut Transaction<'_>,
     process_instance: Key,
@@ -22,7 +23,7 @@ pub fn migrate(
     definition: &Arc<Definition>,
     plan: MigrationPlan,
 ) -> Result<(), Failure> {
-    let kept: BTreeSet<ElementIndex> = plan.elements.values().copied().collect();
+    let retained: BTreeSet<ElementIndex> = plan.elements.values().copied().collect();
     let mut begun = Vec::new();
     for key in instances {
         let Some(instance) = tx.state.elements.get(*key) else { continue };
@@ -32,16 +33,16 @@ pub fn migrate(
         let Some(index) = plan.elements.get(&instance.element).copied() else { continue };
         let definition = definition.clone();
         let context = Context { index, definition, ..Context::of(instance) };
-        let waits = events::evaluate(tx, &context, |event| !kept.contains(&event))?;
+        let waits = subscriptions::evaluate(tx, &context, |event| !retained.contains(&event))?;
         begun.push((context, waits));
     }
     for key in instances {
-        events::stop_waiting(tx, *key, |event| !plan.elements.contains_key(&event));
+        subscriptions::stop_waiting(tx, *key, |event| !plan.elements.contains_key(&event));
     }
     let definition = definition.clone();
     tx.emit(Event::InstanceMigrated { process_instance, definition, plan: Box::new(plan) });
     for (context, waits) in begun {
-        events::wait(tx, &context, waits);
+        subscriptions::wait(tx, &context, waits);
     }
     Ok(())
 }

@@ -1,25 +1,26 @@
-//! Activities that are done once for each item of a list.
+//! Multi-instance activities.
 //!
-//! The activity's body is entered and left; it contains an instance of the activity for each item.
-//! Boundary events belong to the body, mappings and listeners to the instances.
+//! The activity's body contains an inner instance for each item of the input collection. Boundary
+//! events belong to the body; mappings and listeners belong to the inner instances.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Context, Failure, events, expression, lifecycle};
-use crate::event::Event;
+use super::context::{Context, Failure};
+use super::{expression, lifecycle, subscriptions};
 use crate::overload;
 use crate::scope;
+use crate::state::Event;
+use crate::state::Step;
 use crate::state::{ElementInstance, Entries, Name, Part, Phase};
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::MultiInstance;
 use beegate_feel::Value;
 use beegate_model::Key;
 use beegate_wire::msgpack::Writer;
 
-/// Prepares the body: evaluates the list, and waits for the boundary events.
+/// Prepares the body: evaluates the input collection and subscribes to the boundary events.
 pub fn prepare(
     tx: &mut Transaction<'_>,
     context: &Context,
@@ -35,7 +36,7 @@ pub fn prepare(
             _ => None,
         },
     )?;
-    events::subscribe(tx, context)?;
+    subscriptions::subscribe(tx, context)?;
     let key = context.key;
     tx.emit(Event::ElementActivated { key });
     let output = model.output.as_ref().map(|output| name(&output.collection));
@@ -48,7 +49,7 @@ fn name(text: &str) -> Name {
     Name(text.into())
 }
 
-/// Begins the next instance.
+/// Activates the next inner instance.
 pub fn iterate(tx: &mut Transaction<'_>, body: Key) {
     let (Some(container), Some(progress)) = (tx.state.elements.get(body), tx.state.loops.get(body))
     else {
@@ -63,7 +64,7 @@ pub fn iterate(tx: &mut Transaction<'_>, body: Key) {
     };
     let process_instance = container.process_instance;
     if let Some(reason) = overload::reason(tx, process_instance) {
-        let message = format!("{reason}; no more of the collection is done before");
+        let message = format!("{reason}; the collection continues after this incident is resolved");
         return overload::hold(tx, body, process_instance, message);
     }
     let definition = container.definition.clone();
@@ -77,16 +78,16 @@ pub fn iterate(tx: &mut Transaction<'_>, body: Key) {
     }
 }
 
-/// Whether a scope begins no more instances by itself: true for all but such bodies.
+/// Whether a scope will activate no more inner instances. Always true for ordinary scopes.
 pub fn is_over(tx: &Transaction<'_>, scope: Key) -> bool {
     tx.state.loops.get(scope).is_none_or(|found| found.is_over())
         || tx.state.elements.get(scope).is_some_and(|scope| scope.interrupted)
 }
 
-/// The variables that an instance has from the beginning. Of two with one name the later counts.
+/// The initial variables of an inner instance. For a repeated name, the last one wins.
 fn variables(model: &MultiInstance, index: usize, item: Bytes) -> Entries {
     let mut entries = Entries::new();
-    // So that the result stays with its instance.
+    // Declared locally, so that the result is not propagated.
     if let Some(variable) = model.output.as_ref().and_then(|output| output.variable.as_ref()) {
         entries.push((name(variable), expression::bytes(&Value::Null)));
     }
@@ -99,7 +100,7 @@ fn variables(model: &MultiInstance, index: usize, item: Bytes) -> Entries {
     entries
 }
 
-/// Ends an instance: collects what it gives, and decides how the body goes on.
+/// Completes an inner instance: collects its output and decides how the body continues.
 pub fn completed(
     tx: &mut Transaction<'_>,
     context: &Context,
@@ -115,7 +116,7 @@ pub fn completed(
         let value = expression::bytes(&value);
         tx.emit(Event::LoopCollected { key: body, index, value });
     }
-    let enough = is_enough(tx, context, body, model)?;
+    let enough = is_completion_condition_met(tx, context, body, model)?;
     tx.emit(Event::ElementCompleted { key: context.key });
     if enough {
         tx.emit(Event::LoopCut { key: body });
@@ -129,8 +130,8 @@ pub fn completed(
     Ok(())
 }
 
-/// Whether the completion condition holds, now that one more instance is done.
-fn is_enough(
+/// Whether the completion condition is true, counting the completing instance.
+fn is_completion_condition_met(
     tx: &Transaction<'_>,
     context: &Context,
     body: Key,
@@ -153,8 +154,8 @@ fn is_enough(
     expression::boolean_after(tx, context.key, &counts, condition)
 }
 
-/// Hands what was collected to the scope that the activity is in.
-pub fn hand_over(tx: &mut Transaction<'_>, context: &Context) {
+/// Propagates the output collection to the activity's scope.
+pub fn propagate_output(tx: &mut Transaction<'_>, context: &Context) {
     let Some(target) = context.scope else { return };
     let Some(name) = tx.state.loops.get(context.key).and_then(|found| found.output_name()) else {
         return;

@@ -1,16 +1,17 @@
-//! Processes and embedded sub-processes: the scopes.
+//! Processes and embedded sub-processes.
 
 use std::sync::Arc;
 
-use super::{Context, jump, lifecycle};
+use super::context::Context;
+use super::{jump, lifecycle, message_start};
 use crate::api::Response;
-use crate::event::Event;
 use crate::scope;
-use crate::start_event;
+use crate::state::Event;
+
+use crate::state::Step;
 use crate::state::{
-    Definition, ElementInstance, Entries, Entry, Names, Occurrence, Phase, State, entries,
+    Definition, ElementInstance, Entries, Entry, Labels, Occurrence, Phase, State, entries,
 };
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::ElementIndex;
 use beegate_model::intent::{process_instance_creation, process_instance_result};
@@ -21,14 +22,14 @@ use beegate_wire::record::{
 };
 use bytes::Bytes;
 
-/// How a process instance runs, as its creator wants it.
+/// The options with which a process instance is created.
 pub struct Launch {
-    /// Where it begins.
+    /// The elements to start at.
     pub starts: Vec<ElementIndex>,
-    /// The elements after which it is ended.
+    /// The elements after which it is terminated.
     pub ends_after: Vec<ElementIndex>,
-    /// What it is called.
-    pub names: Option<Box<Names>>,
+    /// Its tags and business id.
+    pub names: Option<Box<Labels>>,
 }
 
 /// Starts a process instance and returns its key.
@@ -44,16 +45,16 @@ pub fn start(
     create(tx, ElementInstance { entry, ends_after, names, ..new }, variables)
 }
 
-/// The record of a process instance with what its creator calls it.
-pub fn named(record: &impl Record, names: Option<&Names>) -> Bytes {
+/// Encodes the record of a process instance together with its tags and business id.
+pub fn labelled(record: &impl Record, names: Option<&Labels>) -> Bytes {
     let plain = record.to_bytes();
-    let Some(Names { tags, business_id }) = names else { return plain };
+    let Some(Labels { tags, business_id }) = names else { return plain };
     let more = [("tags", property_bytes(tags)), ("businessId", property_bytes(business_id))];
     // A record is always a map.
     with_properties(&plain, &more).unwrap_or(plain)
 }
 
-/// Whether a process instance is ended after this element, and is not yet ending.
+/// Whether an active process instance must be terminated after this element.
 pub fn ends_after(tx: &Transaction<'_>, process_instance: Key, element: ElementIndex) -> bool {
     let process = tx.state.elements.get(process_instance);
     process.is_some_and(|process| {
@@ -89,7 +90,7 @@ fn create(tx: &mut Transaction<'_>, instance: ElementInstance, variables: Entrie
     lifecycle::begin(tx, Box::new(instance), Vec::new(), variables)
 }
 
-/// The process instance that was not called, seen from one that may have been.
+/// The root of a process instance's call hierarchy.
 pub fn outermost(state: &State, process_instance: Key) -> Key {
     let calling = |key: &Key| {
         let call = state.elements.get(*key)?.caller?;
@@ -98,7 +99,7 @@ pub fn outermost(state: &State, process_instance: Key) -> Key {
     std::iter::successors(Some(process_instance), calling).last().unwrap_or(process_instance)
 }
 
-/// Goes on inside a scope.
+/// Starts the content of a scope.
 pub fn enter(tx: &mut Transaction<'_>, context: &Context) {
     let Some(instance) = tx.state.elements.get(context.key) else { return };
     match instance.entry.clone() {
@@ -111,10 +112,10 @@ pub fn enter(tx: &mut Transaction<'_>, context: &Context) {
             for element in elements {
                 let process = &context.definition.process;
                 let inside = process.element(element).flow_scope != Some(context.index);
-                match jump::place(tx.state, context.key, None, element) {
-                    // What is inside of sub-processes begins in them.
-                    Ok(place) if inside => {
-                        jump::begin(tx, place, element, Vec::new());
+                match jump::target_scope(tx.state, context.key, None, element) {
+                    // A nested element needs its enclosing sub-processes activated.
+                    Ok(target_scope) if inside => {
+                        jump::begin(tx, target_scope, element, Vec::new());
                     }
                     _ => begin(tx, element, context.key),
                 }
@@ -130,7 +131,7 @@ fn begin(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) {
     tx.push(Step::Activate { element, scope, consumed: Vec::new() });
 }
 
-/// Ends a process instance that has nothing left to do, and answers who waits for its result.
+/// Completes a process instance and responds to the request that awaits its result.
 pub fn completed(tx: &mut Transaction<'_>, context: &Context) {
     let key = context.key;
     if let Some(awaiting) = tx.state.requests.get(key) {
@@ -149,22 +150,22 @@ pub fn completed(tx: &mut Transaction<'_>, context: &Context) {
             key,
             value_type: ValueType::ProcessInstanceResult,
             intent: process_instance_result::COMPLETED,
-            value: named(&record, names),
+            value: labelled(&record, names),
         };
         tx.reply(request, response);
     }
     let caller = tx.state.elements.get(key).and_then(|process| process.caller);
     if let Some(caller) = caller {
-        // What the state puts together can be taken apart.
+        // A document built from the state is always readable.
         let variables = entries(&scope::collect(tx.state, key, &[])).unwrap_or_default();
         tx.push(Step::Return { key: caller, variables });
     }
     tx.emit(Event::ElementCompleted { key });
-    start_event::instance_ended(tx, key);
+    message_start::instance_ended(tx, key);
 }
 
-/// Ends a process instance that was cancelled. A JVM broker leaves who waits for its result
-/// without an answer; here the request is refused.
+/// Removes a canceled process instance. A request that awaits its result is rejected; a JVM broker
+/// would never respond to it.
 pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
     if let Some(awaiting) = tx.state.requests.get(key) {
         let request = awaiting.request;
@@ -193,5 +194,5 @@ pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
         tx.push(Step::CheckScope { key: caller });
     }
     tx.emit(Event::ElementTerminated { key });
-    start_event::instance_ended(tx, key);
+    message_start::instance_ended(tx, key);
 }

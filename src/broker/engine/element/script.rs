@@ -1,11 +1,12 @@
-//! Script tasks that the engine does itself.
+//! Script tasks with a FEEL expression.
 
-use super::{Context, Failure, expression};
+use super::context::{Context, Failure};
+use super::expression;
 use crate::state::{Entries, Name};
 use crate::transaction::Transaction;
 use beegate_bpmn::Script;
 
-/// The result of a script, as the variable it becomes.
+/// Evaluates the script and returns its result variable.
 pub fn run(tx: &Transaction<'_>, context: &Context, script: &Script) -> Result<Entries, Failure> {
     let value = expression::value_after(tx, context.key, &[], &script.expression)?;
     let name = Name(script.result_variable.as_str().into());

@@ -1,12 +1,14 @@
-//! What workers do while a user task is created, assigned, updated, completed or cancelled: the change
-//! waits until they are done, and so does who asked for it. They may correct it, or deny it.
+//! Task listeners, which run when a user task is created, assigned, updated, completed or canceled.
+//! The change and its request wait for them, and they may correct or deny it.
 
+use super::context::{Context, Failure};
 use super::listener as execution_listener;
-use super::{Context, Failure, expression, job_task, lifecycle, user_task};
-use crate::api::{RequestId, Response};
+use super::{expression, job_task, lifecycle, user_task};
+use crate::api::Response;
 use crate::cluster_wide::TaskListener;
-use crate::event::Event;
 use crate::incident;
+use crate::request::RequestId;
+use crate::state::Event;
 use crate::state::{Entries, Job, ListenerEvent, UserTask, UserTaskChange, entries};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementKind, Listener, TaskEvent};
@@ -22,10 +24,10 @@ pub fn change(tx: &mut Transaction<'_>, task: UserTask, change: UserTaskChange) 
     let key = task.key;
     let task = UserTask { change: Some(Box::new(change)), ..task };
     tx.emit(Event::UserTaskChanged { task: Box::new(task) });
-    go_on(tx, key);
+    call_next(tx, key);
 }
 
-/// The next listener that is to be called, with the context of its element.
+/// The next listener to call, with the context of its element.
 fn listener(
     tx: &Transaction<'_>,
     task: &UserTask,
@@ -37,14 +39,14 @@ fn listener(
     let of_all = |is_last| {
         let called =
             move |one: &&TaskListener| one.is_last == is_last && one.events.contains(&change.event);
-        task.listeners.iter().filter(called).map(TaskListener::modelled)
+        task.listeners.iter().filter(called).map(TaskListener::to_model)
     };
     let own = own.map(|(_, listener)| listener.clone());
     let listener = of_all(false).chain(own).chain(of_all(true)).nth(change.listeners_done)?;
     Some((context, listener))
 }
 
-fn go_on(tx: &mut Transaction<'_>, key: Key) {
+fn call_next(tx: &mut Transaction<'_>, key: Key) {
     let Some(task) = tx.state.user_tasks.get(key).cloned() else { return };
     let Some(change) = task.change.as_deref() else { return };
     match listener(tx, &task, change) {
@@ -63,8 +65,8 @@ fn call(
     change: &UserTaskChange,
     listener: &Listener,
 ) -> Result<(), Failure> {
-    let job_type = expression::text(tx, context.key, &listener.job_type)?;
-    let retries = expression::whole_number(tx, context.key, &listener.retries)?;
+    let job_type = expression::string(tx, context.key, &listener.job_type)?;
+    let retries = expression::integer(tx, context.key, &listener.retries)?;
     let headers = user_task::listener_headers(context.element(), change);
     let headers = execution_listener::headers(&headers, listener);
     let job = job_task::job(context, &job_type, retries, &headers);
@@ -72,10 +74,10 @@ fn call(
     Ok(())
 }
 
-/// Whether a worker's result fits the change it was asked about.
+/// Checks that a worker's result is valid for this event.
 ///
 /// # Errors
-/// What is wrong with it, as the end of a sentence.
+/// The reason, as the end of a rejection sentence.
 pub fn check(event: TaskEvent, result: &JobResult) -> Result<(), String> {
     if result.denied && matches!(event, TaskEvent::Creating | TaskEvent::Canceling) {
         return Err(format!(
@@ -103,7 +105,7 @@ const ATTRIBUTES: [&str; 6] = [
     "priority",
 ];
 
-/// Applies what a worker corrected.
+/// Applies a worker's corrections.
 fn correct(task: &UserTask, change: &mut UserTaskChange, result: JobResult) {
     let JobResult { corrections: new, corrected_attributes, .. } = result;
     if corrected_attributes.is_empty() {
@@ -125,7 +127,7 @@ fn correct(task: &UserTask, change: &mut UserTaskChange, result: JobResult) {
     if corrected("priority") {
         after.priority = new.priority;
     }
-    // What was corrected to what it was before is not changed any more.
+    // An attribute that was corrected back to its old value no longer counts as changed.
     let differs = [
         task.assignee != after.assignee,
         task.candidate_groups != after.candidate_groups,
@@ -138,7 +140,7 @@ fn correct(task: &UserTask, change: &mut UserTaskChange, result: JobResult) {
     change.changed_attributes = changed.map(|(name, _)| (*name).to_owned()).collect();
 }
 
-/// A worker did a listener of an element instance's task.
+/// Handles the completion of a task listener's job.
 pub fn completed(tx: &mut Transaction<'_>, element_instance: Key, result: JobResult) {
     let key = tx.state.user_tasks.of_element_instance(element_instance);
     let Some(mut task) = key.and_then(|key| tx.state.user_tasks.get(key)).cloned() else {
@@ -155,11 +157,11 @@ pub fn completed(tx: &mut Transaction<'_>, element_instance: Key, result: JobRes
     tx.emit(Event::UserTaskChanged { task: Box::new(task) });
     match event {
         TaskEvent::Canceling => lifecycle::terminated(tx, element_instance),
-        _ => go_on(tx, key),
+        _ => call_next(tx, key),
     }
 }
 
-/// Leaves a task as it was before a change.
+/// Discards a denied change.
 fn deny(tx: &mut Transaction<'_>, task: UserTask, change: &UserTaskChange, reason: &str) {
     let mut task = task;
     let (name, intent) = match change.event {
@@ -168,7 +170,7 @@ fn deny(tx: &mut Transaction<'_>, task: UserTask, change: &UserTaskChange, reaso
         _ => ("Assignment", intents::ASSIGN),
     };
     if change.event == TaskEvent::Assigning && change.request.is_none() {
-        // The model's own assignment: nobody had the task before.
+        // The assignment came from the model, so the task had no assignee before.
         task.assignee.clear();
     }
     tx.emit(Event::UserTaskChanged { task: Box::new(task.clone()) });
@@ -199,8 +201,8 @@ fn refuse(
     tx.reply(request, response);
 }
 
-/// Lets a worker do the next listener of a task that is cancelled; false when all are done, and the
-/// task is gone.
+/// Creates the job of the next canceling listener. If all are done, removes the task and returns
+/// false.
 pub fn cancel(tx: &mut Transaction<'_>, context: &Context) -> Result<bool, Failure> {
     let key = tx.state.user_tasks.of_element_instance(context.key);
     let Some(task) = key.and_then(|key| tx.state.user_tasks.get(key)).cloned() else {
@@ -219,10 +221,10 @@ pub fn cancel(tx: &mut Transaction<'_>, context: &Context) -> Result<bool, Failu
     }
 }
 
-/// Calls the listener again whose properties could not be evaluated.
+/// Retries a listener whose expressions could not be evaluated.
 pub fn retry(tx: &mut Transaction<'_>, element_instance: Key) {
     if let Some(key) = tx.state.user_tasks.of_element_instance(element_instance) {
-        go_on(tx, key);
+        call_next(tx, key);
     }
 }
 
@@ -251,7 +253,7 @@ fn finish(tx: &mut Transaction<'_>, change: UserTaskChange) {
     }
     match event {
         TaskEvent::Completing => {
-            // A document that cannot be read was refused with the command.
+            // The command was rejected if its document was unreadable.
             let variables: Entries = entries(variables).unwrap_or_default();
             lifecycle::complete(tx, element_instance, variables);
         }
@@ -264,8 +266,7 @@ fn finish(tx: &mut Transaction<'_>, change: UserTaskChange) {
     }
 }
 
-/// Takes the task of an element instance away that is ended from outside, or leaves it to the
-/// listeners of that.
+/// Removes the task of a terminating element instance, unless canceling listeners must run first.
 pub fn discard(tx: &mut Transaction<'_>, element_instance: Key) {
     let key = tx.state.user_tasks.of_element_instance(element_instance);
     let Some(task) = key.and_then(|key| tx.state.user_tasks.get(key)).cloned() else { return };

@@ -1,15 +1,16 @@
-//! What intermediate throw events and end events do when they are reached.
+//! Intermediate throw events and end events.
 
+use super::context::{Context, Failure};
 use super::error::{self, Thrown};
 use super::lifecycle::activated;
-use super::{Context, Failure, compensation, expression, job_task};
+use super::{compensation, expression, job_task};
 use crate::signal;
+use crate::state::Step;
 use crate::state::{Entries, document};
-use crate::step::Step;
 use crate::transaction::Transaction;
 use beegate_bpmn::Throw;
 
-/// Does what the event throws.
+/// Executes a throw event.
 pub fn begin(tx: &mut Transaction<'_>, context: &Context, throw: &Throw) -> Result<(), Failure> {
     match throw {
         Throw::Message(task) => {
@@ -18,22 +19,23 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, throw: &Throw) -> Resu
             job_task::create(tx, job);
         }
         Throw::Error(code) => {
-            // The end event itself ends with what it interrupts.
+            // The end event is terminated with the scope that it interrupts.
             let catcher = error::prepare(tx, context, code)?;
             activated(tx, context);
             error::catch(tx, &catcher, Entries::new());
         }
         Throw::Escalation(code) => {
-            let code = expression::text(tx, context.key, code)?;
+            let code = expression::string(tx, context.key, code)?;
             activated(tx, context);
             if let Some(catcher) = error::find_catcher(tx, context.key, Thrown::Escalation(&code)) {
                 error::catch(tx, &catcher, Entries::new());
             }
-            // Goes on, caught or not, unless the escalation interrupted it.
+            // The event completes whether or not the escalation was caught, unless it was
+            // interrupted.
             tx.push(Step::Complete { key: context.key });
         }
         Throw::Signal(name) => {
-            let name = expression::text(tx, context.key, name)?;
+            let name = expression::string(tx, context.key, name)?;
             let variables = document(tx.state.variables.local(context.key));
             activated(tx, context);
             signal::broadcast(tx, &context.definition.tenant, &name, &variables);

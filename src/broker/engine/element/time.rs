@@ -1,18 +1,19 @@
-//! When timers are due.
+//! Evaluation of timer definitions.
 
-use super::{Failure, expression};
+use super::context::Failure;
+use super::expression;
 use crate::state::{Every, Repetition};
 use crate::transaction::Transaction;
 use beegate_bpmn::Timer;
 use beegate_feel::{Cron, Cycle, Interval, parse_due_date};
 use beegate_model::{Key, Millis};
 
-/// When a timer fires first, and whether it goes on.
+/// The first due date of a timer, and its repetition.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Firing {
-    /// The first time.
+    /// The first due date.
     pub due: Millis,
-    /// The times after it.
+    /// The later firings.
     pub repetition: Option<Repetition>,
 }
 
@@ -40,7 +41,7 @@ pub fn firing(tx: &Transaction<'_>, scope: Key, timer: &Timer) -> Result<Firing,
     }
 }
 
-/// Each repetition has to take time, so that none can occupy the engine.
+/// The interval must be positive, so that a cycle cannot monopolize the engine.
 fn cycle(now: Millis, text: &str) -> Option<Firing> {
     if let Some(cron) = Cron::parse(text) {
         let repetition = Some(Repetition { every: Every::Cron(cron), left: None });

@@ -1,44 +1,45 @@
-//! Tasks that people do: who may have them, by when, and what they are done with.
+//! User tasks: assignment, schedule, forms and headers.
 
+use super::context::{Context, Failure};
 use super::job_task::{encode_headers, headers_of};
-use super::{Context, Failure, expression, form, task_listener};
-use crate::event::Event;
+use super::{expression, form, task_listener};
+use crate::state::Event;
 use crate::state::{IncidentKind, UserTask as OpenTask, UserTaskChange};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Element, Form, TaskEvent, UserTask};
 use beegate_feel::{Expression, Value, parse_due_date};
 use beegate_model::Key;
 
-/// The type of the jobs that stand for user tasks.
+/// The job type of job-based user tasks.
 pub const JOB_TYPE: &str = "io.camunda.zeebe:userTask";
-/// How often such a job may fail.
+/// The retries of such a job.
 pub const RETRIES: i32 = 1;
 
-/// What a user task says, with everything evaluated.
+/// The evaluated properties of a user task.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Details {
-    /// Who has it; empty when nobody does.
+    /// The assignee; empty if unassigned.
     pub assignee: String,
-    /// The groups that may have it.
+    /// The candidate groups.
     pub candidate_groups: Vec<String>,
-    /// The people that may have it.
+    /// The candidate users.
     pub candidate_users: Vec<String>,
-    /// By when it should be done.
+    /// The due date.
     pub due_date: String,
-    /// When it should be looked at again.
+    /// The follow-up date.
     pub follow_up_date: String,
-    /// The form's name, for those who show the task.
+    /// The form key, for task lists.
     pub form_key: String,
 }
 
-/// Evaluates what a user task says.
+/// Evaluates the properties of a user task.
 pub fn details(
     tx: &Transaction<'_>,
     context: &Context,
     task: &UserTask,
 ) -> Result<Details, Failure> {
     let text = |expression: &Option<Expression>| match expression {
-        Some(expression) => optional_text(tx, context, expression),
+        Some(expression) => optional_string(tx, context, expression),
         None => Ok(String::new()),
     };
     Ok(Details {
@@ -48,7 +49,7 @@ pub fn details(
         due_date: date(tx, context, task.due_date.as_ref())?,
         follow_up_date: date(tx, context, task.follow_up_date.as_ref())?,
         form_key: match &task.form {
-            Some(Form::Key(key)) => optional_text(tx, context, key)?,
+            Some(Form::Key(key)) => optional_string(tx, context, key)?,
             Some(Form::Linked { id, binding }) => {
                 form::linked(tx, context, id, binding)?.to_string()
             }
@@ -57,7 +58,7 @@ pub fn details(
     })
 }
 
-/// The headers by which a worker learns of the details; what is not set is left out.
+/// The job headers that carry the task's properties. Empty ones are omitted.
 pub fn headers(task: &UserTask, details: &Details) -> Vec<(String, String)> {
     let reserved = [
         ("assignee", details.assignee.clone()),
@@ -70,7 +71,7 @@ pub fn headers(task: &UserTask, details: &Details) -> Vec<(String, String)> {
     with_reserved(&task.headers, reserved)
 }
 
-/// The headers by which the worker of a listener learns of the task as it will be.
+/// The headers of a listener's job, which describe the task after the change.
 pub fn listener_headers(element: &Element, change: &UserTaskChange) -> Vec<(String, String)> {
     let task = &change.after;
     let form = if task.form == Key::NONE { String::new() } else { task.form.to_string() };
@@ -98,7 +99,7 @@ fn with_reserved<const N: usize>(
     headers.iter().cloned().chain(reserved).collect()
 }
 
-/// The names as a JSON array; nothing when there are none.
+/// The names as a JSON array, or an empty string if there are none.
 fn json_list(names: &[String]) -> String {
     if names.is_empty() {
         return String::new();
@@ -122,7 +123,7 @@ fn quote(text: &str) -> String {
     out
 }
 
-fn optional_text(
+fn optional_string(
     tx: &Transaction<'_>,
     context: &Context,
     expression: &Expression,
@@ -133,7 +134,7 @@ fn optional_text(
     })
 }
 
-/// A list of texts; a static value is one with commas.
+/// Evaluates to a list of strings. A static value is comma-separated.
 fn names(
     tx: &Transaction<'_>,
     context: &Context,
@@ -168,7 +169,7 @@ fn date(
     })
 }
 
-/// A task that the engine keeps, its key not given yet.
+/// Builds a native user task, without a key.
 pub fn new_task(
     tx: &Transaction<'_>,
     context: &Context,
@@ -176,7 +177,7 @@ pub fn new_task(
 ) -> Result<OpenTask, Failure> {
     let details = details(tx, context, task)?;
     let external_form = match &task.form {
-        Some(Form::External(reference)) => optional_text(tx, context, reference)?,
+        Some(Form::External(reference)) => optional_string(tx, context, reference)?,
         _ => String::new(),
     };
     let form = match &task.form {
@@ -204,7 +205,7 @@ pub fn new_task(
     })
 }
 
-/// Lets people have the task.
+/// Creates the task and runs its creating listeners.
 pub fn create(tx: &mut Transaction<'_>, task: OpenTask) {
     let task = OpenTask { key: tx.new_key(), ..task };
     tx.emit(Event::UserTaskCreated { task: Box::new(task.clone()) });

@@ -1,7 +1,11 @@
-//! Letting events take effect. Deterministic: the same events give the same state.
+//! Application of events to the state. Deterministic: the same events produce the same state.
 
-use super::{Awaiting, Entry, JobState, Part, Phase, State, Suspension};
-use crate::event::Event;
+use super::elements::{Entry, Part, Phase};
+use super::event::Event;
+use super::jobs::JobState;
+use super::partition::State;
+use super::requests::Awaiting;
+use super::suspensions::Suspension;
 use beegate_bpmn::FlowIndex;
 use beegate_model::Key;
 
@@ -23,7 +27,7 @@ impl State {
                 self.keys.used(deletion.key);
                 self.deletions.insert(deletion.key, *deletion);
             }
-            Event::UnusedTold { key, partition } => {
+            Event::UnusedReported { key, partition } => {
                 if let Some(deletion) = self.deletions.get_mut(&key) {
                     deletion.awaited.remove(&partition);
                 }
@@ -102,9 +106,9 @@ impl State {
                 {
                     self.loops.update(body, |found| found.completed += 1);
                 }
-                self.forget(key);
+                self.remove_element(key);
             }
-            Event::ElementTerminated { key } => self.forget(key),
+            Event::ElementTerminated { key } => self.remove_element(key),
             Event::InstanceMigrated { process_instance, definition, plan } => {
                 self.migrate(process_instance, &definition, &plan);
             }
@@ -120,7 +124,7 @@ impl State {
                 self.suspensions.hold(process_instance, *step);
             }
             Event::TimerHeld { process_instance, key } => self.hold_timer(process_instance, key),
-            Event::InstanceResumed { process_instance, at } => self.go_on(process_instance, at),
+            Event::InstanceResumed { process_instance, at } => self.resume(process_instance, at),
             Event::ListenerDone { key } => {
                 self.elements.update(key, |instance| instance.listeners_done += 1);
             }
@@ -156,8 +160,8 @@ impl State {
         }
     }
 
-    /// Removes an element instance with what only it has.
-    fn forget(&mut self, key: Key) {
+    /// Removes an element instance with its variables, compensations and loop.
+    fn remove_element(&mut self, key: Key) {
         self.elements.remove(key);
         self.variables.remove_scope(key);
         self.compensations.remove_scope(key);
@@ -290,12 +294,13 @@ impl State {
             Event::CorrelationUndone { message, process_id } => {
                 self.messages.not_correlated(message, &process_id);
             }
-            // Until it is resumed the message counts as on its way, so that no other is sent.
+            // The subscription stays marked as correlating until it is resumed, so no other message
+            // is sent.
             Event::SubscriptionPaused { message, .. } => {
                 self.messages.count_pending(message, false);
             }
             Event::SubscriptionResumed { id } => self.messages.set_correlating(&id, None),
-            Event::CorrelationAnswered { message } => self.messages.answered(message),
+            Event::CorrelationResponseSent { message } => self.messages.clear_request(message),
             other => self.apply_to_link(other),
         }
     }

@@ -1,17 +1,17 @@
-//! The numbered command streams between this partition and the others.
+//! The sequenced command channels between this partition and the others.
 //!
-//! Partitions may be led by different processes, and each is stored by itself. So a command between them can
-//! be lost or come twice. It is sent until it is acknowledged, and executed once.
+//! Partitions may be led by different processes and are stored separately, so a command can be lost
+//! or duplicated. It is resent until it is acknowledged, and executed once.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
+use super::remote_command::RemoteCommand;
 use super::schedule::{Deadline, Schedule};
-use crate::remote::RemoteCommand;
 use beegate_model::{Millis, PartitionId};
 
-/// Both directions of the talk with one partition.
+/// Both directions of the channel to one partition.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Channel {
     /// Commands sent and not acknowledged; the first has number `acknowledged + 1`.
@@ -22,7 +22,7 @@ pub struct Channel {
     received: u64,
 }
 
-/// The talk with all other partitions.
+/// The channels to all other partitions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Channels {
     by_peer: BTreeMap<PartitionId, Channel>,
@@ -52,12 +52,12 @@ impl Channels {
         })
     }
 
-    /// The talk with each partition.
+    /// All channels, by peer.
     pub fn iter(&self) -> impl Iterator<Item = (PartitionId, &Channel)> {
         self.by_peer.iter().map(|(peer, channel)| (*peer, channel))
     }
 
-    /// Goes on with a talk.
+    /// Restores a channel from a snapshot.
     pub fn restore(&mut self, peer: PartitionId, channel: Channel, schedule: &mut Schedule) {
         if let Some(at) = channel.resend_at {
             schedule.add(at, Deadline::Resend(peer));
@@ -71,7 +71,7 @@ impl Channels {
         self.by_peer.values().map(|channel| channel.unacknowledged.len()).sum()
     }
 
-    /// Notes a command sent to `peer`, to be repeated at `resend_at`.
+    /// Records a command sent to `peer`, to be resent at `resend_at`.
     pub fn sent(
         &mut self,
         peer: PartitionId,
@@ -87,7 +87,7 @@ impl Channels {
         }
     }
 
-    /// Notes that `peer` did everything up to number `through`.
+    /// Records that `peer` executed all commands up to `through`.
     pub fn acknowledged(&mut self, peer: PartitionId, through: u64, schedule: &mut Schedule) {
         let Some(channel) = self.by_peer.get_mut(&peer) else { return };
         while channel.acknowledged < through && channel.unacknowledged.pop_front().is_some() {
@@ -100,7 +100,7 @@ impl Channels {
         }
     }
 
-    /// Notes that everything unacknowledged was sent again, and when to repeat that.
+    /// Schedules the next resend.
     pub fn resent(&mut self, peer: PartitionId, next: Millis, schedule: &mut Schedule) {
         let Some(channel) = self.by_peer.get_mut(&peer) else { return };
         if let Some(at) = channel.resend_at.replace(next) {
@@ -109,7 +109,7 @@ impl Channels {
         schedule.add(next, Deadline::Resend(peer));
     }
 
-    /// Notes that the command with number `sequence` of `peer` was executed.
+    /// Records that command `sequence` from `peer` was executed.
     pub fn executed(&mut self, peer: PartitionId, sequence: u64) {
         self.by_peer.entry(peer).or_default().received = sequence;
     }

@@ -1,4 +1,4 @@
-//! Activities that are done and can be compensated.
+//! Completed activities that can be compensated.
 
 use std::collections::BTreeMap;
 
@@ -7,41 +7,41 @@ use serde::{Deserialize, Serialize};
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;
 
-/// What would undo an activity that is done.
+/// A completed activity and its compensation handler.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Compensation {
     /// The key of the activity's instance.
     pub done: Key,
-    /// The activity of the scope: itself, or the sub-process that it was done in.
+    /// The activity in the scope: the completed one, or the sub-process that contained it.
     pub activity: ElementIndex,
     /// The element that compensates it.
     pub handler: ElementIndex,
 }
 
-/// All of them, by the scope whose end makes them pointless.
+/// All compensations, by the scope whose end discards them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Compensations {
     by_scope: BTreeMap<Key, Vec<Compensation>>,
 }
 
 impl Compensations {
-    /// Those of a scope, in the order in which the activities were done.
+    /// The compensations of a scope, in order of completion.
     #[must_use]
     pub fn of_scope(&self, scope: Key) -> &[Compensation] {
         self.by_scope.get(&scope).map_or(&[], Vec::as_slice)
     }
 
-    /// All of them, with their scopes.
+    /// All compensations, with their scopes.
     pub fn iter(&self) -> impl Iterator<Item = (Key, &Compensation)> {
         self.by_scope.iter().flat_map(|(scope, list)| list.iter().map(move |it| (*scope, it)))
     }
 
-    /// Adds one.
+    /// Adds a compensation.
     pub fn insert(&mut self, scope: Key, compensation: Compensation) {
         self.by_scope.entry(scope).or_default().push(compensation);
     }
 
-    /// Hands those of a sub-process that is done to the scope it is in.
+    /// Moves the compensations of a completed sub-process to its enclosing scope.
     pub fn move_up(&mut self, from: Key, to: Key, activity: ElementIndex) {
         let moved = self.by_scope.remove(&from).unwrap_or_default();
         for compensation in moved {
@@ -49,7 +49,7 @@ impl Compensations {
         }
     }
 
-    /// Removes those of this activity, or all of the scope: they are being done.
+    /// Removes the compensations of one activity, or all of the scope, when their handlers start.
     pub fn take(&mut self, scope: Key, activity: Option<ElementIndex>) {
         let Some(list) = self.by_scope.get_mut(&scope) else { return };
         list.retain(|compensation| activity.is_some_and(|wanted| wanted != compensation.activity));
@@ -58,8 +58,7 @@ impl Compensations {
         }
     }
 
-    /// Names the elements of a scope as another definition does; what has no name there cannot be
-    /// compensated any more.
+    /// Maps the elements of a scope to another definition. Unmapped compensations are dropped.
     pub fn migrate(&mut self, scope: Key, element: impl Fn(ElementIndex) -> Option<ElementIndex>) {
         let Some(list) = self.by_scope.remove(&scope) else { return };
         for Compensation { done, activity, handler } in list {
@@ -69,7 +68,7 @@ impl Compensations {
         }
     }
 
-    /// Forgets a scope.
+    /// Removes the compensations of a scope.
     pub fn remove_scope(&mut self, scope: Key) {
         self.by_scope.remove(&scope);
     }

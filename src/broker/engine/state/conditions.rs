@@ -12,29 +12,29 @@ use beegate_model::Key;
 pub struct ConditionWait {
     /// The process instance.
     pub process_instance: Key,
-    /// Who waits.
+    /// The subscribed element instance.
     pub owner: Key,
     /// The event that is triggered.
     pub event: ElementIndex,
-    /// Whose variables the condition sees.
+    /// The scope in which the condition is evaluated.
     pub scope: Key,
 }
 
-/// All of them, by process instance, who waits, and event.
+/// All condition subscriptions, by process instance, owner and event.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Conditions {
     waits: BTreeMap<(Key, Key, ElementIndex), ConditionWait>,
 }
 
 impl Conditions {
-    /// Those of a process instance; who began first comes first.
+    /// The subscriptions of a process instance, oldest owner first.
     pub fn of_process_instance(&self, key: Key) -> impl Iterator<Item = &ConditionWait> {
         let range =
             (key, Key(i64::MIN), ElementIndex(0))..=(key, Key(i64::MAX), ElementIndex(u32::MAX));
         self.waits.range(range).map(|(_, wait)| wait)
     }
 
-    /// Those of an element instance.
+    /// The subscriptions of an element instance.
     #[must_use]
     pub fn of_owner(&self, process_instance: Key, owner: Key) -> Vec<ConditionWait> {
         let first = (process_instance, owner, ElementIndex(0));
@@ -42,17 +42,17 @@ impl Conditions {
         self.waits.range(range).map(|(_, wait)| wait.clone()).collect()
     }
 
-    /// All of them.
+    /// All subscriptions.
     pub fn iter(&self) -> impl Iterator<Item = &ConditionWait> {
         self.waits.values()
     }
 
-    /// Adds one.
+    /// Adds a subscription.
     pub fn insert(&mut self, wait: ConditionWait) {
         self.waits.insert((wait.process_instance, wait.owner, wait.event), wait);
     }
 
-    /// Removes one.
+    /// Removes a subscription.
     pub fn remove(&mut self, process_instance: Key, owner: Key, event: ElementIndex) {
         self.waits.remove(&(process_instance, owner, event));
     }

@@ -16,15 +16,15 @@ pub struct Definition {
     pub version: i32,
     /// The tenant it belongs to.
     pub tenant: Arc<str>,
-    /// The deployment that brought it.
+    /// The key of its deployment.
     pub deployment_key: Key,
-    /// Name of the file it came in.
+    /// The name of its resource.
     pub resource_name: String,
-    /// MD5 of that file.
+    /// The MD5 of the resource.
     pub checksum: [u8; 16],
-    /// The file itself.
+    /// The resource's content.
     pub resource: Bytes,
-    /// What is executed.
+    /// The parsed process.
     pub process: Process,
 }
 
@@ -36,7 +36,7 @@ impl Definition {
     }
 }
 
-/// Keys are unique and definitions never change, so the key says it all.
+/// Keys are unique and definitions are immutable, so the content need not be compared.
 impl PartialEq for Definition {
     fn eq(&self, other: &Self) -> bool {
         self.key == other.key && self.checksum == other.checksum
@@ -47,11 +47,11 @@ impl PartialEq for Definition {
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Versions {
     by_number: BTreeMap<i32, Arc<Definition>>,
-    /// The highest number ever given; deleting a version does not free its number.
+    /// The highest version ever assigned. Deleting a version does not free its number.
     highest: i32,
 }
 
-/// All definitions a partition knows.
+/// All definitions of a partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Definitions {
     by_key: BTreeMap<Key, Arc<Definition>>,
@@ -59,13 +59,13 @@ pub struct Definitions {
 }
 
 impl Definitions {
-    /// The definition with this key, if `tenant` has it.
+    /// The definition with this key, if it belongs to `tenant`.
     #[must_use]
     pub fn get(&self, key: Key, tenant: &str) -> Option<&Arc<Definition>> {
         self.by_key.get(&key).filter(|definition| &*definition.tenant == tenant)
     }
 
-    /// The definition with this key, whoever has it.
+    /// The definition with this key, in any tenant.
     #[must_use]
     pub fn of_any_tenant(&self, key: Key) -> Option<&Arc<Definition>> {
         self.by_key.get(&key)
@@ -98,7 +98,7 @@ impl Definitions {
         self.versions(tenant, process_id)?.by_number.get(&version)
     }
 
-    /// The version of a process that a deployment brought.
+    /// The version of a process that was part of this deployment.
     #[must_use]
     pub fn deployed_with(
         &self,
@@ -130,20 +130,20 @@ impl Definitions {
         self.by_key.values()
     }
 
-    /// Tenant, process id and the highest version number ever given, of every process.
+    /// The tenant, id and highest assigned version of every process.
     pub fn numbers(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<str>, i32)> {
         self.by_id.iter().flat_map(|(tenant, by_id)| {
             by_id.iter().map(move |(id, versions)| (tenant, id, versions.highest))
         })
     }
 
-    /// Notes a version number that was given, though its definition may be gone.
-    pub fn number_given(&mut self, tenant: Arc<str>, process_id: Arc<str>, number: i32) {
+    /// Records an assigned version, whose definition may have been deleted.
+    pub fn reserve_version(&mut self, tenant: Arc<str>, process_id: Arc<str>, number: i32) {
         let versions = self.by_id.entry(tenant).or_default().entry(process_id).or_default();
         versions.highest = versions.highest.max(number);
     }
 
-    /// How many there are.
+    /// The number of definitions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()

@@ -1,4 +1,4 @@
-//! Element instances: the tokens of running processes and the scopes they live in.
+//! Element instances and their scopes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,35 +10,35 @@ use super::variables::Entries;
 use beegate_bpmn::{Element, ElementIndex, FlowIndex};
 use beegate_model::Key;
 
-/// Where an element instance is in its life. See `LIFECYCLE.md`.
+/// The lifecycle phase of an element instance. See `LIFECYCLE.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Phase {
-    /// It exists; its input is being prepared. An incident may hold it here.
+    /// Its inputs are being prepared. An incident may block it here.
     Activating,
     /// It does its work or waits.
     Active,
-    /// Its work is done; its output is being handed over. An incident may hold it here.
+    /// Its work is done and its outputs are being applied. An incident may block it here.
     Completing,
-    /// It is being ended from outside and waits for what it contains.
+    /// It is being terminated and waits for its children.
     Terminating,
 }
 
 /// Which part of an activity an element instance is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Part {
-    /// All of it.
+    /// An ordinary instance of the element.
     Whole,
-    /// The body of a multi-instance activity, which contains the others.
+    /// The body of a multi-instance activity, which contains the inner instances.
     Body,
-    /// One instance in such a body, by its number from 0.
+    /// An inner instance, with its zero-based index.
     Iteration(usize),
-    /// What began with one element of an ad-hoc sub-process, by its number from 0.
+    /// The scope of one activated element of an ad-hoc sub-process, with its zero-based index.
     Flow(usize),
 }
 
 impl Part {
-    /// The boundary events that watch this part of an activity. Those of a multi-instance activity
-    /// watch its body.
+    /// The boundary events attached to this part. Those of a multi-instance activity belong to its
+    /// body.
     #[must_use]
     pub fn boundary_events(self, activity: &Element) -> &[ElementIndex] {
         match self {
@@ -47,7 +47,7 @@ impl Part {
         }
     }
 
-    /// The event sub-processes that watch inside this part of a scope.
+    /// The event sub-processes that are subscribed inside this part of a scope.
     #[must_use]
     pub fn event_sub_processes(self, scope: &Element) -> &[ElementIndex] {
         match self {
@@ -57,16 +57,16 @@ impl Part {
     }
 }
 
-/// An event that happened.
+/// A triggered event.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Occurrence {
     /// The event: a boundary event, a start event, or one that follows an event-based gateway.
     pub event: ElementIndex,
-    /// What it carried.
+    /// Its variables.
     pub variables: Entries,
 }
 
-/// Where a scope begins.
+/// The entry point of a scope.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub enum Entry {
     /// At its none start event.
@@ -74,7 +74,7 @@ pub enum Entry {
     Start,
     /// At these elements.
     Elements(Vec<ElementIndex>),
-    /// At the start event that happened.
+    /// At a triggered start event.
     Event(Occurrence),
 }
 
@@ -83,56 +83,57 @@ pub enum Entry {
 pub struct ElementInstance {
     /// Its key; the key of a process instance is the key of the process element's instance.
     pub key: Key,
-    /// Which element of the process.
+    /// The element's index in the process.
     pub element: ElementIndex,
     /// The process.
-    #[serde(with = "crate::journal::by_key")]
+    #[serde(with = "super::stored_definition::by_key")]
     pub definition: Arc<Definition>,
     /// The process instance.
     pub process_instance: Key,
     /// The containing sub-process or process; none for the process itself.
     pub scope: Option<Key>,
-    /// Where it is in its life.
+    /// Its lifecycle phase.
     pub phase: Phase,
     /// Which part of its activity it is.
     pub part: Part,
-    /// The call activity that started it, where it is a process that was called.
+    /// For a called process: the call activity that started it.
     pub caller: Option<Key>,
-    /// How many processes call each other down to it, where it is a process.
+    /// For a process: its call depth.
     pub depth: usize,
-    /// How many listeners of its phase are done.
+    /// The number of completed listeners in the current phase.
     pub listeners_done: usize,
-    /// How many element instances it contains; a call activity contains the process it called.
+    /// The number of children. The called process is a child of its call activity.
     pub children: usize,
-    /// The same by element.
+    /// The number of children per element.
     pub running: BTreeMap<ElementIndex, usize>,
-    /// How often each flow inside it was taken without its target having begun. At a joining
-    /// gateway such tokens may wait for long.
+    /// The tokens on each flow inside it whose target is not activated yet. At a joining gateway
+    /// they may wait for a long time.
     pub tokens: BTreeMap<FlowIndex, usize>,
     /// Its job.
     pub job: Option<Key>,
-    /// What goes on once it has ended; in a scope that is active, once all that it contains has.
+    /// The event to activate once it has terminated or, in an active scope, once all children have.
     pub interruption: Option<Occurrence>,
-    /// Whether an event sub-process took this scope over, or a terminate end event was reached in it:
-    /// nothing else begins.
+    /// Whether an event sub-process or a terminate end event interrupted this scope. No other
+    /// element is activated then.
     pub interrupted: bool,
-    /// Where it begins, if it is a scope.
+    /// For a scope: its entry point.
     pub entry: Entry,
-    /// Of a process instance: how many element instances it has, itself included.
+    /// For a process instance: the number of its element instances, including itself.
     pub size: usize,
-    /// Of a process instance: elements that do not go on because it has too many.
+    /// For a process instance: the elements that are held because it is too large.
     pub held: Vec<Key>,
-    /// Whether it was begun by the very event it stands for; what that carried is local to it.
+    /// Whether it is an event that was activated by its trigger. The trigger's variables are local
+    /// to it.
     pub triggered: bool,
-    /// Of a process instance: the elements after which it is ended.
+    /// For a process instance: the elements after which it is terminated.
     pub ends_after: Vec<ElementIndex>,
-    /// Of a process instance: what its creator calls it, if anything.
-    pub names: Option<Box<Names>>,
+    /// For a process instance: its tags and business id, if any.
+    pub names: Option<Box<Labels>>,
 }
 
-/// What a process instance is called, beside its key.
+/// The tags and business id of a process instance.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Names {
+pub struct Labels {
     /// Its tags.
     pub tags: Vec<String>,
     /// Its business id.
@@ -140,7 +141,7 @@ pub struct Names {
 }
 
 impl ElementInstance {
-    /// A process instance, about to begin.
+    /// A new process instance.
     #[must_use]
     pub fn process(key: Key, definition: Arc<Definition>) -> Self {
         Self {
@@ -169,7 +170,7 @@ impl ElementInstance {
         }
     }
 
-    /// What it is contained in: its scope, or the call activity that started it.
+    /// Its parent: its scope, or the call activity that started it.
     #[must_use]
     pub fn container(&self) -> Option<Key> {
         self.scope.or(self.caller)
@@ -181,7 +182,7 @@ impl ElementInstance {
         self.children == 0 && self.tokens.is_empty()
     }
 
-    /// An instance of `element` in `scope`, about to begin. It has no key yet.
+    /// A new instance of `element` in `scope`, without a key.
     #[must_use]
     pub fn inside(scope: &ElementInstance, element: ElementIndex) -> Self {
         let repeated = scope.definition.process.element(element).multi_instance.is_some();
@@ -211,15 +212,20 @@ impl Elements {
         self.by_key.get(&key)
     }
 
-    /// Keys of what a scope contains, oldest first.
+    /// A scope and its enclosing scopes, innermost first.
+    pub fn enclosing(&self, scope: Key) -> impl Iterator<Item = Key> {
+        std::iter::successors(Some(scope), |key| self.get(*key)?.scope)
+    }
+
+    /// The keys of a scope's children, oldest first.
     #[must_use]
     pub fn children(&self, scope: Key) -> Vec<Key> {
         let range = (scope, Key(i64::MIN))..=(scope, Key(i64::MAX));
         self.children.range(range).map(|(_, child)| *child).collect()
     }
 
-    /// Keys of a process instance and all that it contains, but not of processes it called; what
-    /// contains goes before what is contained.
+    /// The keys of a process instance and its descendants, parents first, excluding called
+    /// processes.
     #[must_use]
     pub fn of_process_instance(&self, process_instance: Key) -> Vec<Key> {
         let mut found = vec![process_instance];
@@ -234,7 +240,7 @@ impl Elements {
         found
     }
 
-    /// Changes an element instance whose definition may be another one afterwards.
+    /// Updates an element instance whose definition may change.
     pub fn migrate(&mut self, key: Key, change: impl FnOnce(&mut ElementInstance)) {
         let Some(instance) = self.by_key.get_mut(&key) else { return };
         let before = instance.definition.key;
@@ -266,7 +272,7 @@ impl Elements {
         some.filter_map(|key| self.get(*key)).map(|instance| &instance.definition)
     }
 
-    /// How many there are.
+    /// The number of element instances.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
@@ -305,7 +311,7 @@ impl Elements {
         self.restore(instance);
     }
 
-    /// Adds an element instance that its scope has counted already.
+    /// Adds an element instance that its scope has already counted.
     pub fn restore(&mut self, instance: ElementInstance) {
         if instance.scope.is_none() {
             self.processes += 1;
@@ -325,7 +331,7 @@ impl Elements {
         }
     }
 
-    /// Removes an element instance and counts it out of its scope.
+    /// Removes an element instance and decrements the counts of its scope.
     pub fn remove(&mut self, key: Key) {
         let Some(instance) = self.by_key.remove(&key) else { return };
         if let Some(container) = instance.container() {
@@ -334,7 +340,7 @@ impl Elements {
         }
         match instance.scope {
             Some(scope) => {
-                self.update(scope, |scope| count_out(&mut scope.running, instance.element));
+                self.update(scope, |scope| decrement(&mut scope.running, instance.element));
                 self.update(instance.process_instance, |process| process.size -= 1);
             }
             None => {
@@ -345,8 +351,8 @@ impl Elements {
     }
 }
 
-/// Counts one less; what is not there any more has no entry.
-fn count_out(counts: &mut BTreeMap<ElementIndex, usize>, key: ElementIndex) {
+/// Decrements a count and removes the entry at zero.
+fn decrement(counts: &mut BTreeMap<ElementIndex, usize>, key: ElementIndex) {
     if let Some(count) = counts.get_mut(&key) {
         *count -= 1;
         if *count == 0 {

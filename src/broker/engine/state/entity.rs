@@ -1,45 +1,58 @@
-//! The state as a list of what is in it, which is how a snapshot keeps it: indices and sums are made
-//! anew, so that they can change without a new format.
+//! The state as a list of entities, which is the format of a snapshot. Indices and counts are
+//! rebuilt on restore, so they can change without a new format.
 //!
-//! Whoever adds a store to [`State`] adds its entities here; the tests' harness compares both states after
-//! every test.
+//! A new store in [`State`] needs its entities here. The test harness compares the original and the
+//! restored state after every test.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::channels::Channel;
+use super::compensations::Compensation;
+use super::conditions::ConditionWait;
+use super::definitions::Definition;
+use super::deletion::Deletion;
+use super::elements::ElementInstance;
+use super::incidents::Incident;
+use super::jobs::Job;
 use super::loops::Loop;
-use super::{
-    Awaiting, Compensation, ConditionWait, Definition, Deletion, ElementInstance, Entries,
-    Incident, Job, Message, MessageWait, Resource, SignalWait, StartLock, StartSubscription, State,
-    Subscription, Suspension, Timer, UserTask,
-};
-use crate::step::Step;
+use super::messages::{Message, Subscription};
+use super::partition::State;
+use super::requests::Awaiting;
+use super::resources::Resource;
+use super::signals::SignalWait;
+use super::starts::{StartLock, StartSubscription};
+use super::step::Step;
+use super::suspensions::Suspension;
+use super::timers::Timer;
+use super::user_tasks::UserTask;
+use super::variables::Entries;
+use super::waits::MessageWait;
 use beegate_model::{Key, Millis, PartitionId};
 
-/// Something that a partition knows.
+/// One entry of a snapshot.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Entity {
-    /// How many events there were.
+    /// The number of applied events.
     Position(u64),
     /// The counter of the next key.
     NextKey(u64),
-    /// The time at which the clock stands.
+    /// The pinned time.
     Clock(Millis),
     /// A process definition.
-    Definition(#[serde(with = "crate::journal::in_full")] Arc<Definition>),
-    /// One that only running instances still have.
-    DeletedDefinition(#[serde(with = "crate::journal::in_full")] Arc<Definition>),
-    /// Tenant, process id and the highest version number ever given.
+    Definition(#[serde(with = "super::stored_definition::in_full")] Arc<Definition>),
+    /// A deleted definition that running instances still use.
+    DeletedDefinition(#[serde(with = "super::stored_definition::in_full")] Arc<Definition>),
+    /// A tenant, a process id and its highest assigned version.
     VersionNumber(Arc<str>, Arc<str>, i32),
     /// A deletion that waits for other partitions.
     Deletion(Deletion),
-    /// Decisions or a form.
+    /// A DMN resource or a form.
     Resource(Arc<Resource>),
     /// An element instance.
     Element(Box<ElementInstance>),
-    /// How far a multi-instance activity or an ad-hoc sub-process is.
+    /// The progress of a multi-instance activity or an ad-hoc sub-process.
     Loop(Key, Loop),
     /// The variables of a scope.
     Variables(Key, Entries),
@@ -57,29 +70,29 @@ pub enum Entity {
     Message(Box<Message>),
     /// A subscription to messages.
     Subscription(Box<Subscription>),
-    /// Somebody waits for a signal.
+    /// A signal subscription.
     SignalWait(SignalWait),
     /// An element instance waits for a condition.
     ConditionWait(ConditionWait),
-    /// What can be compensated in a scope.
+    /// A compensation and its scope.
     Compensation(Key, Compensation),
-    /// A start event that listens to messages.
+    /// The subscription of a message start event.
     StartSubscription(StartSubscription),
-    /// A process instance that keeps messages from starting another one.
+    /// A process instance and the correlation key that it locks.
     StartLock(Key, StartLock),
     /// An open incident.
     Incident(Box<Incident>),
-    /// Who waits for the end of a process instance.
+    /// A request that awaits the result of a process instance.
     Awaiting(Key, Awaiting),
-    /// The talk with another partition.
+    /// The channel to another partition.
     #[serde(rename = "Link")] // as it is stored
     Channel(PartitionId, Channel),
-    /// Something left to do.
+    /// A postponed step.
     Step(Step),
 }
 
 impl State {
-    /// Everything in it, in the order in which [`State::restore`] wants it.
+    /// All entities, in the order that [`State::restore`] expects.
     pub fn entities(&self) -> impl Iterator<Item = Entity> + '_ {
         let counters = [Entity::Position(self.position), Entity::NextKey(self.keys.next_counter())];
         let partition = counters.into_iter().chain(self.pinned_clock.map(Entity::Clock));
@@ -141,18 +154,18 @@ impl State {
             .chain(self.starts.locks().map(|(key, it)| Entity::StartLock(key, it.clone())))
     }
 
-    /// Adds something to a state that holds what came before it.
+    /// Adds an entity. All entities before it must have been restored.
     pub fn restore(&mut self, entity: Entity) {
         let schedule = &mut self.schedule;
         match entity {
             Entity::Position(events) => self.position = events,
-            Entity::NextKey(counter) => self.keys.go_on_from(counter),
+            Entity::NextKey(counter) => self.keys.skip_to(counter),
             Entity::Clock(at) => self.pinned_clock = Some(at),
             Entity::Definition(definition) => self.definitions.insert(definition),
-            // Who has it finds it by its key.
+            // Decoding registered it, so its instances find it by key.
             Entity::DeletedDefinition(_) => {}
             Entity::VersionNumber(tenant, id, highest) => {
-                self.definitions.number_given(tenant, id, highest);
+                self.definitions.reserve_version(tenant, id, highest);
             }
             Entity::Deletion(deletion) => drop(self.deletions.insert(deletion.key, deletion)),
             Entity::Resource(resource) => self.resources.insert(resource),

@@ -1,4 +1,4 @@
-//! Incidents: where processing stopped and a person has to act.
+//! Open incidents.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use beegate_model::Key;
 
-/// Why processing stopped.
+/// The error type of an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IncidentKind {
     /// An input or output mapping failed.
     IoMapping,
     /// A job has no retries left.
     JobNoRetries,
-    /// A condition failed, or none holds and there is no default flow.
+    /// A condition failed, or none is true and there is no default flow.
     Condition,
-    /// An expression gave a value of the wrong type.
+    /// An expression returned a value of the wrong type.
     ExtractValue,
     /// The decision that a task calls does not exist.
     CalledDecision,
@@ -58,15 +58,15 @@ impl IncidentKind {
 pub struct Incident {
     /// Its key.
     pub key: Key,
-    /// Why.
+    /// The error type.
     pub kind: IncidentKind,
-    /// Why, in words.
+    /// The error message.
     pub message: String,
-    /// The element instance that stopped.
+    /// The blocked element instance.
     pub element_instance: Key,
-    /// The job that stopped it, if one did.
+    /// The failed job, if any.
     pub job: Option<Key>,
-    /// The scope whose variables matter for the repair.
+    /// The scope whose variables may need correcting.
     pub variable_scope: Key,
 }
 
@@ -96,7 +96,7 @@ impl Incidents {
         self.by_key.values()
     }
 
-    /// How many there are.
+    /// The number of incidents.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()

@@ -1,4 +1,4 @@
-//! Jobs: what workers take, and which of them can be taken.
+//! Jobs and the index of activatable ones.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,12 +13,12 @@ use beegate_bpmn::TaskEvent;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{Document, JobRecord, RawValue};
 
-/// Where a job is in its life.
+/// The lifecycle state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobState {
-    /// A worker can take it.
+    /// A worker can activate it.
     Activatable,
-    /// A worker has it until its deadline.
+    /// A worker holds it until its deadline.
     Activated,
     /// It failed: it waits for its back-off, or for an incident to be resolved.
     Failed,
@@ -44,13 +44,13 @@ impl JobState {
 pub enum ListenerEvent {
     /// Before an element.
     Start,
-    /// After it.
+    /// After an element.
     End,
-    /// Before the list of a multi-instance activity is read.
+    /// Before the input collection of a multi-instance activity is evaluated.
     BeforeAll,
     /// When a process instance was cancelled.
     Cancel,
-    /// While something is done to a user task.
+    /// When a user task changes.
     Task(TaskEvent),
 }
 
@@ -59,30 +59,30 @@ pub enum ListenerEvent {
 pub struct Job {
     /// Its key.
     pub key: Key,
-    /// Where it is in its life.
+    /// Its lifecycle state.
     pub state: JobState,
-    /// What kind of work it is.
+    /// The job type.
     pub job_type: Arc<str>,
-    /// How many attempts are left.
+    /// The remaining retries.
     pub retries: i32,
-    /// The listener it stands for; none for the work of the element itself.
+    /// The listener it belongs to; `None` for the job of the element itself.
     pub listener: Option<ListenerEvent>,
-    /// Static data for the worker: one MsgPack map.
+    /// The custom headers, as a MsgPack map.
     pub headers: Bytes,
-    /// Who holds it, or held it last.
+    /// The worker that activated it last.
     pub worker: Arc<str>,
-    /// Until when the worker holds it.
+    /// When the activation times out.
     pub deadline: Option<Millis>,
-    /// The wait that the last failure asked for, milliseconds.
+    /// The back-off requested with the last failure, in milliseconds.
     pub backoff_ms: i64,
-    /// When that wait is over.
+    /// When the back-off ends.
     pub recurs_at: Option<Millis>,
     /// The last failure's or error's message.
     pub error_message: String,
     /// The last error's code.
     pub error_code: String,
     /// The process.
-    #[serde(with = "crate::journal::by_key")]
+    #[serde(with = "super::stored_definition::by_key")]
     pub definition: Arc<Definition>,
     /// The process instance.
     pub process_instance: Key,
@@ -90,25 +90,25 @@ pub struct Job {
     pub element_id: Arc<str>,
     /// The instance of that element.
     pub element_instance: Key,
-    /// Whether its worker says how an ad-hoc sub-process goes on.
+    /// Whether its result controls an ad-hoc sub-process.
     pub for_ad_hoc: bool,
-    /// Workers get jobs with a higher one first.
+    /// Jobs with a higher priority are activated first.
     #[serde(default)]
     pub priority: i32,
-    /// The token that proves who took it last; empty if that worker wanted none.
+    /// The lease token of the last activation; empty if the worker requested none.
     #[serde(default)]
     pub lease: String,
 }
 
 impl Job {
-    /// Its place among those that can be taken.
+    /// Its sort key among the activatable jobs.
     fn rank(&self) -> (Reverse<i32>, Key) {
         (Reverse(self.priority), self.key)
     }
 }
 
 impl Job {
-    /// The job as workers and replies see it, with these variables.
+    /// The job's record for workers and responses, with these variables.
     #[must_use]
     pub fn to_record(&self, variables: Document) -> JobRecord {
         let (job_kind, job_listener_event_type) = match self.listener {
@@ -146,7 +146,7 @@ impl Job {
     }
 }
 
-/// Jobs of one type and tenant that can be taken, by type and tenant, in the order in which they are.
+/// Activatable jobs by type and tenant, in activation order.
 type Activatable = BTreeMap<Arc<str>, BTreeMap<Arc<str>, BTreeSet<(Reverse<i32>, Key)>>>;
 
 /// All jobs of a partition.
@@ -155,7 +155,7 @@ pub struct Jobs {
     by_key: BTreeMap<Key, Job>,
     activatable: Activatable,
     activated: usize,
-    /// What could be taken of process instances whose jobs nobody gets.
+    /// The activatable jobs of suspended process instances, which workers do not get.
     withheld: BTreeMap<Key, BTreeSet<Key>>,
 }
 
@@ -166,8 +166,8 @@ impl Jobs {
         self.by_key.get(&key)
     }
 
-    /// Keys of at most `max` jobs a worker can take, the most urgent and of these the oldest first, of one
-    /// type and these tenants.
+    /// The keys of at most `max` activatable jobs of one type and these tenants, by priority and
+    /// then age.
     #[must_use]
     pub fn activatable(&self, job_type: &str, tenants: &[&str], max: usize) -> Vec<Key> {
         let Some(by_tenant) = self.activatable.get(job_type) else { return Vec::new() };
@@ -217,7 +217,7 @@ impl Jobs {
         Some(job)
     }
 
-    /// Gives out no jobs of a process instance any more. These are the ones that it has.
+    /// Withholds the jobs of a process instance from workers. `jobs` are its current jobs.
     pub fn withhold(&mut self, process_instance: Key, jobs: &[Key]) {
         let mut withheld = BTreeSet::new();
         for job in jobs.iter().filter_map(|key| self.by_key.get(key)) {
@@ -229,8 +229,8 @@ impl Jobs {
         self.withheld.insert(process_instance, withheld);
     }
 
-    /// Gives out jobs of a process instance again, and says which can be taken.
-    pub fn give_out(&mut self, process_instance: Key) -> BTreeSet<Key> {
+    /// Stops withholding the jobs of a process instance, and returns the activatable ones.
+    pub fn release(&mut self, process_instance: Key) -> BTreeSet<Key> {
         let free = self.withheld.remove(&process_instance).unwrap_or_default();
         for job in free.iter().filter_map(|key| self.by_key.get(key)) {
             enter(&mut self.activatable, job);

@@ -1,4 +1,4 @@
-//! Handing out keys.
+//! Key generation.
 
 use beegate_model::{Key, PartitionId};
 
@@ -29,13 +29,12 @@ impl Keys {
         Key::new(self.partition, counter)
     }
 
-    /// Hands out no key below this counter any more.
-    pub fn go_on_from(&mut self, counter: u64) {
+    /// Skips all keys below this counter.
+    pub fn skip_to(&mut self, counter: u64) {
         self.next = self.next.max(counter);
     }
 
-    /// Notes that `key` exists, so that it is not handed out again. Other partitions' keys are
-    /// none of this generator's business.
+    /// Marks `key` as used, so that it is not assigned again. Keys of other partitions are ignored.
     pub fn used(&mut self, key: Key) {
         if key.partition_number() == i64::from(self.partition.0) {
             self.next = self.next.max(key.counter() + 1);

@@ -1,4 +1,4 @@
-//! How far multi-instance activities and ad-hoc sub-processes are, and what they collect.
+//! The progress and output collections of multi-instance activities and ad-hoc sub-processes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,35 +10,36 @@ use super::variables::Name;
 use beegate_model::Key;
 use beegate_wire::msgpack::{Reader, Writer};
 
-/// What decides when a loop is over, unless it is cut.
+/// When a loop is over, unless its completion condition ends it early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum LoopKind {
-    /// All items had their instance.
+    /// When every item has had its instance.
     Items,
-    /// Nobody: an ad-hoc sub-process with a completion condition.
+    /// Never: an ad-hoc sub-process with a completion condition.
     Open,
-    /// Something was begun, and has ended: an ad-hoc sub-process without one.
+    /// When the activated elements have ended: an ad-hoc sub-process without a completion
+    /// condition.
     UntilEmpty,
 }
 
-/// How far a multi-instance activity is.
+/// The progress of a multi-instance activity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Loop {
-    /// What there is an instance for, each a MsgPack value.
+    /// The input collection, as MsgPack values.
     pub items: Arc<[Bytes]>,
-    /// What decides when it is over.
+    /// When it is over.
     kind: LoopKind,
-    /// How many instances were begun.
+    /// The number of started inner instances.
     pub begun: usize,
-    /// How many of them completed.
+    /// The number of completed inner instances.
     pub completed: usize,
-    /// Whether the rest is not needed any more.
+    /// Whether the completion condition was met.
     pub cut: bool,
     collected: Option<(Name, Vec<Bytes>)>,
 }
 
 impl Loop {
-    /// Whether no more instances will begin.
+    /// Whether no more inner instances will start.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.cut
@@ -49,8 +50,8 @@ impl Loop {
             }
     }
 
-    /// What was collected up to now, with the variable that it becomes. It is put together only
-    /// when somebody looks, so that an instance costs the same whatever the length of the list.
+    /// The name and current value of the output collection. It is encoded only on demand, so the
+    /// cost of an inner instance does not depend on the length of the list.
     #[must_use]
     pub fn output(&self) -> Option<(&Name, Bytes)> {
         let (name, values) = self.collected.as_ref()?;
@@ -61,7 +62,7 @@ impl Loop {
         Some((name, out.finish()))
     }
 
-    /// The variable that what is collected becomes.
+    /// The name of the output collection.
     #[must_use]
     pub fn output_name(&self) -> Option<&Name> {
         self.collected.as_ref().map(|(name, _)| name)
@@ -104,7 +105,7 @@ impl Loops {
         self.by_body.iter().map(|(body, found)| (*body, found))
     }
 
-    /// Adds a loop as it was.
+    /// Restores a loop from a snapshot.
     pub fn restore(&mut self, body: Key, found: Loop) {
         self.by_body.insert(body, found);
     }
@@ -116,8 +117,8 @@ impl Loops {
         }
     }
 
-    /// Takes the value of a variable that is set at the body, if it is the list of what is
-    /// collected: a called process may bring back its copy. Says whether it is.
+    /// Replaces the output collection if `name` is its name and `value` is a list, and returns
+    /// whether it did. A called process may return its copy of the collection.
     pub fn replace_output(&mut self, body: Key, name: &Name, value: &Bytes) -> bool {
         let found = self.by_body.get_mut(&body).and_then(|found| found.collected.as_mut());
         let Some((_, values)) = found.filter(|(known, _)| known == name) else { return false };
@@ -130,7 +131,7 @@ impl Loops {
         true
     }
 
-    /// Sets what an instance adds; where there is no place for it, it comes last.
+    /// Sets an output element, or appends it if `index` is past the end.
     pub fn collect(&mut self, body: Key, index: usize, value: Bytes) {
         self.update(body, |found| {
             let Some((_, values)) = &mut found.collected else { return };

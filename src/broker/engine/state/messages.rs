@@ -1,5 +1,4 @@
-//! Published messages and the subscriptions that wait for them: what the partition of a
-//! correlation key keeps.
+//! Published messages and their subscriptions, as held by the partition of the correlation key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,11 +6,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::schedule::{Deadline, Schedule};
-use crate::api::RequestId;
+use crate::request::RequestId;
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::Document;
 
-/// Under which name messages and subscriptions find each other.
+/// The key on which messages and subscriptions are matched.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Address {
     /// The tenant.
@@ -36,35 +35,35 @@ pub struct SubscriptionId {
 pub struct Message {
     /// Its key.
     pub key: Key,
-    /// Where it is sent to.
+    /// Its tenant, name and correlation key.
     pub address: Address,
     /// Unique per address while the message is buffered; may be empty.
     pub message_id: String,
-    /// What it carries.
+    /// Its variables.
     pub variables: Document,
-    /// Until when it is buffered. A message without is gone once its publication is processed.
+    /// When it expires. `None` means that it is removed once its publication is processed.
     pub expires: Option<Millis>,
-    /// Processes that got it: each gets it once at most.
+    /// The processes that received it; each does so at most once.
     pub correlated: BTreeSet<Arc<str>>,
-    /// How many of these have not said yet whether they took it.
+    /// The number of correlations that are not settled yet.
     pub pending: usize,
     /// The request that waits for its correlation.
     pub request: Option<RequestId>,
-    /// What a process instance is called that it starts; may be empty.
+    /// The business id for a process instance that it starts; may be empty.
     #[serde(default)]
     pub business_id: String,
 }
 
-/// An element instance's wish for a message.
+/// An element instance's subscription to a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Subscription {
     /// Order among the subscriptions of an address: the oldest is served first.
     pub key: Key,
-    /// Who waits for what.
+    /// Its id.
     pub id: SubscriptionId,
-    /// The message wished for.
+    /// The address of the message.
     pub address: Address,
-    /// The partition where the element instance lives.
+    /// The partition of the element instance.
     pub partition: PartitionId,
     /// The process instance.
     pub process_instance: Key,
@@ -72,7 +71,7 @@ pub struct Subscription {
     pub process_id: Arc<str>,
     /// Whether the first message ends it.
     pub interrupting: bool,
-    /// The message on its way to the element instance; no other is sent meanwhile.
+    /// The message being correlated. No other is sent meanwhile.
     pub correlating: Option<Key>,
 }
 
@@ -80,9 +79,9 @@ pub struct Subscription {
 #[derive(Clone, Debug, Default)]
 struct Mailbox {
     keys: BTreeSet<Key>,
-    /// For a process, the message up to which it got all: many may be buffered that it had. Found out
-    /// anew where it is missing.
-    had: BTreeMap<Arc<str>, Key>,
+    /// For each process, the message up to which it has received all. This avoids scanning a long
+    /// buffer, and is recomputed if missing.
+    received: BTreeMap<Arc<str>, Key>,
 }
 
 impl PartialEq for Mailbox {
@@ -91,7 +90,7 @@ impl PartialEq for Mailbox {
     }
 }
 
-/// Subscriptions to which no message is on its way, by process.
+/// The subscriptions without a correlation in flight, by process.
 type Free = BTreeMap<Arc<str>, BTreeSet<Key>>;
 
 /// Messages and subscriptions of a partition.
@@ -113,12 +112,12 @@ impl Messages {
         self.by_key.get(&key)
     }
 
-    /// The oldest message to an address that a process did not get yet.
+    /// The oldest message to an address that a process has not received.
     #[must_use]
     pub fn next_for(&self, address: &Address, process_id: &str) -> Option<&Message> {
         let mailbox = self.by_address.get(address)?;
-        let had = mailbox.had.get(process_id).copied().unwrap_or(Key(i64::MIN));
-        let messages = mailbox.keys.range(had..).filter_map(|key| self.by_key.get(key));
+        let received = mailbox.received.get(process_id).copied().unwrap_or(Key(i64::MIN));
+        let messages = mailbox.keys.range(received..).filter_map(|key| self.by_key.get(key));
         messages.into_iter().find(|message| !message.correlated.contains(process_id))
     }
 
@@ -138,13 +137,13 @@ impl Messages {
         self.subscriptions.values()
     }
 
-    /// How many messages there are.
+    /// The number of messages.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
-    /// How many of them have a request waiting.
+    /// The number of messages with a waiting request.
     #[must_use]
     pub fn held_requests(&self) -> usize {
         self.held_requests
@@ -163,39 +162,39 @@ impl Messages {
         self.by_key.insert(message.key, message);
     }
 
-    /// A process gets a message.
+    /// Marks a message as received by a process.
     pub fn correlated(&mut self, key: Key, process_id: Arc<str>) {
         let Some(message) = self.by_key.get_mut(&key) else { return };
         message.correlated.insert(process_id.clone());
         let Some(mailbox) = self.by_address.get_mut(&message.address) else { return };
-        let mut had = mailbox.had.get(&process_id).copied().unwrap_or(Key(i64::MIN));
-        for next in mailbox.keys.range(had..) {
+        let mut received = mailbox.received.get(&process_id).copied().unwrap_or(Key(i64::MIN));
+        for next in mailbox.keys.range(received..) {
             match self.by_key.get(next) {
-                Some(message) if message.correlated.contains(&process_id) => had = *next,
+                Some(message) if message.correlated.contains(&process_id) => received = *next,
                 _ => break,
             }
         }
-        mailbox.had.insert(process_id, had);
+        mailbox.received.insert(process_id, received);
     }
 
-    /// A process did not take a message after all.
+    /// Undoes [`Self::correlated`].
     pub fn not_correlated(&mut self, key: Key, process_id: &str) {
         let Some(message) = self.by_key.get_mut(&key) else { return };
         message.correlated.remove(process_id);
         if let Some(mailbox) = self.by_address.get_mut(&message.address) {
-            mailbox.had.remove(process_id);
+            mailbox.received.remove(process_id);
         }
     }
 
-    /// Counts the subscriptions that a message is on its way to.
+    /// Increments or decrements a message's number of correlations in flight.
     pub fn count_pending(&mut self, key: Key, begins: bool) {
         if let Some(message) = self.by_key.get_mut(&key) {
             message.pending = if begins { message.pending + 1 } else { message.pending - 1 };
         }
     }
 
-    /// The request that waited for a message's correlation was answered.
-    pub fn answered(&mut self, key: Key) {
+    /// Clears the request that waited for a message's correlation.
+    pub fn clear_request(&mut self, key: Key) {
         if let Some(message) = self.by_key.get_mut(&key)
             && message.request.take().is_some()
         {
@@ -236,7 +235,7 @@ impl Messages {
         self.subscriptions.get(self.subscriptions_by_id.get(id)?)
     }
 
-    /// How many subscriptions there are.
+    /// The number of subscriptions.
     #[must_use]
     pub fn subscription_count(&self) -> usize {
         self.subscriptions.len()
@@ -250,7 +249,7 @@ impl Messages {
         self.subscriptions.insert(key, subscription);
     }
 
-    /// Notes which message is on its way to a subscription, if any.
+    /// Sets or clears the message being correlated to a subscription.
     pub fn set_correlating(&mut self, id: &SubscriptionId, message: Option<Key>) {
         let key = self.subscriptions_by_id.get(id);
         let Some(mut subscription) = key.and_then(|key| self.subscriptions.remove(key)) else {

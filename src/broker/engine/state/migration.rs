@@ -1,18 +1,20 @@
-//! What changes when a process instance goes on with another definition.
+//! The state changes of a process instance migration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Definition, ElementInstance, Entry, Phase, State};
+use super::definitions::Definition;
+use super::elements::{ElementInstance, Entry, Phase};
+use super::partition::State;
 use beegate_bpmn::{ElementIndex, FlowIndex};
 use beegate_model::Key;
 
-/// What of the target process stands for what of the source.
+/// The mapping from the source process to the target process.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MigrationPlan {
-    /// Elements; the process stands for the process.
+    /// The elements, including the process itself.
     pub elements: BTreeMap<ElementIndex, ElementIndex>,
     /// Flows with tokens on them.
     pub flows: BTreeMap<FlowIndex, FlowIndex>,
@@ -25,7 +27,7 @@ impl MigrationPlan {
 }
 
 impl ElementInstance {
-    /// Whether events are waited for on its behalf.
+    /// Whether it has open event subscriptions.
     #[must_use]
     pub fn waits_for_events(&self) -> bool {
         self.phase == Phase::Active && !self.interrupted
@@ -39,13 +41,13 @@ impl ElementInstance {
         let tokens = std::mem::take(&mut self.tokens);
         let flow = |flow: FlowIndex| plan.flows.get(&flow).copied().unwrap_or(flow);
         self.tokens = tokens.into_iter().map(|(at, count)| (flow(at), count)).collect();
-        // Where it began does not matter any more.
+        // The entry point is no longer needed.
         self.entry = Entry::Start;
     }
 }
 
 impl State {
-    /// Carries a process instance over, with its jobs, user tasks, timers and subscriptions.
+    /// Migrates a process instance with its jobs, user tasks, timers and subscriptions.
     pub(super) fn migrate(
         &mut self,
         process_instance: Key,
@@ -94,7 +96,8 @@ impl State {
                 wait.event = plan.element(wait.event);
                 self.conditions.insert(wait);
             }
-            // What undoes an activity is seldom mapped: it is the element of the same id.
+            // Compensation handlers are rarely mapped, so fall back to the element with the same
+            // id.
             self.compensations.migrate(key, |element| {
                 let mapped = plan.elements.get(&element).copied();
                 mapped.or_else(|| definition.process.find(&before.process.element(element).id))

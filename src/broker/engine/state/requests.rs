@@ -1,13 +1,13 @@
-//! Requests that are answered when their process instance ends.
+//! Requests that await the result of a process instance.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::RequestId;
+use crate::request::RequestId;
 use beegate_model::Key;
 
-/// Who waits, and for which variables.
+/// A waiting request and the variables it fetches.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Awaiting {
     /// The request.
@@ -23,18 +23,18 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// Who waits for this process instance.
+    /// The request that waits for this process instance.
     #[must_use]
     pub fn get(&self, process_instance: Key) -> Option<&Awaiting> {
         self.by_process_instance.get(&process_instance)
     }
 
-    /// All who wait, with what they wait for.
+    /// All waiting requests, with their process instances.
     pub fn iter(&self) -> impl Iterator<Item = (Key, &Awaiting)> {
         self.by_process_instance.iter().map(|(key, awaiting)| (*key, awaiting))
     }
 
-    /// How many wait.
+    /// The number of waiting requests.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_process_instance.len()
@@ -45,7 +45,7 @@ impl Requests {
         self.by_process_instance.insert(process_instance, awaiting);
     }
 
-    /// Removes a request that was answered.
+    /// Removes a completed request.
     pub fn remove(&mut self, process_instance: Key) {
         self.by_process_instance.remove(&process_instance);
     }

@@ -1,4 +1,4 @@
-//! Deployed resources that are no processes: decisions and forms.
+//! Deployed resources other than processes: decisions and forms.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use beegate_model::Key;
 pub struct Resource {
     /// Its key.
     pub key: Key,
-    /// What it is.
+    /// Its kind.
     pub kind: ResourceKind,
     /// Its id: that of the graph or the form.
     pub id: String,
@@ -24,13 +24,13 @@ pub struct Resource {
     pub version_tag: Option<String>,
     /// The tenant it belongs to.
     pub tenant: Arc<str>,
-    /// The deployment that brought it.
+    /// The key of its deployment.
     pub deployment_key: Key,
-    /// Name of the file it came in.
+    /// Its file name.
     pub resource_name: String,
-    /// MD5 of that file.
+    /// The MD5 of the content.
     pub checksum: [u8; 16],
-    /// The file itself.
+    /// The content.
     pub content: Bytes,
     /// Keys and versions of the decisions of a graph, in its order.
     pub decisions: Vec<(Key, i32)>,
@@ -39,13 +39,13 @@ pub struct Resource {
 }
 
 impl Resource {
-    /// The files that it imports, for the reader.
+    /// The imported files, for the parser.
     #[must_use]
     pub fn library(&self) -> Vec<&[u8]> {
         self.library.iter().map(|file| &file[..]).collect()
     }
 
-    /// The decisions in it, if it has any that can be read.
+    /// Parses the decision graph; `None` for a form or an unparsable file.
     #[must_use]
     pub fn graph(&self) -> Option<DecisionRequirements> {
         let graph = (self.kind == ResourceKind::Decisions)
@@ -54,7 +54,7 @@ impl Resource {
     }
 }
 
-/// What a resource is.
+/// The kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ResourceKind {
     /// A decision requirements graph (`.dmn`).
@@ -66,7 +66,7 @@ pub enum ResourceKind {
 /// A deployed decision with the graph that it is part of.
 #[derive(Clone, Debug)]
 pub struct DeployedDecision {
-    /// The resource it came in.
+    /// Its resource.
     pub resource: Arc<Resource>,
     /// The graph.
     pub graph: Arc<DecisionRequirements>,
@@ -74,7 +74,7 @@ pub struct DeployedDecision {
 }
 
 impl DeployedDecision {
-    /// What is evaluated.
+    /// The decision.
     #[must_use]
     pub fn decision(&self) -> &Decision {
         &self.graph.decisions[self.index]
@@ -90,7 +90,7 @@ impl DeployedDecision {
 /// Versions by number; the newest is the last one.
 type Versions<T> = BTreeMap<(Arc<str>, String), BTreeMap<i32, T>>;
 
-/// All resources a partition knows.
+/// All resources of a partition.
 #[derive(Clone, Debug, Default)]
 pub struct Resources {
     by_key: BTreeMap<Key, Arc<Resource>>,
@@ -100,7 +100,7 @@ pub struct Resources {
     decision_versions: Versions<Key>,
 }
 
-/// The rest follows from the resources.
+/// The other fields are derived from the resources.
 impl PartialEq for Resources {
     fn eq(&self, other: &Self) -> bool {
         self.by_key == other.by_key
@@ -145,8 +145,7 @@ impl Resources {
         graphs.filter_map(|(_, versions)| self.by_key.get(versions.last_key_value()?.1))
     }
 
-    /// The number the next version gets. The number of a deleted version is given again, as in
-    /// production.
+    /// The next version number. The number of a deleted version is reused, as in Zeebe.
     #[must_use]
     pub fn next_version(&self, kind: ResourceKind, tenant: &str, id: &str) -> i32 {
         latest(self.versions(kind), tenant, id).map_or(0, |(version, _)| version) + 1
@@ -183,7 +182,7 @@ impl Resources {
         self.by_key.values()
     }
 
-    /// Adds a resource. What cannot be read, though it was when it was deployed, has no decisions.
+    /// Adds a resource. One that can no longer be parsed has no decisions.
     pub fn insert(&mut self, resource: Arc<Resource>) {
         let name = (resource.tenant.clone(), resource.id.clone());
         let versions = match resource.kind {

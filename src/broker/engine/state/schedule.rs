@@ -1,13 +1,13 @@
-//! What becomes due when.
+//! The schedule of all deadlines.
 
 use std::collections::BTreeSet;
 
 use beegate_model::{Key, Millis, PartitionId};
 
-/// Something that time brings about. Ordered, so that what is due at one time fires in one order.
+/// A scheduled action. Ordered, so that simultaneous deadlines fire deterministically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Deadline {
-    /// A worker held a job too long.
+    /// A job's activation times out.
     JobTimeout(Key),
     /// A failed job's back-off is over.
     JobBackoff(Key),
@@ -15,11 +15,11 @@ pub enum Deadline {
     Timer(Key),
     /// A buffered message expires.
     MessageExpiry(Key),
-    /// A partition has not acknowledged what was sent to it.
+    /// Unacknowledged commands to a partition are resent.
     Resend(PartitionId),
 }
 
-/// Everything that waits for time to pass.
+/// All deadlines, ordered by time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Schedule {
     entries: BTreeSet<(Millis, Deadline)>,
@@ -31,7 +31,7 @@ impl Schedule {
         self.entries.insert((at, due));
     }
 
-    /// Removes an entry, if it is there.
+    /// Removes an entry, if present.
     pub fn remove(&mut self, at: Millis, due: Deadline) {
         self.entries.remove(&(at, due));
     }
@@ -42,7 +42,7 @@ impl Schedule {
         self.entries.first().map(|(at, _)| *at)
     }
 
-    /// What is due at `now`, oldest first, at most `limit` entries.
+    /// The deadlines due at `now`, oldest first, at most `limit`.
     #[must_use]
     pub fn due(&self, now: Millis, limit: usize) -> Vec<Deadline> {
         let until_now = self.entries.iter().take_while(|(at, _)| *at <= now);

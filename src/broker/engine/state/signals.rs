@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;
 
-/// Somebody waits for a signal.
+/// A signal subscription.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SignalWait {
     /// Its key.
     pub key: Key,
-    /// Who waits: an element instance, or the definition with a start event.
+    /// The subscriber: an element instance, or a definition with a start event.
     pub owner: Key,
     /// The event that is triggered.
     pub event: ElementIndex,
@@ -23,27 +23,27 @@ pub struct SignalWait {
     pub name: Arc<str>,
 }
 
-/// Who waits, and its key.
-type Place = (Key, Key);
+/// The owner and the key of a subscription.
+type WaitId = (Key, Key);
 
-/// All waits for signals, by who waits and by what for.
+/// All signal subscriptions, by owner and by signal name.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Signals {
-    by_owner: BTreeMap<Place, SignalWait>,
-    by_name: BTreeMap<(Arc<str>, Arc<str>), BTreeSet<Place>>,
+    by_owner: BTreeMap<WaitId, SignalWait>,
+    by_name: BTreeMap<(Arc<str>, Arc<str>), BTreeSet<WaitId>>,
 }
 
 impl Signals {
-    /// What an owner waits for.
+    /// The subscriptions of an owner.
     pub fn of_owner(&self, owner: Key) -> Vec<SignalWait> {
         let range = (owner, Key(i64::MIN))..=(owner, Key(i64::MAX));
         self.by_owner.range(range).map(|(_, wait)| wait.clone()).collect()
     }
 
-    /// Who waits for this signal, in the order of their keys.
+    /// The subscriptions to a signal, in key order.
     pub fn waiting(&self, tenant: &str, name: &str) -> Vec<SignalWait> {
-        let places = self.by_name.get(&(tenant.into(), name.into())).into_iter().flatten();
-        places.filter_map(|place| self.by_owner.get(place)).cloned().collect()
+        let ids = self.by_name.get(&(tenant.into(), name.into())).into_iter().flatten();
+        ids.filter_map(|id| self.by_owner.get(id)).cloned().collect()
     }
 
     /// All waits.
@@ -53,18 +53,18 @@ impl Signals {
 
     /// Adds a wait.
     pub fn insert(&mut self, wait: SignalWait) {
-        let place = (wait.owner, wait.key);
-        self.by_name.entry((wait.tenant.clone(), wait.name.clone())).or_default().insert(place);
-        self.by_owner.insert(place, wait);
+        let id = (wait.owner, wait.key);
+        self.by_name.entry((wait.tenant.clone(), wait.name.clone())).or_default().insert(id);
+        self.by_owner.insert(id, wait);
     }
 
     /// Removes a wait.
     pub fn remove(&mut self, owner: Key, key: Key) {
         let Some(wait) = self.by_owner.remove(&(owner, key)) else { return };
         let name = (wait.tenant, wait.name);
-        if let Some(places) = self.by_name.get_mut(&name) {
-            places.remove(&(owner, key));
-            if places.is_empty() {
+        if let Some(ids) = self.by_name.get_mut(&name) {
+            ids.remove(&(owner, key));
+            if ids.is_empty() {
                 self.by_name.remove(&name);
             }
         }

@@ -1,4 +1,4 @@
-//! Messages that start processes, and the instances that keep further ones from doing so.
+//! Subscriptions of message start events, and the correlation keys that running instances lock.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::messages::Address;
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;
 
-/// A process that a message starts. Only its newest version listens.
+/// The subscription of a message start event. Only the latest version of a process has one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StartSubscription {
     /// The definition.
@@ -24,12 +24,12 @@ pub struct StartSubscription {
     pub name: Arc<str>,
 }
 
-/// Of one process, one instance at a time is started by messages of one correlation key.
+/// Messages with one correlation key start only one instance of a process at a time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct StartLock {
     /// The process.
     pub process_id: Arc<str>,
-    /// What the message was sent to. The name counts too: see [`Starts::is_locked`].
+    /// The message's address. Its name is not part of the lock; see [`Starts::is_locked`].
     pub address: Address,
 }
 
@@ -54,19 +54,19 @@ fn lock_key(lock: &StartLock) -> LockKey {
 }
 
 impl Starts {
-    /// Who listens to messages of this name.
+    /// The subscriptions to messages with this name.
     pub fn listening(&self, tenant: &str, name: &str) -> impl Iterator<Item = &StartSubscription> {
         self.by_name.get(&(tenant.into(), name.into())).into_iter().flatten()
     }
 
-    /// Whether an instance started with the same correlation key, by a message of whatever name,
-    /// is still running. The empty key locks nothing.
+    /// Whether an instance is running that a message of any name started with the same correlation
+    /// key. The empty key locks nothing.
     #[must_use]
     pub fn is_locked(&self, lock: &StartLock) -> bool {
         self.locked.contains_key(&lock_key(lock))
     }
 
-    /// What a process instance locks.
+    /// The lock that a process instance holds.
     #[must_use]
     pub fn lock_of(&self, process_instance: Key) -> Option<&StartLock> {
         self.locked_by.get(&process_instance)
@@ -106,13 +106,13 @@ impl Starts {
         }
     }
 
-    /// Lets a process instance lock its correlation key.
+    /// Locks a correlation key for a process instance.
     pub fn lock(&mut self, process_instance: Key, lock: StartLock) {
         self.locked.insert(lock_key(&lock), process_instance);
         self.locked_by.insert(process_instance, lock);
     }
 
-    /// Releases what a process instance locked.
+    /// Releases the lock of a process instance.
     pub fn unlock(&mut self, process_instance: Key) {
         if let Some(lock) = self.locked_by.remove(&process_instance) {
             self.locked.remove(&lock_key(&lock));

@@ -9,17 +9,17 @@ use beegate_bpmn::ElementIndex;
 use beegate_feel::{Cron, Interval};
 use beegate_model::{Key, Millis};
 
-/// What says when a timer fires again.
+/// The schedule of a repeating timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Every {
     /// The time between two firings.
     Interval(Interval),
-    /// The calendar.
+    /// A cron expression.
     Cron(Cron),
 }
 
 impl Every {
-    /// The next time.
+    /// The next due date.
     #[must_use]
     pub fn after(&self, last: Millis) -> Option<Millis> {
         match self {
@@ -29,12 +29,12 @@ impl Every {
     }
 }
 
-/// How a timer goes on after it fired.
+/// The repetition of a timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Repetition {
     /// When it fires again.
     pub every: Every,
-    /// How many firings follow; without end when absent.
+    /// The remaining firings; `None` means unlimited.
     pub left: Option<u32>,
 }
 
@@ -43,21 +43,21 @@ pub struct Repetition {
 pub struct Timer {
     /// Its key.
     pub key: Key,
-    /// Who waits: a catch event's instance, that of the activity of a boundary event, or the
-    /// definition with a start event.
+    /// The owner: the instance of a catch event, the activity of a boundary event, or a definition
+    /// with a start event.
     pub owner: Key,
     /// The event that is triggered.
     pub event: ElementIndex,
-    /// When.
+    /// The due date.
     pub due: Millis,
     /// Whether it fires again.
     pub repetition: Option<Repetition>,
 }
 
 impl Timer {
-    /// What becomes due with it.
+    /// Its entry in the schedule.
     #[must_use]
-    pub fn when_due(&self) -> Deadline {
+    pub fn deadline(&self) -> Deadline {
         Deadline::Timer(self.key)
     }
 }
@@ -88,7 +88,7 @@ impl Timers {
         self.by_key.values()
     }
 
-    /// How many there are.
+    /// The number of timers.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
@@ -96,7 +96,7 @@ impl Timers {
 
     /// Adds a timer.
     pub fn insert(&mut self, timer: Timer, schedule: &mut Schedule) {
-        schedule.add(timer.due, timer.when_due());
+        schedule.add(timer.due, timer.deadline());
         self.by_owner.insert((timer.owner, timer.key));
         self.by_key.insert(timer.key, timer);
     }
@@ -104,7 +104,7 @@ impl Timers {
     /// Removes a timer.
     pub fn remove(&mut self, key: Key, schedule: &mut Schedule) {
         if let Some(timer) = self.by_key.remove(&key) {
-            schedule.remove(timer.due, timer.when_due());
+            schedule.remove(timer.due, timer.deadline());
             self.by_owner.remove(&(timer.owner, key));
         }
     }

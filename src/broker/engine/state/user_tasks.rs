@@ -1,4 +1,4 @@
-//! Tasks that people do and the engine keeps.
+//! Native user tasks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::definitions::Definition;
-use crate::api::RequestId;
 use crate::cluster_wide::TaskListener;
+use crate::request::RequestId;
 use beegate_bpmn::TaskEvent;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{Document, RawValue, UserTaskRecord};
@@ -18,28 +18,28 @@ use beegate_wire::record::{Document, RawValue, UserTaskRecord};
 pub struct UserTask {
     /// Its key.
     pub key: Key,
-    /// Who has it; empty when nobody does.
+    /// The assignee; empty if unassigned.
     pub assignee: String,
-    /// The groups that may have it.
+    /// The candidate groups.
     pub candidate_groups: Vec<String>,
-    /// The people that may have it.
+    /// The candidate users.
     pub candidate_users: Vec<String>,
-    /// By when it should be done; may be empty.
+    /// The due date; may be empty.
     pub due_date: String,
-    /// When it should be looked at again; may be empty.
+    /// The follow-up date; may be empty.
     pub follow_up_date: String,
     /// From 0 to 100.
     pub priority: i32,
     /// The deployed form, or [`Key::NONE`].
     pub form: Key,
-    /// A form that is kept elsewhere; may be empty.
+    /// The external form reference; may be empty.
     pub external_form: String,
-    /// Static data: one MsgPack map.
+    /// The custom headers, as a MsgPack map.
     pub headers: Bytes,
     /// When it was created.
     pub created: Millis,
     /// The process.
-    #[serde(with = "crate::journal::by_key")]
+    #[serde(with = "super::stored_definition::by_key")]
     pub definition: Arc<Definition>,
     /// The process instance.
     pub process_instance: Key,
@@ -47,34 +47,34 @@ pub struct UserTask {
     pub element_id: Arc<str>,
     /// The instance of that element.
     pub element_instance: Key,
-    /// What is being done to it while its listeners are called.
+    /// The change whose listeners are running.
     pub change: Option<Box<UserTaskChange>>,
-    /// The listeners of all tasks, as they were when it began.
+    /// The global task listeners at the time of its creation.
     #[serde(default)]
     pub listeners: Vec<TaskListener>,
 }
 
-/// Something that is done to a user task.
+/// A change to a user task.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct UserTaskChange {
-    /// What it is.
+    /// The kind of change.
     pub event: TaskEvent,
-    /// The task as it will be.
+    /// The task after the change.
     pub after: Box<UserTask>,
-    /// What a completion brings.
+    /// The variables of a completion.
     pub variables: Document,
-    /// The attributes that an update names.
+    /// The attributes that an update changes.
     pub changed_attributes: Vec<String>,
-    /// The command's name for it.
+    /// The action named in the command.
     pub action: String,
-    /// Who is answered when it is done.
+    /// The request to respond to when it is done.
     pub request: Option<RequestId>,
-    /// How many of its listeners are done.
+    /// The number of completed listeners.
     pub listeners_done: usize,
 }
 
 impl UserTaskChange {
-    /// A change that nobody asked for.
+    /// A change without a client request.
     #[must_use]
     pub fn new(event: TaskEvent, after: UserTask) -> Self {
         Self {
@@ -90,7 +90,7 @@ impl UserTaskChange {
 }
 
 impl UserTask {
-    /// The task as replies show it.
+    /// The task's record, for responses.
     #[must_use]
     pub fn to_record(&self) -> UserTaskRecord {
         UserTaskRecord {
@@ -144,13 +144,13 @@ impl UserTasks {
         self.by_key.values()
     }
 
-    /// How many there are.
+    /// The number of tasks.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
-    /// Adds a task, or replaces it as it was before a change.
+    /// Adds or replaces a task.
     pub fn insert(&mut self, task: UserTask) {
         self.by_element_instance.insert(task.element_instance, task.key);
         self.by_key.insert(task.key, task);

@@ -11,8 +11,8 @@ use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::Document;
 
-/// A variable's name. Shorter names come first: that is the order of a JVM broker's documents
-/// (recorded: grpc/create-with-result).
+/// A variable's name. Shorter names sort first, as in a JVM broker's documents (recorded:
+/// grpc/create-with-result).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Name(pub Box<str>);
 
@@ -31,10 +31,10 @@ impl PartialOrd for Name {
 /// Names and values of a document.
 pub type Entries = Vec<(Name, Bytes)>;
 
-/// Takes a document apart. Of a repeated name the last value counts.
+/// Splits a document into its entries. For a repeated name, the last value wins.
 ///
 /// # Errors
-/// When it is not one MsgPack map with text for keys.
+/// It is not a MsgPack map with string keys.
 pub fn entries(document: &Document) -> Result<Entries, DecodeError> {
     if document.is_empty() {
         return Ok(Vec::new());
@@ -50,8 +50,7 @@ pub fn entries(document: &Document) -> Result<Entries, DecodeError> {
     Ok(entries)
 }
 
-/// Puts a document together with the header width that a JVM broker's engine uses
-/// (command-api §2.1).
+/// Builds a document with the header width that a JVM broker's engine uses (command-api §2.1).
 #[must_use]
 pub fn document<'a>(entries: impl IntoIterator<Item = (&'a Name, &'a Bytes)>) -> Document {
     let mut body = beegate_wire::msgpack::Writer::with_capacity(128);
@@ -75,12 +74,12 @@ pub struct Variables {
 }
 
 impl Variables {
-    /// The variables of one scope alone.
+    /// The local variables of a scope.
     pub fn local(&self, scope: Key) -> impl Iterator<Item = (&Name, &Bytes)> {
         self.by_scope.get(&scope).into_iter().flatten()
     }
 
-    /// A variable of one scope alone.
+    /// A local variable of a scope.
     #[must_use]
     pub fn get(&self, scope: Key, name: &Name) -> Option<&Bytes> {
         self.by_scope.get(&scope)?.get(name)
@@ -91,7 +90,7 @@ impl Variables {
         self.by_scope.iter().map(|(scope, variables)| (*scope, variables))
     }
 
-    /// How many there are.
+    /// The number of variables.
     #[must_use]
     pub fn len(&self) -> usize {
         self.count
@@ -107,7 +106,7 @@ impl Variables {
         }
     }
 
-    /// Forgets a scope.
+    /// Removes the variables of a scope.
     pub fn remove_scope(&mut self, scope: Key) {
         self.count -= self.by_scope.remove(&scope).map_or(0, |variables| variables.len());
     }

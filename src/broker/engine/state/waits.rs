@@ -13,7 +13,7 @@ use beegate_model::{Key, PartitionId};
 /// An element instance waits for a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MessageWait {
-    /// Who waits, for a message of which name.
+    /// The element instance and the message name.
     pub id: SubscriptionId,
     /// The event that is triggered: the catch event itself, or a boundary event.
     pub event: ElementIndex,
@@ -36,7 +36,7 @@ impl Waits {
         self.by_id.get(id)
     }
 
-    /// Everything an element instance waits for.
+    /// The waits of an element instance.
     pub fn of_element_instance(&self, element_instance: Key) -> Vec<MessageWait> {
         let start = SubscriptionId { element_instance, name: Arc::from("") };
         let waits = self.by_id.range(start..).map(|(_, wait)| wait);

@@ -1,4 +1,4 @@
-//! What activities do besides waiting for workers.
+//! Script tasks, pass-through tasks and variable mappings.
 
 use serde_json::json;
 
@@ -37,7 +37,7 @@ fn a_script_that_fails_is_run_again_after_its_incident() {
 }
 
 #[test]
-fn what_does_nothing_maps_nothing() {
+fn mappings_of_a_pass_through_task_have_no_effect() {
     for tag in ["task", "manualTask", "intermediateThrowEvent"] {
         let mut cluster = Cluster::new(1);
         let mapping = io(&[("=5", "i")], &[("=1 + 1", "r")]);
@@ -48,7 +48,7 @@ fn what_does_nothing_maps_nothing() {
     }
 }
 
-/// What an instance with these variables has after a task with these mappings.
+/// The variables of an instance after a task with these mappings.
 fn mapped(
     before: serde_json::Value,
     inputs: &[(&str, &str)],
@@ -76,7 +76,7 @@ fn mappings_into_parts_of_a_variable_keep_its_other_parts() {
     assert_eq!(outputs(json!({}), &[("={q: 1}", "a"), (v, "a.b")]), json!({"a": {"b": "v"}}));
     assert_eq!(outputs(json!({"a": {"b": 1}}), &[(v, "a.b.c")]), json!({"a": {"b": null}}));
     assert_eq!(outputs(json!({}), &[("=1", "n"), ("=n + 1", "m")]), json!({"n": 1, "m": 2}));
-    // An input makes a new variable of the parts it names, and sees the old one whole.
+    // An input creates a new variable from the parts it names, and sees the complete old one.
     let before = json!({"a": {"x": 1, "y": 2, "z": 3}});
     assert_eq!(
         mapped(before.clone(), &[("=a.x", "a.x"), ("=a.y", "a.y")], &[("=a", "b")]),

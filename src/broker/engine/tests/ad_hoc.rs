@@ -1,4 +1,4 @@
-//! Sub-processes whose elements begin in any order, or not at all.
+//! Ad-hoc sub-processes.
 
 use serde_json::json;
 
@@ -18,7 +18,7 @@ fn model(attributes: &str, condition: &str, cancel: bool) -> String {
 }
 
 #[test]
-fn it_is_done_when_all_that_began_is() {
+fn completes_when_all_activated_elements_have() {
     let mut cluster = Cluster::new(1);
     let collect = r#"outputCollection="results" outputElement="=result""#;
     cluster.deploy(&model(collect, "", true));
@@ -33,7 +33,7 @@ fn it_is_done_when_all_that_began_is() {
 }
 
 #[test]
-fn a_condition_ends_it_with_or_without_the_rest() {
+fn the_completion_condition_cancels_or_awaits_the_rest() {
     let condition = "<bpmn:completionCondition>=done</bpmn:completionCondition>";
     for cancel in [true, false] {
         let mut cluster = Cluster::new(1);
@@ -63,7 +63,7 @@ fn without_elements_it_waits_for_its_events() {
 }
 
 #[test]
-fn an_element_that_is_not_in_it_is_an_incident() {
+fn an_unknown_element_raises_an_incident() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&model("", "", true));
     let instance = cluster.create(1, "p", json!({"begin": ["e"]}));

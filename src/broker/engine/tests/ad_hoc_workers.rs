@@ -1,4 +1,4 @@
-//! Ad-hoc sub-processes that a worker drives, and elements that clients begin in one.
+//! Ad-hoc sub-processes that a worker drives, and activation of their elements by clients.
 
 use serde_json::json;
 
@@ -46,7 +46,7 @@ fn done(cancel_rest: bool) -> JobResult {
 }
 
 #[test]
-fn a_worker_says_what_begins_and_when_it_is_done() {
+fn a_worker_activates_elements_and_completes_the_sub_process() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&model(DRIVEN, ""));
     let request = cluster.start(1, "p", json!({}));
@@ -69,7 +69,7 @@ fn a_worker_says_what_begins_and_when_it_is_done() {
     let (c, record) = cluster.take(1, "c");
     assert_eq!(to_json(&record.variables)["city"], json!("Bern"));
     cluster.complete(c, json!({"result": 3}));
-    // Asked again, and once more when the next one ends meanwhile.
+    // A new job is created, and replaced when the next element completes in the meantime.
     let (old, _) = cluster.take(1, "agent");
     for job_type in ["a", "b"] {
         let (job, _) = cluster.take(1, job_type);
@@ -84,7 +84,7 @@ fn a_worker_says_what_begins_and_when_it_is_done() {
 }
 
 #[test]
-fn what_still_runs_is_awaited_or_ended() {
+fn running_elements_are_awaited_or_terminated() {
     for cancel_rest in [false, true] {
         let mut cluster = Cluster::new(1);
         cluster.deploy(&model(DRIVEN, ""));
@@ -107,7 +107,7 @@ fn what_still_runs_is_awaited_or_ended() {
 }
 
 #[test]
-fn events_ask_the_worker_again_or_take_over() {
+fn event_sub_processes_renew_the_job_or_interrupt() {
     for interrupting in [false, true] {
         let mut cluster = Cluster::new(1);
         let body = [end("over"), flows("esp-start>over")].concat();
@@ -129,7 +129,7 @@ fn events_ask_the_worker_again_or_take_over() {
 }
 
 #[test]
-fn clients_begin_elements() {
+fn clients_activate_elements() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&model("", ""));
     cluster.create(1, "p", json!({}));

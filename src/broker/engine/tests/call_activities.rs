@@ -1,4 +1,4 @@
-//! Processes that are run as a part of another one.
+//! Call activities.
 
 use serde_json::json;
 
@@ -24,7 +24,7 @@ fn child(job_type: &str) -> String {
 const CALL: &str = r#"<zeebe:calledElement processId="child"/>"#;
 
 #[test]
-fn variables_go_in_and_come_back() {
+fn variables_are_propagated_in_both_directions() {
     let own = io(&[("=a + 1", "b")], &[]);
     let mapped = io(&[], &[("=c", "d")]);
     for (attributes, mapping, seen, after) in [
@@ -60,7 +60,7 @@ fn variables_go_in_and_come_back() {
 }
 
 #[test]
-fn the_version_is_the_one_that_is_bound() {
+fn the_binding_selects_the_version() {
     let mut cluster = Cluster::new(1);
     let parent = |binding: &str| {
         caller(&format!(r#"<zeebe:calledElement processId="child" {binding}/>"#), "")
@@ -84,7 +84,7 @@ fn the_version_is_the_one_that_is_bound() {
 }
 
 #[test]
-fn a_process_that_is_not_there_is_an_incident_until_it_is() {
+fn a_missing_process_is_an_incident_until_it_is_deployed() {
     let mut cluster = Cluster::new(1);
     cluster.deploy_as("parent.bpmn", &caller(CALL, ""));
     cluster.create(1, "parent", json!({}));
@@ -102,7 +102,7 @@ fn a_process_that_is_not_there_is_an_incident_until_it_is() {
 }
 
 #[test]
-fn errors_reach_the_caller_and_interruptions_the_called() {
+fn errors_reach_the_caller_and_interruptions_the_called_process() {
     let events = [
         boundary("wrong", "call", true, &on_error("E")),
         boundary("late", "call", true, &on_timer("timeDuration", "PT5S")),
@@ -142,7 +142,7 @@ fn a_called_process_is_cancelled_with_its_caller_only() {
     );
     assert_eq!(rejected(&response), (RejectionType::InvalidState, reason.as_str()));
 
-    // An incident in the called process tells the way down to it.
+    // An incident in the called process has the path down to it.
     cluster.fail(job, 0, 0);
     let (incident, ..) = cluster.incidents(1).remove(0);
     let incident: IncidentRecord = done(&cluster.resolve(incident)).1;
@@ -157,7 +157,7 @@ fn a_called_process_is_cancelled_with_its_caller_only() {
 }
 
 #[test]
-fn a_process_that_calls_itself_meets_a_limit() {
+fn a_recursive_process_reaches_the_depth_limit() {
     let mut cluster =
         Cluster::configured(1, |config: &mut EngineConfig| config.max_call_depth = 400);
     let called = r#"<zeebe:calledElement processId="parent"/>"#;

@@ -1,4 +1,4 @@
-//! Compensation of what is done.
+//! Compensation of completed activities.
 
 use serde_json::json;
 
@@ -15,7 +15,7 @@ fn model(body: &[String]) -> String {
     definitions(&format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#))
 }
 
-/// A task that a worker does, with one that undoes it.
+/// A service task with a compensation handler.
 fn undoable(id: &str) -> String {
     format!(
         r#"{}<bpmn:boundaryEvent id="{id}-b" attachedToRef="{id}">{ALL}</bpmn:boundaryEvent>
@@ -32,7 +32,7 @@ fn work(cluster: &mut Cluster, job_type: &str) {
 }
 
 #[test]
-fn all_that_is_done_in_the_scope_is_undone_before_the_event_goes_on() {
+fn all_completed_activities_are_compensated_before_the_event_continues() {
     let mut cluster = Cluster::new(1);
     let inner = [start("is"), undoable("b"), flows("is>b")].concat();
     let body = [
@@ -58,7 +58,7 @@ fn all_that_is_done_in_the_scope_is_undone_before_the_event_goes_on() {
 }
 
 #[test]
-fn one_activity_is_undone_as_often_as_it_was_done() {
+fn an_activity_is_compensated_once_per_completion() {
     let mut cluster = Cluster::new(1);
     let only_a = r#"<bpmn:compensateEventDefinition activityRef="a"/>"#;
     let body = [
@@ -85,7 +85,7 @@ fn one_activity_is_undone_as_often_as_it_was_done() {
 }
 
 #[test]
-fn an_event_sub_process_undoes_what_was_done_around_it() {
+fn an_event_sub_process_compensates_its_enclosing_scope() {
     let mut cluster = Cluster::new(1);
     let stop = [throwing_end("undo", ALL), flows("esp-start>undo")].concat();
     let body = [

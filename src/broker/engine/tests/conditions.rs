@@ -2,10 +2,13 @@
 
 use serde_json::json;
 
-use super::harness::Cluster;
+use super::harness::{Cluster, document, done, json as to_json, rejected};
 use super::models::{
     boundary, catch, end, event_sub_process, flows, process, start, sub_process, task,
 };
+use crate::Response;
+use beegate_model::{CommandKind, Key, RejectionType};
+use beegate_wire::record::ConditionalEvaluationRecord;
 
 fn on(condition: &str, filter: &str) -> String {
     format!(
@@ -29,7 +32,7 @@ fn a_catch_event_waits_until_its_condition_holds() {
 }
 
 #[test]
-fn a_condition_is_looked_at_when_its_own_variables_change() {
+fn a_condition_is_checked_when_its_variables_change() {
     let mut cluster = Cluster::new(1);
     let updates = r#"<zeebe:conditionalFilter variableEvents="update"/>"#;
     let inner = [start("is"), task("t", "work"), flows("is>t")].concat();
@@ -60,4 +63,42 @@ fn a_condition_is_looked_at_when_its_own_variables_change() {
     let (job, _) = cluster.take(1, "stopped");
     cluster.complete(job, json!({}));
     cluster.check_empty();
+}
+
+#[test]
+fn conditional_start_events_are_evaluated_on_request() {
+    let mut cluster = Cluster::new(2);
+    let on = |id: &str, condition: &str| {
+        format!(
+            r#"<bpmn:startEvent id="{id}"><bpmn:conditionalEventDefinition><bpmn:condition>{condition}
+            </bpmn:condition></bpmn:conditionalEventDefinition></bpmn:startEvent>"#
+        )
+    };
+    let body =
+        [on("low", "=x &lt; 5"), on("odd", "=odd(x)"), task("t", "t"), flows("low>t, odd>t")];
+    let deployed = cluster.deploy(&process("p", &body.concat()));
+    cluster.deploy_as(
+        "q.bpmn",
+        &process("q", &[on("any", "=x != null"), task("t", "t"), flows("any>t")].concat()),
+    );
+    let mut evaluate = |x: i32, key: i64| {
+        let record = ConditionalEvaluationRecord {
+            process_definition_key: key,
+            variables: document(json!({ "x": x })),
+            ..ConditionalEvaluationRecord::default()
+        };
+        cluster.call(2, CommandKind::EvaluateConditional, Key::NONE, &record)
+    };
+    let started = |response: &Response| {
+        let (_, record): (_, ConditionalEvaluationRecord) = done(response);
+        record.started_process_instances.len()
+    };
+    assert_eq!(started(&evaluate(3, -1)), 3);
+    let p = deployed.processes_metadata[0].process_definition_key;
+    assert_eq!(started(&evaluate(7, p)), 1);
+    assert_eq!(started(&evaluate(8, p)), 0);
+    assert_eq!(rejected(&evaluate(3, 1)).0, RejectionType::NotFound);
+    let jobs = cluster.activate(2, "t", 10);
+    assert_eq!(jobs.len(), 4);
+    assert_eq!(to_json(&jobs[0].1.variables), json!({"x": 3}));
 }

@@ -84,7 +84,7 @@ fn unchanged_decisions_and_forms_are_duplicates() {
     let same = deploy(&mut cluster, &[("l.dmn", &levels(10)), ("f.form", FORM)]);
     assert!(same.decisions_metadata[0].is_duplicate && same.form_metadata[0].is_duplicate);
     assert_eq!(same.decisions_metadata[0].decision_key, first.decisions_metadata[0].decision_key);
-    // One changed resource renews all of a deployment.
+    // One changed resource gives all of the deployment new versions.
     let changed = deploy(&mut cluster, &[("l.dmn", &levels(20)), ("f.form", FORM)]);
     assert_eq!(changed.decision_requirements_metadata[0].decision_requirements_version, 2);
     assert_eq!((changed.decisions_metadata[0].version, changed.form_metadata[0].version), (2, 2));
@@ -192,7 +192,7 @@ fn a_user_task_links_to_a_form() {
 }
 
 #[test]
-fn a_deleted_decision_is_missed_with_an_incident() {
+fn a_deleted_decision_raises_an_incident() {
     let mut cluster = Cluster::new(2);
     let deployed = deploy(&mut cluster, &[("l.dmn", &levels(0)), ("p.bpmn", &calling(""))]);
     let graph = Key(deployed.decision_requirements_metadata[0].decision_requirements_key);
@@ -222,19 +222,19 @@ fn variables_of_the_reply_are_empty_as_recorded() {
 }
 
 #[test]
-fn each_evaluation_is_told_with_a_key_of_its_own() {
+fn each_evaluation_is_recorded_with_its_own_key() {
     let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
     deploy(&mut cluster, &[("l.dmn", &levels(0)), ("p.bpmn", &calling(""))]);
     let record = evaluation("level", 0, json!({"amount": 20}));
     let response = cluster.call(1, CommandKind::EvaluateDecision, Key::NONE, &record);
-    let (answered, _) = done::<DecisionEvaluationRecord>(&response);
+    let (returned, _) = done::<DecisionEvaluationRecord>(&response);
     run(&mut cluster, 20);
     let records = cluster.engines[0].take_records().into_iter();
-    let told = records.filter_map(|record| match record.change {
+    let reported = records.filter_map(|record| match record.change {
         Change::DecisionEvaluated { key, .. } => Some(key),
         _ => None,
     });
-    let told: Vec<Key> = told.collect();
-    assert_eq!((told.len(), told[0]), (2, answered));
-    assert_ne!(told[0], told[1]);
+    let reported: Vec<Key> = reported.collect();
+    assert_eq!((reported.len(), reported[0]), (2, returned));
+    assert_ne!(reported[0], reported[1]);
 }

@@ -23,7 +23,7 @@ fn deploy(cluster: &mut Cluster, resources: &[(&str, &str)]) -> Response {
 }
 
 #[test]
-fn the_reply_describes_what_was_deployed() {
+fn the_reply_describes_the_deployed_resources() {
     let mut cluster = Cluster::new(3);
     let response = deploy(&mut cluster, &[("one.bpmn", &one_task("p", "work"))]);
     let (key, record) = done::<DeploymentRecord>(&response);
@@ -82,7 +82,7 @@ fn instances_are_created_by_id_version_or_key_on_every_partition() {
 }
 
 #[test]
-fn what_cannot_be_found_is_said_as_recorded() {
+fn not_found_rejections_match_the_recordings() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&one_task("proc1", "work"));
     let mut check = |id: &str, key: i64, version: i32, kind: RejectionType, reason: &str| {
@@ -121,7 +121,7 @@ fn what_cannot_be_found_is_said_as_recorded() {
 }
 
 #[test]
-fn refusals_are_said_as_recorded() {
+fn deployment_rejections_match_the_recordings() {
     let mut cluster = Cluster::new(1);
     let simple = process("p", &[start("s"), end("e"), flows("s>e")].concat());
     let mut check = |resources: &[(&str, &str)], reason: &str| {
@@ -181,7 +181,7 @@ fn a_version_can_be_deleted_when_no_partition_uses_it_and_its_number_is_not_used
     assert_eq!(record.tenant_id, "<default>");
     let reason = format!("Expected to delete resource but no resource found with key `{key}`");
     assert_eq!(rejected(&cluster.delete(key)), (RejectionType::NotFound, reason.as_str()));
-    // The next instance takes the version before.
+    // The next instance uses the previous version.
     cluster.create(2, "p", json!({}));
     cluster.take(2, "one");
     let third = cluster.deploy(&one_task("p", "three"));

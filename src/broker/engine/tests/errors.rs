@@ -47,7 +47,7 @@ fn an_error_is_caught_at_the_task() {
 }
 
 #[test]
-fn an_error_goes_up_until_it_is_caught() {
+fn an_error_propagates_until_it_is_caught() {
     let mut cluster = Cluster::new(1);
     let inner = [start("is"), task("t", "work"), task("x", "x"), flows("is>t, is>x")].concat();
     let mapped =
@@ -72,7 +72,7 @@ fn an_error_goes_up_until_it_is_caught() {
 }
 
 #[test]
-fn an_error_nobody_catches_raises_an_incident() {
+fn an_uncaught_error_raises_an_incident() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),

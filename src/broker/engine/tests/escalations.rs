@@ -1,4 +1,4 @@
-//! Escalations: told to an enclosing scope while the process goes on.
+//! Escalations, which an enclosing scope catches while the process continues.
 
 use serde_json::json;
 
@@ -17,10 +17,10 @@ fn model(body: &[String]) -> String {
 }
 
 fn around(interrupting: bool, code: &str) -> String {
-    let inner = [start("is"), throw("tell", &on_escalation(code)), task("t", "work"), end("ie")];
+    let inner = [start("is"), throw("notify", &on_escalation(code)), task("t", "work"), end("ie")];
     model(&[
         start("s"),
-        sub_process("sub", &[inner.concat(), flows("is>tell>t>ie")].concat()),
+        sub_process("sub", &[inner.concat(), flows("is>notify>t>ie")].concat()),
         boundary("b", "sub", interrupting, &on_escalation("late")),
         boundary("all", "sub", false, ANY),
         task("handle", "handle"),
@@ -30,7 +30,7 @@ fn around(interrupting: bool, code: &str) -> String {
 }
 
 #[test]
-fn the_nearest_event_for_its_code_catches_it_and_both_go_on() {
+fn the_nearest_matching_event_catches_and_both_paths_continue() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&around(false, "late"));
     cluster.create(1, "p", json!({}));
@@ -55,7 +55,7 @@ fn an_event_without_a_code_catches_the_others() {
 }
 
 #[test]
-fn an_interrupting_event_ends_what_threw_it() {
+fn an_interrupting_event_terminates_the_throwing_scope() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&around(true, "late"));
     cluster.create(1, "p", json!({}));
@@ -66,7 +66,7 @@ fn an_interrupting_event_ends_what_threw_it() {
 }
 
 #[test]
-fn one_that_nothing_catches_does_not_stop_the_process() {
+fn an_uncaught_escalation_does_not_stop_the_process() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&model(&[start("s"), throwing_end("e", &on_escalation("late")), flows("s>e")]));
     let request = cluster.start(1, "p", json!({"a": 1}));

@@ -1,4 +1,4 @@
-//! Event sub-processes: beside what runs in their scope, or in its place.
+//! Event sub-processes, interrupting and non-interrupting.
 
 use serde_json::json;
 
@@ -20,7 +20,7 @@ fn handler(id: &str, interrupting: bool, definition: &str) -> String {
 }
 
 #[test]
-fn one_that_does_not_interrupt_runs_beside_its_scope_each_time() {
+fn a_non_interrupting_one_starts_on_every_trigger() {
     let mut cluster = Cluster::new(2);
     let note = handler("note", false, &on_message("paid"));
     cluster.deploy(&model(&[start("s"), task("t", "work"), flows("s>t"), note]));
@@ -43,7 +43,7 @@ fn one_that_does_not_interrupt_runs_beside_its_scope_each_time() {
 }
 
 #[test]
-fn one_that_interrupts_ends_all_else_and_comes_once() {
+fn an_interrupting_one_terminates_its_siblings_and_starts_once() {
     let mut cluster = Cluster::new(1);
     let stop = handler("stopped", true, &on_message("stop"));
     let note = handler("note", false, &on_message("paid"));
@@ -65,7 +65,7 @@ fn one_that_interrupts_ends_all_else_and_comes_once() {
 }
 
 #[test]
-fn an_error_is_caught_inside_of_the_scope_before_its_border() {
+fn an_event_sub_process_catches_an_error_before_a_boundary_event() {
     let mut cluster = Cluster::new(1);
     let caught = handler("caught", true, &on_error("E1"));
     let inner = [start("is"), task("t", "work"), flows("is>t"), caught].concat();
@@ -122,7 +122,7 @@ fn timers_start_them_while_their_scope_runs() {
 }
 
 #[test]
-fn an_event_that_cannot_be_awaited_holds_the_process_until_it_can() {
+fn a_failed_subscription_blocks_the_process_until_it_is_resolved() {
     let mut cluster = Cluster::new(1);
     let stop = handler("stopped", true, &on_message("stop"));
     cluster.deploy(&model(&[start("s"), task("t", "work"), flows("s>t"), stop]));
@@ -138,7 +138,7 @@ fn an_event_that_cannot_be_awaited_holds_the_process_until_it_can() {
 }
 
 #[test]
-fn what_ends_at_the_same_moment_does_not_hold_the_scope() {
+fn an_element_that_ends_at_the_same_moment_does_not_block_the_scope() {
     let mut cluster = Cluster::new(1);
     let late = handler("late", true, &on_timer("timeDuration", "PT1S"));
     let wait = catch("c", &on_timer("timeDuration", "PT1S"));
@@ -151,10 +151,10 @@ fn what_ends_at_the_same_moment_does_not_hold_the_scope() {
 }
 
 #[test]
-fn it_takes_over_though_a_boundary_event_was_first_to_end_what_runs() {
+fn interrupts_even_if_a_boundary_event_is_already_terminating_an_activity() {
     let mut cluster = Cluster::new(1);
     let extensions = r#"<zeebe:userTask/><zeebe:taskListeners><zeebe:taskListener
-        eventType="canceling" type="told"/></zeebe:taskListeners>"#;
+        eventType="canceling" type="notified"/></zeebe:taskListeners>"#;
     let after = |seconds: &str| on_timer("timeDuration", seconds);
     let body = [
         start("s"),
@@ -167,8 +167,8 @@ fn it_takes_over_though_a_boundary_event_was_first_to_end_what_runs() {
     cluster.deploy(&model(&body));
     cluster.create(1, "p", json!({}));
     cluster.advance(2_000);
-    let (told, _) = cluster.take(1, "told");
-    cluster.complete(told, json!({}));
+    let (reported, _) = cluster.take(1, "notified");
+    cluster.complete(reported, json!({}));
     let (job, _) = cluster.take(1, "late");
     cluster.complete(job, json!({}));
     cluster.check_empty();

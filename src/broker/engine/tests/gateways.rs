@@ -29,7 +29,7 @@ fn an_exclusive_gateway_takes_the_flow_whose_condition_holds() {
 }
 
 #[test]
-fn a_condition_that_is_no_boolean_is_not_fulfilled() {
+fn a_non_boolean_condition_is_false() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&branching());
     for variables in [json!({}), json!({"amount": "much"})] {
@@ -87,7 +87,7 @@ fn a_parallel_gateway_forks_and_joins() {
 
 #[test]
 fn a_join_counts_tokens_per_flow() {
-    // Two tokens on one branch do not make a join go on; each pair does once.
+    // Two tokens on one branch do not activate a join. Each pair does, once.
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),
@@ -139,7 +139,7 @@ fn inclusive(id: &str) -> String {
 }
 
 #[test]
-fn an_inclusive_gateway_joins_what_can_still_come() {
+fn an_inclusive_join_waits_for_tokens_that_can_still_arrive() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),
@@ -199,7 +199,7 @@ fn an_inclusive_join_counts_paths_over_boundary_events() {
 }
 
 #[test]
-fn inclusive_joins_that_wait_for_each_other_go_on() {
+fn inclusive_joins_that_wait_for_each_other_do_not_deadlock() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),

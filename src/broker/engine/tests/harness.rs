@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 
 use crate::{
-    CommandInput, Engine, EngineConfig, Input, Moment, Output, PartitionMessage, RequestId,
+    CommandInput, Engine, EngineConfig, EventBatch, Input, Output, PartitionMessage, RequestId,
     Response, Restoration, StreamId, Tenants, write_history,
 };
 use beegate_model::{CommandKind, Key, Millis, PartitionId, RejectionType};
 use beegate_wire::msgpack::{Reader, Writer};
 use beegate_wire::record::{
     DeploymentRecord, DeploymentResource, Document, JobBatchRecord, JobRecord, JobResult,
-    MessageRecord, ProcessInstanceCreationRecord, ProcessInstanceResultRecord, Record,
+    MessageRecord, ProcessInstanceCreationRecord, ProcessInstanceResultRecord, Property, Record,
     property_bytes, with_properties,
 };
 
@@ -34,7 +34,7 @@ pub struct Cluster {
     pub replies: BTreeMap<RequestId, Response>,
     pub pushed: Vec<(StreamId, Key, JobRecord)>,
     pub available: Vec<String>,
-    journals: Vec<Vec<Moment>>,
+    logs: Vec<Vec<EventBatch>>,
     in_flight: VecDeque<(PartitionId, PartitionId, PartitionMessage)>,
     requests: u64,
     random: u64,
@@ -61,7 +61,7 @@ impl Cluster {
             replies: BTreeMap::new(),
             pushed: Vec::new(),
             available: Vec::new(),
-            journals: vec![Vec::new(); usize::from(partitions)],
+            logs: vec![Vec::new(); usize::from(partitions)],
             in_flight: VecDeque::new(),
             requests: 0,
             random: 1,
@@ -76,7 +76,8 @@ impl Cluster {
     fn step(&mut self, partition: u16, input: Input) {
         let mut out = Vec::new();
         let index = usize::from(partition - 1);
-        // As if it came from another process: whatever engines say to each other must survive that.
+        // Round trip through bytes, as between processes: every partition message must survive
+        // that.
         let input = match input {
             Input::FromPartition { from, message } => {
                 let bytes = message.to_bytes().expect("messages can be written");
@@ -87,12 +88,12 @@ impl Cluster {
         };
         self.engines[index].handle(self.now, input, &mut out);
         let history = self.engines[index].take_history();
-        self.journals[index].extend(history);
+        self.logs[index].extend(history);
         for output in out {
             match output {
                 Output::Reply { request, response } => {
                     let earlier = self.replies.insert(request, response);
-                    assert_eq!(earlier, None, "{request:?} was answered twice");
+                    assert_eq!(earlier, None, "{request:?} got two responses");
                 }
                 Output::ToPartition { to, message } => {
                     self.in_flight.push_back((PartitionId(partition), to, message));
@@ -110,7 +111,7 @@ impl Cluster {
         self.random % sides
     }
 
-    /// Delivers messages and takes up postponed work until nothing moves any more.
+    /// Delivers messages and runs postponed steps until the cluster is idle.
     pub fn settle(&mut self) {
         if let Network::Chaotic(seed) = self.network {
             self.random = self.random.wrapping_add(seed) | 1;
@@ -151,7 +152,7 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass; everything that becomes due on the way happens at its time.
+    /// Advances the clock, firing each deadline at its due time.
     pub fn advance(&mut self, millis: i64) {
         let end = self.now + Millis(millis);
         loop {
@@ -252,7 +253,7 @@ impl Cluster {
         batch.job_keys.into_iter().map(Key).zip(batch.jobs).collect()
     }
 
-    /// Activates the one job there is.
+    /// Activates the only job of a type.
     pub fn take(&mut self, partition: u16, job_type: &str) -> (Key, JobRecord) {
         let mut jobs = self.activate(partition, job_type, 10);
         assert_eq!(jobs.len(), 1, "jobs of type {job_type}");
@@ -264,7 +265,7 @@ impl Cluster {
         self.call(partition_of(job), CommandKind::CompleteJob, job, &record)
     }
 
-    /// Completes a job with more than variables.
+    /// Completes a job with further properties besides variables.
     pub fn complete_with(
         &mut self,
         job: Key,
@@ -330,23 +331,23 @@ impl Cluster {
 
     /// Replays all events into fresh engines and compares.
     pub fn check_replay(&self) {
-        for (engine, journal) in self.engines.iter().zip(&self.journals) {
+        for (engine, log) in self.engines.iter().zip(&self.logs) {
             let mut replayed = Engine::new(engine.config.clone());
-            journal.iter().for_each(|moment| replayed.replay(moment.clone()));
+            log.iter().for_each(|batch| replayed.replay(batch.clone()));
             assert!(replayed.state == engine.state, "replaying the history gives another state");
         }
     }
 
-    /// What a partition did, as bytes.
+    /// The encoded events of a partition.
     pub fn history(&self, partition: u16) -> Vec<u8> {
-        write_history(&self.journals[usize::from(partition - 1)]).expect("can be written")
+        write_history(&self.logs[usize::from(partition - 1)]).expect("can be written")
     }
 
-    /// The same through bytes, as a broker that is started anew; a snapshot, too.
+    /// Like [`Self::check_replay`], but through the log's encoding, and from a snapshot too.
     pub fn check_restart(&self) {
-        for (engine, journal) in self.engines.iter().zip(&self.journals) {
+        for (engine, log) in self.engines.iter().zip(&self.logs) {
             let mut replayed = Restoration::new(Engine::new(engine.config.clone()));
-            for history in journal.chunks(3) {
+            for history in log.chunks(3) {
                 let bytes = write_history(history).expect("the history can be written");
                 replayed.history(&bytes).expect("the history can be read");
             }
@@ -358,7 +359,7 @@ impl Cluster {
         }
     }
 
-    /// Checks that nothing is left of what was executed.
+    /// Checks that no execution state is left.
     pub fn check_empty(&self) {
         for engine in &self.engines {
             let stats = engine.observe();
@@ -548,7 +549,7 @@ impl Cluster {
     }
 }
 
-/// Without waiting for the cluster to come to rest, which an endless loop never does.
+/// Helpers that do not wait for the cluster to become idle, which an endless loop never does.
 impl Cluster {
     pub fn tick(&mut self, partition: u16) {
         self.step(partition, Input::Tick);
@@ -579,4 +580,9 @@ impl Cluster {
         let request = self.send_raw(1, CommandKind::Deploy, &deployment(&[("p.bpmn", xml)]));
         done::<DeploymentRecord>(&self.replies.remove(&request).expect("a reply"));
     }
+}
+
+/// Encodes a record with one more property.
+pub fn with_property(record: &impl Record, name: &str, value: &impl Property) -> bytes::Bytes {
+    with_properties(&record.to_bytes(), &[(name, property_bytes(value))]).expect("a record")
 }

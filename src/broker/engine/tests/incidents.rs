@@ -45,7 +45,7 @@ fn a_failed_input_mapping_is_tried_again() {
     let instance = cluster.create(1, "p", json!({}));
     let (incident, kind, _) = cluster.incidents(1).remove(0);
     assert_eq!(kind, "IO_MAPPING_ERROR");
-    // Not repaired: the same again, as a new incident.
+    // The cause remains, so a new incident is raised.
     cluster.resolve(incident);
     let (second, _, _) = cluster.incidents(1).remove(0);
     assert_ne!(second, incident);

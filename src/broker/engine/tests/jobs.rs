@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::harness::{Cluster, done, json as to_json, rejected};
+use super::harness::{Cluster, done, json as to_json, rejected, with_property};
 use super::models::{element, end, flows, gateway, mapped_task, one_task, process, start, task};
 use crate::{CommandInput, Input, RequestId, Response, Tenants};
 use beegate_model::{CommandKind, Key, RejectionType};
@@ -102,7 +102,7 @@ fn a_back_off_delays_the_next_attempt() {
 }
 
 #[test]
-fn a_job_that_takes_too_long_is_given_to_another_worker() {
+fn a_timed_out_job_goes_to_another_worker() {
     let (mut cluster, job) = with_job();
     cluster.available.clear();
     cluster.advance(59_999);
@@ -135,7 +135,7 @@ fn timeout_and_retries_can_be_updated() {
 }
 
 #[test]
-fn a_failed_job_takes_no_reports_until_its_incident_is_resolved() {
+fn a_failed_job_rejects_commands_until_its_incident_is_resolved() {
     let (mut cluster, job) = with_job();
     cluster.fail(job, 0, 0);
     let reason = format!("Expected to complete job with key '{job}', but it is in state 'FAILED'");
@@ -186,7 +186,7 @@ fn a_job_too_big_for_any_message_gets_an_incident() {
 }
 
 #[test]
-fn jobs_of_other_tenants_are_not_given_out() {
+fn jobs_of_other_tenants_are_not_activated() {
     let mut cluster = Cluster::new(1);
     let mut record = super::harness::deployment(&[("p.bpmn", &one_task("p", "work"))]);
     record.tenant_id = "other".into();
@@ -205,7 +205,7 @@ fn jobs_of_other_tenants_are_not_given_out() {
         max_jobs_to_activate: 10,
         ..JobBatchRecord::default()
     };
-    let mut ask = |batch: &JobBatchRecord, tenants: Tenants| {
+    let mut activate_for = |batch: &JobBatchRecord, tenants: Tenants| {
         let request = RequestId(1_000_000 + cluster.replies.len() as u64);
         let command = CommandInput {
             request,
@@ -220,10 +220,10 @@ fn jobs_of_other_tenants_are_not_given_out() {
         let response: Response = cluster.replies[&request].clone();
         done::<JobBatchRecord>(&response).1.jobs.len()
     };
-    assert_eq!(ask(&batch, Tenants::Default), 0);
+    assert_eq!(activate_for(&batch, Tenants::Default), 0);
     batch.tenant_ids = vec!["other".into(), "<default>".into()];
-    assert_eq!(ask(&batch, Tenants::Default), 0);
-    assert_eq!(ask(&batch, Tenants::Listed(vec!["other".into()])), 1);
+    assert_eq!(activate_for(&batch, Tenants::Default), 0);
+    assert_eq!(activate_for(&batch, Tenants::Listed(vec!["other".into()])), 1);
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn completing_twice_is_refused() {
 }
 
 #[test]
-fn workers_get_urgent_jobs_first() {
+fn jobs_with_higher_priority_are_activated_first() {
     let mut cluster = Cluster::new(1);
     let urgent = |id: &str, priority: &str| {
         let definition = r#"<zeebe:taskDefinition type="work"/>"#;
@@ -276,4 +276,36 @@ fn workers_get_urgent_jobs_first() {
     done::<JobRecord>(&cluster.call(1, CommandKind::UpdateJob, low, &record));
     assert_eq!(order(cluster.activate(1, "work", 1)), [("low".to_owned(), 100)]);
     cluster.cancel(instance);
+}
+
+#[test]
+fn a_stale_lease_token_is_rejected() {
+    let mut cluster = Cluster::new(1);
+    cluster
+        .deploy(&process("p", &[start("s"), task("t", "work"), end("e"), flows("s>t>e")].concat()));
+    cluster.create(1, "p", json!({}));
+    let take = |cluster: &mut Cluster| {
+        let instruction = JobBatchRecord {
+            job_type: "work".to_owned(),
+            timeout: 1_000,
+            max_jobs_to_activate: 1,
+            ..JobBatchRecord::default()
+        };
+        let instruction = with_property(&instruction, "withLease", &true);
+        let request = cluster.send(1, CommandKind::ActivateJobs, Key::NONE, instruction);
+        let batch = done::<JobBatchRecord>(&cluster.replies.remove(&request).expect("jobs")).1;
+        (Key(batch.job_keys[0]), batch.jobs[0].job_lease_token.clone())
+    };
+    let (job, first) = take(&mut cluster);
+    cluster.advance(1_000);
+    let (_, second) = take(&mut cluster);
+    assert!(!first.is_empty() && first != second);
+    let report =
+        |token: &str| JobRecord { job_lease_token: token.to_owned(), ..JobRecord::default() };
+    for (kind, token) in [(CommandKind::CompleteJob, &*first), (CommandKind::FailJob, "")] {
+        let refused = cluster.call(1, kind, job, &report(token));
+        assert_eq!(rejected(&refused).0, RejectionType::InvalidState);
+    }
+    done::<JobRecord>(&cluster.call(1, CommandKind::CompleteJob, job, &report(&second)));
+    cluster.check_empty();
 }

@@ -1,4 +1,4 @@
-//! What is bounded, and what cannot be read or is not supported.
+//! Limits, and malformed or unsupported commands.
 
 use bytes::Bytes;
 use serde_json::json;
@@ -20,11 +20,11 @@ fn raw(cluster: &mut Cluster, value_type: ValueType, intent: u8, value: &'static
         value: Bytes::from_static(value),
     };
     cluster.input(1, Input::Command(command));
-    cluster.replies.remove(&request).expect("every command is answered")
+    cluster.replies.remove(&request).expect("every command gets a response")
 }
 
 #[test]
-fn an_endless_loop_does_not_keep_the_engine_from_working() {
+fn an_endless_loop_does_not_block_the_engine() {
     let mut cluster = Cluster::configured(1, |config| config.max_steps = 100);
     let body = [start("s"), gateway("exclusive", "a"), gateway("exclusive", "b"), flows("s>a>b>a")];
     cluster.deploy_raw(&process("loop", &body.concat()));
@@ -36,7 +36,7 @@ fn an_endless_loop_does_not_keep_the_engine_from_working() {
         assert!(cluster.engines[0].observe().queued_steps > 0);
         cluster.tick(1);
     }
-    // In between, others are served.
+    // Other commands are served in between.
     let created =
         cluster.send_raw(1, CommandKind::CreateProcessInstance, &creation("p", json!({})));
     assert!(cluster.replies.contains_key(&created));
@@ -47,7 +47,7 @@ fn an_endless_loop_does_not_keep_the_engine_from_working() {
 }
 
 #[test]
-fn long_evaluations_leave_the_rest_to_later_turns() {
+fn expensive_evaluations_shorten_the_transaction() {
     let mut cluster = Cluster::configured(1, |config| config.max_steps = 100);
     for (id, items) in [("short", 10), ("long", 20_000)] {
         let script = format!(
@@ -148,7 +148,7 @@ fn other_value_types_are_unsupported_messages() {
 }
 
 #[test]
-fn what_is_not_supported_is_said() {
+fn an_unsupported_intent_is_rejected() {
     let mut cluster = Cluster::new(1);
     for (value_type, intent) in [
         (ValueType::ProcessInstanceModification, 99),
@@ -165,7 +165,7 @@ fn what_is_not_supported_is_said() {
 }
 
 #[test]
-fn a_process_instance_has_so_many_elements_and_no_more() {
+fn the_elements_of_a_process_instance_are_limited() {
     let mut cluster = Cluster::configured(1, |config| config.max_instance_elements = 50);
     let body = [
         start("s"),
@@ -178,7 +178,7 @@ fn a_process_instance_has_so_many_elements_and_no_more() {
     cluster.create(1, "bomb", json!({}));
     assert!(cluster.engines[0].observe().element_instances < 60);
     let (incident, _, message) = cluster.incidents(1).remove(0);
-    assert!(message.contains("'fork' is not forked"), "{message}");
+    assert!(message.contains("'fork' forks after"), "{message}");
     assert_eq!(cluster.incidents(1).len(), 1);
     for (job, _) in cluster.activate(1, "work", 30) {
         cluster.complete(job, json!({}));
@@ -188,7 +188,7 @@ fn a_process_instance_has_so_many_elements_and_no_more() {
 }
 
 #[test]
-fn a_timer_pauses_when_what_it_starts_is_not_done() {
+fn a_repeating_timer_pauses_at_the_limit() {
     let mut cluster = Cluster::configured(1, |config| config.max_instance_elements = 10);
     let every = |kind: &str| on_timer("timeCycle", kind);
     let begin = format!(r#"<bpmn:startEvent id="s">{}</bpmn:startEvent>"#, every("R/PT0.001S"));
@@ -199,11 +199,11 @@ fn a_timer_pauses_when_what_it_starts_is_not_done() {
         cluster.complete(job, json!({}));
     }
     cluster.advance(60_000);
-    assert!(cluster.running() > 0, "it goes on");
+    assert!(cluster.running() > 0, "it continues");
 }
 
 #[test]
-fn a_full_partition_refuses_what_would_start_more() {
+fn a_full_partition_refuses_commands_that_start_elements() {
     let mut cluster = Cluster::configured(1, |config| config.max_elements = 10);
     cluster.deploy(&one_task("p", "work"));
     for _ in 0..5 {

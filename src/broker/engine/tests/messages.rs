@@ -25,7 +25,7 @@ fn key_for(wanted: u16, partitions: u16) -> String {
 }
 
 #[test]
-fn the_hash_is_that_of_the_recorded_table() {
+fn the_hash_matches_the_recorded_table() {
     let table: serde_json::Value = serde_json::from_str(include_str!(
         "../../../../tests/vectors/command/routing/correlation-key-partition.json"
     ))
@@ -80,7 +80,7 @@ fn repeated_and_reordered_messages_between_partitions_change_nothing() {
                 cluster.publish(at, "paid", &key, 60_000, json!({"n": number}));
             }
         }
-        // What was lost or came too early is sent again after a while.
+        // Messages that were lost or arrived early are resent after a while.
         cluster.advance(30_000);
         for (request, number) in requests {
             assert_eq!(cluster.result(request)["n"], json!(number), "seed {seed}");
@@ -91,7 +91,7 @@ fn repeated_and_reordered_messages_between_partitions_change_nothing() {
 }
 
 #[test]
-fn what_a_cut_network_lost_is_sent_again() {
+fn messages_lost_in_a_network_outage_are_resent() {
     let mut cluster = Cluster::new(2);
     cluster.deploy(&waiting());
     let key = key_for(2, 2);
@@ -176,7 +176,7 @@ fn a_message_id_is_unique_while_the_message_is_buffered() {
 }
 
 #[test]
-fn a_message_that_lives_for_good_does_not_expire_at_once() {
+fn a_huge_time_to_live_does_not_overflow() {
     let mut cluster = Cluster::new(1);
     cluster.publish(1, "m", "k", i64::MAX, json!({}));
     cluster.advance(1_000_000);
@@ -194,7 +194,7 @@ fn correlate(cluster: &mut Cluster, partition: u16, key: &str) -> Response {
 }
 
 #[test]
-fn correlation_is_answered_with_the_instance_reached() {
+fn the_correlation_response_names_the_instance() {
     let mut cluster = Cluster::new(2);
     cluster.deploy(&waiting());
     let key = key_for(2, 2);
@@ -215,7 +215,7 @@ fn correlation_is_answered_with_the_instance_reached() {
 }
 
 #[test]
-fn a_correlation_that_meets_an_instance_just_gone_is_answered_too() {
+fn a_correlation_with_an_instance_that_just_ended_gets_a_response() {
     let mut cluster = Cluster::new(2);
     cluster.deploy(&waiting());
     let key = key_for(2, 2);
@@ -238,7 +238,7 @@ fn a_correlation_that_meets_an_instance_just_gone_is_answered_too() {
     assert!(!cluster.replies.contains_key(&request));
     cluster.network = Network::Perfect;
     cluster.advance(10_000);
-    let response = cluster.replies.remove(&request).expect("an answer");
+    let response = cluster.replies.remove(&request).expect("a response");
     assert_eq!(rejected(&response).0, RejectionType::NotFound);
     cluster.check_empty();
 }
@@ -269,7 +269,7 @@ fn a_correlation_key_that_is_null_raises_an_incident() {
 }
 
 #[test]
-fn boundary_messages_interrupt_or_run_beside() {
+fn boundary_messages_are_interrupting_or_not() {
     let model = |interrupting| {
         let body = [
             start("s"),
@@ -306,7 +306,7 @@ fn boundary_messages_interrupt_or_run_beside() {
 }
 
 #[test]
-fn an_event_based_gateway_goes_on_with_the_first_event() {
+fn an_event_based_gateway_continues_with_the_first_event() {
     let body = [
         start("s"),
         super::models::gateway("eventBased", "g"),
@@ -383,7 +383,7 @@ fn only_the_newest_version_is_started_by_a_message() {
 }
 
 #[test]
-fn a_message_for_a_sub_process_that_was_left_is_not_taken() {
+fn a_message_is_not_correlated_to_a_finished_sub_process() {
     let inner = [start("is"), catch("c", &on_message("paid")), flows("is>c")].concat();
     let body = [
         start("s"),

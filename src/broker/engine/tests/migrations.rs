@@ -1,4 +1,4 @@
-//! Going on with another process definition.
+//! Process instance migration.
 
 use serde_json::json;
 
@@ -29,7 +29,7 @@ fn deploy(cluster: &mut Cluster, id: &str, body: &str) -> i64 {
 }
 
 #[test]
-fn what_is_active_goes_on_as_what_it_is_mapped_to() {
+fn active_elements_continue_as_their_targets() {
     let mut cluster = Cluster::new(1);
     let inner = |id: &str| [start("is"), task(id, "inner"), flows(&format!("is>{id}"))].concat();
     let body = |sub: &str, inner_task: &str, late: &str, after: &str| {
@@ -47,7 +47,7 @@ fn what_is_active_goes_on_as_what_it_is_mapped_to() {
     };
     deploy(&mut cluster, "old", &body("a", "b", "late", "after"));
     let new = deploy(&mut cluster, "new", &body("x", "y", "never", "other"));
-    for (plan, timer_kept) in [
+    for (plan, timer_mapped) in [
         (vec![("a", "x"), ("b", "y")], false),
         (vec![("a", "x"), ("b", "y"), ("late", "never")], true),
     ] {
@@ -63,12 +63,12 @@ fn what_is_active_goes_on_as_what_it_is_mapped_to() {
         let (job, _) = cluster.take(1, "other");
         cluster.complete(job, json!({}));
         cluster.check_empty();
-        // Once more, until the timer fires: at its time, or an hour after the migration.
+        // Again, until the timer fires: at its original time, or an hour after the migration.
         let instance = cluster.create(1, "old", json!({}));
         cluster.advance(1_800_000);
         migrate(&mut cluster, instance, new, &plan);
         cluster.advance(1_800_001);
-        assert_eq!(cluster.engines[0].observe().timers, usize::from(!timer_kept));
+        assert_eq!(cluster.engines[0].observe().timers, usize::from(!timer_mapped));
         cluster.advance(1_800_001);
         assert_eq!(cluster.engines[0].observe().jobs_activatable, 0);
         let record = ProcessInstanceRecord::default();
@@ -78,7 +78,7 @@ fn what_is_active_goes_on_as_what_it_is_mapped_to() {
 }
 
 #[test]
-fn plans_that_do_not_fit_are_refused() {
+fn invalid_plans_are_rejected() {
     let mut cluster = Cluster::new(1);
     let plain = [start("s"), task("t", "work"), end("e"), flows("s>t>e")].concat();
     deploy(&mut cluster, "old", &plain);

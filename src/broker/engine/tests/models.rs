@@ -1,11 +1,11 @@
-//! Processes in XML, written down as short as possible.
+//! Builders for compact BPMN models.
 
 /// A process around `body`.
 pub fn process(id: &str, body: &str) -> String {
     definitions(&format!(r#"<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#))
 }
 
-/// A process around `body`, with what it refers to beside it.
+/// A process around `body`, with the root elements it refers to.
 pub fn process_with(id: &str, body: &str, beside: &str) -> String {
     definitions(&format!(
         r#"{beside}<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#
@@ -67,7 +67,7 @@ fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// A service task whose job type is its own text.
+/// A service task with a static job type.
 pub fn task(id: &str, job_type: &str) -> String {
     mapped_task(id, job_type, "")
 }
@@ -153,7 +153,8 @@ pub fn one_task(id: &str, job_type: &str) -> String {
     process(id, &body.concat())
 }
 
-/// An event sub-process that `definition` starts; `body` goes on from the start event `<id>-start`.
+/// An event sub-process triggered by `definition`. `body` continues from the start event
+/// `<id>-start`.
 pub fn event_sub_process(id: &str, interrupting: bool, definition: &str, body: &str) -> String {
     format!(
         r#"<bpmn:subProcess id="{id}" triggeredByEvent="true">
@@ -171,7 +172,7 @@ pub fn throwing_end(id: &str, definition: &str) -> String {
     format!(r#"<bpmn:endEvent id="{id}">{definition}</bpmn:endEvent>"#)
 }
 
-/// A signal or an escalation with the id `<name>-id`, its code its name.
+/// A signal or an escalation with the id `<name>-id`, whose code is its name.
 pub fn signal(name: &str) -> String {
     format!(r#"<bpmn:signal id="{name}-id" name="{name}"/>"#)
 }
@@ -188,7 +189,7 @@ pub fn on_escalation(code: &str) -> String {
     format!(r#"<bpmn:escalationEventDefinition escalationRef="{code}-id"/>"#)
 }
 
-/// The same elements with the associations behind them, where BPMN wants them.
+/// Moves the associations behind the other elements, as the BPMN schema requires.
 pub fn associations_last(body: &str) -> String {
     let (mut elements, mut associations) = (String::new(), String::new());
     let mut rest = body;

@@ -1,14 +1,15 @@
-//! Going on where no flow led to.
+//! Process instance modification and start instructions.
 
 use serde_json::json;
 
-use super::harness::{Cluster, creation, document, done, json as to_json, rejected};
+use super::harness::{Cluster, creation, document, done, json as to_json, rejected, with_property};
 use super::models::{boundary, end, flows, gateway, on_timer, process, start, sub_process, task};
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::record::{
-    ActivateInstruction, ProcessInstanceCreationRecord, ProcessInstanceModificationRecord,
-    StartInstruction, TerminateInstruction, VariableInstruction,
+    ActivateInstruction, MoveInstruction, ProcessInstanceCreationRecord,
+    ProcessInstanceModificationRecord, StartInstruction, TerminateByElement, TerminateInstruction,
+    VariableInstruction,
 };
 
 /// Two tasks, one after the other in a sub-process, and one beside them.
@@ -83,7 +84,7 @@ fn a_token_is_moved_inside_its_scope() {
 }
 
 #[test]
-fn scopes_are_entered_where_they_are_not_there_and_end_when_they_are_left_empty() {
+fn missing_scopes_are_activated_and_emptied_scopes_terminated() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&model());
     let instance = cluster.create(1, "p", json!({}));
@@ -103,14 +104,14 @@ fn scopes_are_entered_where_they_are_not_there_and_end_when_they_are_left_empty(
     let (_, c) = cluster.take(1, "c");
     let b = cluster.engines[0].state.elements.children(Key(c.process_instance_key));
     assert_eq!(b.len(), 2);
-    // The last element instance takes the process instance with it.
+    // Terminating the last element instance terminates the process instance.
     let rest: Vec<i64> = b.iter().map(|key| key.0).chain([a.element_instance_key]).collect();
     modify(&mut cluster, instance, Vec::new(), &rest);
     cluster.check_empty();
 }
 
 #[test]
-fn what_cannot_be_modified_is_refused_whole() {
+fn an_invalid_modification_changes_nothing() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&model());
     let instance = cluster.create(1, "p", json!({}));
@@ -141,7 +142,7 @@ fn what_cannot_be_modified_is_refused_whole() {
 }
 
 #[test]
-fn an_instance_starts_where_it_is_told_also_inside_of_sub_processes() {
+fn start_instructions_work_inside_sub_processes() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&model());
     let instruction = |id: &str| StartInstruction { element_id: id.to_owned() };
@@ -156,5 +157,33 @@ fn an_instance_starts_where_it_is_told_also_inside_of_sub_processes() {
         let (job, _) = cluster.take(1, job_type);
         cluster.complete(job, json!({}));
     }
+    cluster.check_empty();
+}
+
+#[test]
+fn elements_are_moved_and_terminated_by_id() {
+    let mut cluster = Cluster::new(1);
+    let inner = [start("is"), task("a", "a"), task("b", "b"), end("ie"), flows("is>a>b>ie")];
+    let body = [start("s"), sub_process("sub", &inner.concat()), end("e"), flows("s>sub>e")];
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    let record = ProcessInstanceModificationRecord {
+        process_instance_key: instance.0,
+        terminate_instructions: Vec::new(),
+        activate_instructions: Vec::new(),
+        activated_element_instance_keys: Vec::new(),
+    };
+    let moved = MoveInstruction {
+        source_element_id: "a".to_owned(),
+        target_element_id: "b".to_owned(),
+        infer_ancestor_scope: true,
+        ..MoveInstruction::default()
+    };
+    let kind = CommandKind::ModifyProcessInstance;
+    cluster.send(1, kind, instance, with_property(&record, "moveInstructions", &vec![moved]));
+    assert!(cluster.activate(1, "a", 1).is_empty());
+    assert_eq!(cluster.activate(1, "b", 2).len(), 1);
+    let ended = TerminateByElement { element_id: "b".to_owned(), ..TerminateByElement::default() };
+    cluster.send(1, kind, instance, with_property(&record, "terminateInstructions", &vec![ended]));
     cluster.check_empty();
 }

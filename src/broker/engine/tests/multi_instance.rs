@@ -1,4 +1,4 @@
-//! Activities that are done once for each item of a list.
+//! Multi-instance activities.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use super::models::{
 use crate::{EngineConfig, Input};
 use beegate_model::Key;
 
-/// A marker for a list, with attributes and what else it holds.
+/// Multi-instance loop characteristics with these attributes and children.
 fn marker(sequential: bool, attributes: &str, inner: &str) -> String {
     format!(
         r#"<bpmn:multiInstanceLoopCharacteristics isSequential="{sequential}"><bpmn:extensionElements>
@@ -21,7 +21,7 @@ fn marker(sequential: bool, attributes: &str, inner: &str) -> String {
 
 const COLLECT: &str = r#"inputElement="item" outputCollection="results" outputElement="=result""#;
 
-/// A process with one activity that is marked.
+/// A process with one multi-instance activity.
 fn process(activity: &str, marker: &str, more: &str) -> String {
     let marked = activity.replacen(
         "</bpmn:extensionElements>",
@@ -37,7 +37,7 @@ fn service(extensions: &str) -> String {
 }
 
 #[test]
-fn all_instances_are_there_at_once_and_give_their_results_in_order() {
+fn parallel_instances_start_at_once_and_collect_results_in_order() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&process(&service(""), &marker(false, COLLECT, ""), ""));
     let request = cluster.start(1, "p", json!({"items": ["a", "b", "c"]}));
@@ -60,7 +60,7 @@ fn all_instances_are_there_at_once_and_give_their_results_in_order() {
 }
 
 #[test]
-fn one_instance_follows_the_other() {
+fn sequential_instances_run_one_after_another() {
     let mut cluster = Cluster::new(1);
     let mapping = io(&[("=item * 2", "double")], &[("=answer + count(results)", "result")]);
     cluster.deploy(&process(&service(&mapping), &marker(true, COLLECT, ""), ""));
@@ -78,7 +78,7 @@ fn one_instance_follows_the_other() {
 }
 
 #[test]
-fn an_empty_list_is_passed() {
+fn an_empty_collection_skips_the_activity() {
     for sequential in [false, true] {
         let mut cluster = Cluster::new(1);
         cluster.deploy(&process(&service(""), &marker(sequential, COLLECT, ""), ""));
@@ -89,7 +89,7 @@ fn an_empty_list_is_passed() {
 }
 
 #[test]
-fn what_is_no_list_is_an_incident_until_it_is_one() {
+fn a_collection_that_is_not_a_list_raises_an_incident() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&process(&service(""), &marker(false, "", ""), ""));
     let instance = cluster.create(1, "p", json!({"items": 5}));
@@ -104,7 +104,7 @@ fn what_is_no_list_is_an_incident_until_it_is_one() {
 }
 
 #[test]
-fn the_rest_is_ended_when_the_condition_holds() {
+fn the_completion_condition_terminates_the_remaining_instances() {
     let condition = "<bpmn:completionCondition>= numberOfCompletedInstances / numberOfInstances >= 0.5 and result = numberOfActiveInstances</bpmn:completionCondition>";
     let mut cluster = Cluster::new(1);
     cluster.deploy(&process(&service(""), &marker(false, COLLECT, condition), ""));
@@ -119,7 +119,7 @@ fn the_rest_is_ended_when_the_condition_holds() {
 }
 
 #[test]
-fn a_condition_that_is_no_boolean_is_an_incident() {
+fn a_non_boolean_completion_condition_raises_an_incident() {
     let condition = "<bpmn:completionCondition>= done</bpmn:completionCondition>";
     let mut cluster = Cluster::new(1);
     cluster.deploy(&process(&service(""), &marker(true, COLLECT, condition), ""));
@@ -133,7 +133,7 @@ fn a_condition_that_is_no_boolean_is_an_incident() {
 }
 
 #[test]
-fn boundary_events_watch_the_whole() {
+fn boundary_events_interrupt_the_body() {
     let events = [
         boundary("late", "t", false, &on_timer("timeDuration", "PT5S")),
         boundary("wrong", "t", true, &on_error("E")),
@@ -153,7 +153,7 @@ fn boundary_events_watch_the_whole() {
         } else {
             cluster.publish(1, "stop", "k", 0, json!({}));
         }
-        // Nothing is collected of what was interrupted.
+        // Interrupted instances contribute no output.
         assert_eq!(cluster.result(request), json!({"items": [1, 2, 3], "key": "k"}), "{case}");
         cluster.check_empty();
     }
@@ -175,7 +175,7 @@ fn every_activity_can_be_repeated() {
         r#"<bpmn:subProcess id="t"><bpmn:extensionElements></bpmn:extensionElements>{scope}</bpmn:subProcess>"#
     );
     let script = r#"<zeebe:script expression="=item + 1" resultVariable="result"/>"#;
-    // Without the mapping each call would bring back the list that it began with.
+    // Without the mapping, each call would return the list that it started with.
     let called = r#"<zeebe:calledElement processId="child"/><zeebe:ioMapping>
         <zeebe:output source="=result" target="result"/></zeebe:ioMapping>"#;
     let child = [start("s"), element("scriptTask", "it", script), flows("s>it")].concat();
@@ -191,7 +191,7 @@ fn every_activity_can_be_repeated() {
             cluster.check_empty();
         }
     }
-    // Tasks that wait for something else than a worker.
+    // Tasks that do not wait for a worker.
     let user = element("userTask", "t", "<zeebe:userTask/>");
     let mut cluster = Cluster::new(1);
     cluster.deploy(&process(&user, &marker(false, "", ""), ""));
@@ -200,7 +200,7 @@ fn every_activity_can_be_repeated() {
 }
 
 #[test]
-fn a_long_list_costs_no_more_for_each_item_and_leaves_room_for_others() {
+fn a_long_collection_has_constant_cost_per_item_and_does_not_block_others() {
     let mut cluster = Cluster::configured(1, |config: &mut EngineConfig| config.max_steps = 64);
     let script =
         element("scriptTask", "t", r#"<zeebe:script expression="=item" resultVariable="result"/>"#);
@@ -214,7 +214,7 @@ fn a_long_list_costs_no_more_for_each_item_and_leaves_room_for_others() {
 }
 
 #[test]
-fn more_items_than_an_instance_may_hold_wait_for_the_first_ones() {
+fn items_beyond_the_element_limit_wait_for_earlier_ones() {
     let limit = |config: &mut EngineConfig| config.max_instance_elements = 12;
     let mut cluster = Cluster::configured(1, limit);
     cluster.deploy(&process(&service(""), &marker(false, "", ""), ""));

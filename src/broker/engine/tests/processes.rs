@@ -2,11 +2,12 @@
 
 use serde_json::json;
 
-use super::harness::{Cluster, creation, done, rejected};
+use super::harness::{Cluster, creation, done, rejected, with_property};
 use super::models::{end, flows, one_task, process, start, sub_process, task};
 use beegate_model::{CommandKind, DEFAULT_TENANT, Key, RejectionType};
 use beegate_wire::record::{
-    ProcessInstanceCreationRecord, ProcessInstanceRecord, Record, StartInstruction,
+    ProcessInstanceCreationRecord, ProcessInstanceRecord, Record, RuntimeInstruction,
+    StartInstruction,
 };
 
 #[test]
@@ -56,7 +57,7 @@ fn the_result_has_the_fetched_variables_only() {
 }
 
 #[test]
-fn cancelling_ends_everything_and_answers_who_waits() {
+fn cancelling_terminates_everything_and_rejects_the_awaiting_request() {
     let mut cluster = Cluster::new(1);
     let inner = [start("is"), task("it", "inner"), end("ie"), flows("is>it>ie")].concat();
     let body = [start("s"), sub_process("sub", &inner), end("e"), flows("s>sub>e")].concat();
@@ -69,8 +70,8 @@ fn cancelling_ends_everything_and_answers_who_waits() {
     let (key, record) = done::<ProcessInstanceRecord>(&response);
     assert_eq!(key, instance);
     assert_eq!((record.bpmn_element_type.as_ref(), record.element_id.as_str()), ("PROCESS", "p"));
-    let answer = cluster.replies.remove(&request).expect("who waits is answered");
-    assert_eq!(rejected(&answer).0, RejectionType::InvalidState);
+    let outcome = cluster.replies.remove(&request).expect("the waiting request gets a response");
+    assert_eq!(rejected(&outcome).0, RejectionType::InvalidState);
     cluster.check_empty();
     assert_eq!(rejected(&cluster.complete(job, json!({}))).0, RejectionType::NotFound);
     let again = cluster.call(1, CommandKind::CancelProcessInstance, instance, &cancel);
@@ -113,7 +114,7 @@ fn a_sub_process_completes_when_nothing_is_left_in_it() {
 }
 
 #[test]
-fn an_instance_starts_at_the_elements_asked_for() {
+fn an_instance_starts_at_the_requested_elements() {
     let mut cluster = Cluster::new(1);
     let body = [start("s"), task("a", "a"), task("b", "b"), end("e"), flows("s>a>b>e")].concat();
     cluster.deploy(&process("p", &body));
@@ -150,5 +151,26 @@ fn a_terminate_end_event_ends_the_other_paths() {
     cluster.complete(b, json!({"done": true}));
     assert_eq!(cluster.result(request), json!({"done": true}));
     assert!(cluster.activate(1, "a", 1).is_empty());
+    cluster.check_empty();
+}
+
+#[test]
+fn a_runtime_instruction_terminates_the_instance_after_an_element() {
+    let mut cluster = Cluster::new(1);
+    let inner = [start("is"), task("a", "a"), task("b", "b"), end("ie"), flows("is>a>b>ie")];
+    let body = [start("s"), sub_process("sub", &inner.concat()), end("e"), flows("s>sub>e")];
+    cluster.deploy(&process("p", &body.concat()));
+    let after = |id: &str| {
+        let instruction =
+            RuntimeInstruction { after_element_id: id.to_owned(), ..RuntimeInstruction::default() };
+        with_property(&creation("p", json!({})), "runtimeInstructions", &vec![instruction])
+    };
+    let kind = CommandKind::CreateProcessInstance;
+    let refused = cluster.send(1, kind, Key::NONE, after("x"));
+    assert_eq!(rejected(&cluster.replies[&refused]).0, RejectionType::InvalidArgument);
+    cluster.send(1, kind, Key::NONE, after("a"));
+    let (a, _) = cluster.take(1, "a");
+    cluster.complete(a, json!({}));
+    assert!(cluster.activate(1, "b", 1).is_empty());
     cluster.check_empty();
 }

@@ -1,4 +1,5 @@
-//! Whatever clients do: no panic, one answer per command, and a journal that tells the state.
+//! Properties of any command sequence: no panic, one response per command, and a log that
+//! reproduces the state.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -57,10 +58,10 @@ fn everything() -> String {
         ),
         throwing_end("e", &on_signal("go")),
         throwing_end("stopped", undo),
-        boundary("told", "sub", false, &on_escalation("late")),
+        boundary("notified", "sub", false, &on_escalation("late")),
         catch("go-on", &on_signal("go")),
         end("heard"),
-        flows("told>go-on>heard"),
+        flows("notified>go-on>heard"),
         boundary("undo", "work", true, undo),
         undo_work,
         event_sub_process("noted", false, &on_message("note"), &noted),
@@ -88,7 +89,7 @@ fn everything() -> String {
     definitions(&parts.concat())
 }
 
-/// A process that the other one calls: a task with a listener, then one for people.
+/// The called process: a task with a listener, then a user task.
 fn child() -> String {
     let listened = r#"<zeebe:taskDefinition type="inner"/><zeebe:executionListeners>
         <zeebe:executionListener eventType="end" type="work"/></zeebe:executionListeners>"#;
@@ -162,7 +163,7 @@ fn action() -> impl Strategy<Value = Action> {
     ]
 }
 
-/// What a client knows.
+/// The state of the simulated client.
 struct Client {
     cluster: Cluster,
     jobs: Vec<Key>,
@@ -245,7 +246,8 @@ impl Client {
                 cluster.call(partition, CommandKind::BroadcastSignal, Key::NONE, &record);
             }
             Action::Delete => {
-                // Refused or not, there is a version to create instances of afterwards.
+                // Whether or not the deletion is rejected, a version remains to create instances
+                // of.
                 cluster.deploy(&(everything() + "<!-- a version to delete -->"));
                 let latest = cluster.engines[0].state.definitions.latest("<default>", "p");
                 let key = latest.expect("just deployed").key;
@@ -344,7 +346,7 @@ impl Client {
             value: Bytes::from(value),
         };
         self.cluster.input(1, Input::Command(command));
-        assert!(self.cluster.replies.contains_key(&request), "no answer to garbage");
+        assert!(self.cluster.replies.contains_key(&request), "no response to garbage");
     }
 
     /// Ends everything that still runs.
@@ -360,7 +362,7 @@ impl Client {
         self.cluster.advance(60_000);
         self.cluster.check_empty();
         for request in &self.held {
-            assert!(self.cluster.replies.contains_key(request), "{request:?} has no answer");
+            assert!(self.cluster.replies.contains_key(request), "{request:?} has no response");
         }
         for engine in &self.cluster.engines {
             assert_eq!(engine.observe().messages, 0);
@@ -379,7 +381,7 @@ proptest! {
     })]
 
     #[test]
-    fn any_sequence_of_commands_is_answered_and_leaves_nothing(actions in vec(action(), 1..80)) {
+    fn any_sequence_of_commands_gets_responses_and_leaves_nothing(actions in vec(action(), 1..80)) {
         let mut cluster = Cluster::new(2);
         cluster.deploy(&everything());
         let mut client =
@@ -393,7 +395,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_as_a_record_are_answered(kind in 0..CommandKind::ALL.len(), value in vec(any::<u8>(), 0..60)) {
+    fn any_bytes_as_a_record_get_a_response(kind in 0..CommandKind::ALL.len(), value in vec(any::<u8>(), 0..60)) {
         let mut cluster = Cluster::new(1);
         let kind = CommandKind::ALL[kind];
         let request = cluster.send(1, kind, Key(1 << 51), Bytes::from(value));
@@ -402,7 +404,7 @@ proptest! {
 }
 
 #[test]
-fn a_job_record_with_huge_numbers_is_answered() {
+fn a_job_record_with_huge_numbers_gets_a_response() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&everything());
     cluster.create(1, "p", json!({"key": "1"}));

@@ -1,5 +1,5 @@
-//! Random models with all kinds of events, made of blocks that have one way in and one way out. Whatever they contain, they
-//! run to their end, and until then each instance waits for something that has a name.
+//! Random models with all kinds of events, built from blocks with one entry and one exit. They
+//! always complete, and until then each element instance waits for something identifiable.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -35,7 +35,7 @@ enum Leaf {
     Race,
     /// A sub-process that ends while a task in it still runs.
     Terminated,
-    /// A user task that a timer ends, which a worker is told.
+    /// A user task that a timer cancels, with a canceling listener.
     Cancelled,
     /// An ad-hoc sub-process that a worker drives.
     Driven,
@@ -93,7 +93,7 @@ fn block() -> impl Strategy<Value = Block> {
     })
 }
 
-/// Writes elements with ids of their own.
+/// Writes elements with unique ids.
 #[derive(Default)]
 struct Writer {
     count: usize,
@@ -105,7 +105,7 @@ impl Writer {
         format!("e{}", self.count)
     }
 
-    /// Adds a block to `out`; gives its first and its last element.
+    /// Appends a block to `out` and returns its first and last element.
     fn write(&mut self, block: &Block, out: &mut String) -> (String, String) {
         match block {
             Block::Leaf(leaf) => self.leaf(*leaf, out),
@@ -194,16 +194,16 @@ impl Writer {
                 out.push_str(&gateway("eventBased", &id));
                 out.push_str(&catch(&timer, &on_timer("timeDuration", "PT2S")));
                 out.push_str(&catch(&letter, &on_message("paid")));
-                let ways = format!("{id}>{timer}>{merge}, {id}>{letter}>{merge}");
-                out.push_str(&(gateway("exclusive", &merge) + &flows(&ways)));
+                let paths = format!("{id}>{timer}>{merge}, {id}>{letter}>{merge}");
+                out.push_str(&(gateway("exclusive", &merge) + &flows(&paths)));
                 return (id, merge);
             }
             Leaf::Terminated => {
                 let (begin, fork, busy, over) = (self.id(), self.id(), self.id(), self.id());
-                let ways = format!("{begin}>{fork}>{busy}, {fork}>{over}");
+                let paths = format!("{begin}>{fork}>{busy}, {fork}>{over}");
                 let terminate = throwing_end(&over, "<bpmn:terminateEventDefinition/>");
                 let body =
-                    [start(&begin), gateway("parallel", &fork), task(&busy, "work"), terminate, flows(&ways)];
+                    [start(&begin), gateway("parallel", &fork), task(&busy, "work"), terminate, flows(&paths)];
                 sub_process(&id, &body.concat())
             }
             Leaf::Cancelled => {
@@ -212,8 +212,8 @@ impl Writer {
                     <zeebe:taskListener eventType="canceling" type="work"/></zeebe:taskListeners>"#;
                 out.push_str(&element("userTask", &id, listener));
                 out.push_str(&boundary(&watch, &id, true, &on_timer("timeDuration", "PT1S")));
-                let ways = format!("{id}>{merge}, {watch}>{merge}");
-                out.push_str(&(gateway("exclusive", &merge) + &flows(&ways)));
+                let paths = format!("{id}>{merge}, {watch}>{merge}");
+                out.push_str(&(gateway("exclusive", &merge) + &flows(&paths)));
                 return (id, merge);
             }
             Leaf::Driven => {
@@ -255,7 +255,7 @@ fn model(block: &Block) -> String {
     )
 }
 
-/// Whether an element instance waits for something that can be named.
+/// Whether an element instance waits for something identifiable.
 fn waits(state: &State, instance: &ElementInstance) -> bool {
     let key = instance.key;
     !instance.is_empty()
@@ -277,7 +277,8 @@ fn check_waits(state: &State, key: Key) {
     }
 }
 
-/// Begins the first element of an ad-hoc sub-process, and is done when it is asked again.
+/// The job result that activates the first element of an ad-hoc sub-process, and completes it the
+/// next time.
 fn decision(job: &JobRecord) -> JobResult {
     let variables = shown(&job.variables);
     if variables["asked"] == json!(true) {
@@ -302,7 +303,7 @@ proptest! {
             if state.elements.get(instance).is_none() {
                 break;
             }
-            // It changes nothing that the instance was suspended in between.
+            // A suspension in between does not change the outcome.
             if suspended >> round & 1 == 1 {
                 cluster.suspend(instance);
                 prop_assert!(cluster.activate(1, "work", 100).is_empty());

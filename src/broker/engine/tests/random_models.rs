@@ -1,5 +1,5 @@
-//! Random valid models run to their end: whatever is active always waits for something that can
-//! come, and nothing is left afterwards.
+//! Random valid models complete: every active element waits for something that can happen, and no
+//! state is left afterwards.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -12,13 +12,13 @@ use super::models::{
 use beegate_model::{CommandKind, Key};
 use beegate_wire::record::{DeploymentRecord, UserTaskRecord};
 
-/// A part of a process with one way in and one way out.
+/// A part of a process with one entry and one exit.
 #[derive(Clone, Debug)]
 enum Block {
     Activity(Activity),
-    /// The activity for each item of a list, one after the other or all at once.
+    /// A multi-instance activity, sequential or parallel.
     Each(Activity, bool),
-    /// Both ways, by this kind of gateway.
+    /// Two branches with this kind of gateway.
     Both(&'static str, Vec<Block>, Vec<Block>),
 }
 
@@ -74,7 +74,7 @@ fn blocks() -> impl Strategy<Value = Vec<Block>> {
     vec(tree, 1..4)
 }
 
-/// Writes models down; ids are numbers.
+/// Writes models with numbered ids.
 #[derive(Default)]
 struct Author {
     ids: usize,
@@ -93,12 +93,12 @@ impl Author {
         format!(r#"<bpmn:process id="{id}" isExecutable="true">{body}</bpmn:process>"#)
     }
 
-    /// What is between a start and an end event.
+    /// The content of a scope: the blocks between a start and an end event.
     fn scope(&mut self, blocks: &[Block]) -> String {
         let (first, last) = (self.id("s"), self.id("e"));
         let (inside, begin, finish) = self.sequence(blocks);
         let around = flows(&format!("{first}>{begin}, {finish}>{last}"));
-        // Watches every scope, and never happens.
+        // Every scope has an event that never fires.
         let (watcher, over) = (self.id("w"), self.id("e"));
         let body = [end(&over), flows(&format!("{watcher}-start>{over}"))].concat();
         let timer = on_timer("timeDuration", "PT1H");
@@ -106,7 +106,7 @@ impl Author {
         [start(&first), inside, end(&last), around, watcher].concat()
     }
 
-    /// Blocks one after the other: their text, and their first and last element.
+    /// The XML of a sequence of blocks, and its first and last element.
     fn sequence(&mut self, blocks: &[Block]) -> (String, String, String) {
         let written: Vec<_> = blocks.iter().map(|block| self.block(block)).collect();
         let mut body: String = written.iter().map(|(body, ..)| body.as_str()).collect();
@@ -116,7 +116,7 @@ impl Author {
         (body, written[0].1.clone(), written[written.len() - 1].2.clone())
     }
 
-    /// The text of a block, and its first and last element.
+    /// The XML of a block, and its first and last element.
     fn block(&mut self, block: &Block) -> (String, String, String) {
         match block {
             Block::Activity(activity) => {
@@ -178,7 +178,7 @@ impl Author {
         };
         let marked = format!("</bpmn:extensionElements>{marker}");
         let text = text.replacen("</bpmn:extensionElements>", &marked, 1);
-        // So is every activity.
+        // Every activity has an event that never fires too.
         let (late, after) = (self.id("l"), self.id("m"));
         let watched = [
             text,
@@ -190,7 +190,7 @@ impl Author {
     }
 }
 
-/// Does all work that there is; false when there is none.
+/// Completes all pending work. Returns false if there was none.
 fn work(cluster: &mut Cluster) -> bool {
     let mut worked = false;
     for job_type in ["work", "io.camunda.zeebe:userTask"] {

@@ -1,4 +1,4 @@
-//! Commands recorded at a JVM broker get the answers recorded there (`tests/vectors/command`).
+//! Commands recorded at a JVM broker get the responses recorded there (`tests/vectors/command`).
 
 use std::path::PathBuf;
 
@@ -52,7 +52,7 @@ impl Payload {
     }
 }
 
-/// Replays a recorded request and returns the answer with the recorded reply.
+/// Replays a recorded request and returns the response with the recorded one.
 fn replay(cluster: &mut Cluster, name: &str) -> (Response, Payload) {
     let request = Payload::read(&format!("{name}.req.hex"));
     let (key, value) = (request.key(), request.data[0].clone());
@@ -73,7 +73,7 @@ fn replay_for(cluster: &mut Cluster, name: &str, key: Key, value: Bytes) -> (Res
         value,
     };
     cluster.input(1, Input::Command(command));
-    let response = cluster.replies.remove(&id).expect("an answer");
+    let response = cluster.replies.remove(&id).expect("a response");
     (response, Payload::read(&format!("{name}.rsp.hex")))
 }
 
@@ -158,7 +158,7 @@ fn replies_without_keys_are_the_recorded_bytes() {
 }
 
 #[test]
-fn published_messages_are_answered_with_the_recorded_bytes() {
+fn publishing_responds_with_the_recorded_bytes() {
     let mut cluster = Cluster::new(1);
     for name in [
         "grpc/publish-message",
@@ -205,7 +205,7 @@ fn headers(job: &beegate_wire::record::JobRecord) -> serde_json::Value {
 }
 
 #[test]
-fn a_created_instance_is_answered_with_the_recorded_properties() {
+fn creating_an_instance_responds_with_the_recorded_properties() {
     let mut cluster = with_recorded_processes();
     let (response, recorded) = replay(&mut cluster, "grpc/create-process-instance");
     let Response::Event { value, .. } = response else { panic!("{response:?}") };
@@ -228,13 +228,13 @@ fn a_created_instance_is_answered_with_the_recorded_properties() {
 }
 
 #[test]
-fn user_task_commands_are_answered_with_the_recorded_properties() {
+fn user_task_commands_respond_with_the_recorded_properties() {
     let mut cluster = Cluster::new(1);
     let path = vectors().join("resources/proc-ut.bpmn");
     cluster.deploy(&std::fs::read_to_string(path).expect("a process"));
     let instance = cluster.create(1, "proc-ut", json!({}));
     let task = cluster.engines[0].observe().open_user_tasks[0].key;
-    // As in production, where clients find the key by counting.
+    // As in Zeebe, where clients derive the key by counting.
     assert_eq!(task.0, instance.0 + 5);
     for name in [
         "rest/ut-assign",
@@ -273,7 +273,7 @@ fn instances_are_modified_and_migrated_as_recorded() {
     let target = cluster.deploy_as("proc1b.bpmn", &std::fs::read_to_string(path).expect("a file"));
     let target = target.processes_metadata[0].process_definition_key;
     let instance = cluster.create(1, "proc1", json!({}));
-    let told = |reason: &str, recorded: &Payload| {
+    let reported = |reason: &str, recorded: &Payload| {
         let key = Payload::key(recorded).to_string();
         assert_eq!(reason.replace(&instance.to_string(), &key).as_bytes(), recorded.data[1]);
     };
@@ -289,7 +289,7 @@ fn instances_are_modified_and_migrated_as_recorded() {
         record.process_instance_key = instance.0;
         let (response, recorded) = replay_for(&mut cluster, name, instance, record.to_bytes());
         match response {
-            Response::Rejection { reason, .. } => told(&reason, &recorded),
+            Response::Rejection { reason, .. } => reported(&reason, &recorded),
             Response::Event { value, intent, .. } => {
                 assert_eq!(intent, recorded.block[12], "{name}");
                 let ours = ProcessInstanceModificationRecord::from_bytes(&value).expect("a record");
@@ -305,7 +305,7 @@ fn instances_are_modified_and_migrated_as_recorded() {
         record.target_process_definition_key = target;
         let (response, recorded) = replay_for(&mut cluster, name, instance, record.to_bytes());
         match response {
-            Response::Rejection { reason, .. } => told(&reason, &recorded),
+            Response::Rejection { reason, .. } => reported(&reason, &recorded),
             Response::Event { intent, .. } => assert_eq!(intent, recorded.block[12], "{name}"),
             other => panic!("{name}: {other:?}"),
         }

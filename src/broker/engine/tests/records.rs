@@ -1,4 +1,4 @@
-//! What searches and exporters are told.
+//! Records for search and exporters.
 
 use serde_json::json;
 
@@ -7,14 +7,14 @@ use super::models::{end, flows, process, start, task};
 use crate::{Change, Engine, JobStep, Restoration};
 use beegate_model::{CommandKind, Millis};
 
-fn told(engine: &mut Engine) -> Vec<String> {
+fn reported(engine: &mut Engine) -> Vec<String> {
     let name = |change: Change| match change {
         Change::ProcessDeployed(it) => format!("deployed {} {}", it.process_id(), it.version),
         Change::ElementBegan(it) => {
             format!("began {}", it.definition.process.element(it.element).id)
         }
-        Change::ElementEnded { place, completed } => {
-            let id = &place.definition.process.element(place.element).id;
+        Change::ElementEnded { element_ref, completed } => {
+            let id = &element_ref.definition.process.element(element_ref.element).id;
             format!("{} {id}", if completed { "completed" } else { "ended" })
         }
         Change::FlowTaken { scope, flow } => {
@@ -25,19 +25,19 @@ fn told(engine: &mut Engine) -> Vec<String> {
             format!("set {}", names.join(" "))
         }
         Change::Job { job, step } => format!("job {step:?} {}", job.retries),
-        Change::Incident { resolved, place, .. } => {
-            let id = &place.definition.process.element(place.element).id;
+        Change::Incident { resolved, element_ref, .. } => {
+            let id = &element_ref.definition.process.element(element_ref.element).id;
             format!("incident at {id}, resolved: {resolved}")
         }
         other => format!("{other:?}"),
     };
     let records = engine.take_records().into_iter().map(|record| record.change);
-    let told = records.filter(|change| !matches!(change, Change::ElementStepped { .. }));
-    told.map(name).collect()
+    let reported = records.filter(|change| !matches!(change, Change::ElementStepped { .. }));
+    reported.map(name).collect()
 }
 
 #[test]
-fn a_process_is_told_step_by_step_and_again_after_a_restart() {
+fn every_step_is_recorded_and_replayed_after_a_restart() {
     let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
     let body = [start("s"), task("t", "work"), end("e"), flows("s>t>e")].concat();
     cluster.deploy(&process("p", &body));
@@ -51,7 +51,7 @@ fn a_process_is_told_step_by_step_and_again_after_a_restart() {
     cluster.take(1, "work");
     cluster.complete(job, json!({"b": 2}));
     assert_eq!(cluster.running(), 0, "{instance} has ended");
-    let records = told(&mut cluster.engines[0]);
+    let records = reported(&mut cluster.engines[0]);
     insta::assert_snapshot!(records.join("\n"));
 
     let mut again = Restoration::new(Engine::new(cluster.engines[0].config.clone()));
@@ -62,7 +62,7 @@ fn a_process_is_told_step_by_step_and_again_after_a_restart() {
     copy.retain(|record| matches!(&record.change, Change::Job { step: JobStep::Completed, .. }));
     assert_eq!(copy.len(), 1);
     again.record_all(Millis(0));
-    assert_eq!(told(&mut again), ["deployed p 1"], "nothing else is left");
+    assert_eq!(reported(&mut again), ["deployed p 1"], "nothing else is left");
 }
 
 #[test]
@@ -73,14 +73,14 @@ fn a_variable_is_new_once() {
     let instance = cluster.create(1, "p", json!({"a": 1}));
     let (job, _) = cluster.take(1, "work");
     cluster.complete(job, json!({"a": 2, "b": 3}));
-    let mut told = Vec::new();
+    let mut reported = Vec::new();
     for record in cluster.engines[0].take_records() {
         if let Change::VariablesSet { scope, entries, are_new } = record.change
             && scope.key == instance
         {
-            told.extend(entries.into_iter().map(|(name, _)| name.0.into_string()).zip(are_new));
+            reported.extend(entries.into_iter().map(|(name, _)| name.0.into_string()).zip(are_new));
         }
     }
     let expected = [("a", true), ("a", false), ("b", true)];
-    assert_eq!(told, expected.map(|(name, is_new)| (name.to_owned(), is_new)));
+    assert_eq!(reported, expected.map(|(name, is_new)| (name.to_owned(), is_new)));
 }

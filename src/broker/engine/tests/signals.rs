@@ -1,4 +1,4 @@
-//! Signals: one broadcast reaches all who wait.
+//! Signals: one broadcast reaches all subscriptions.
 
 use serde_json::json;
 
@@ -26,7 +26,7 @@ fn broadcast(cluster: &mut Cluster, partition: u16, name: &str, variables: serde
 }
 
 #[test]
-fn all_instances_of_all_partitions_take_it() {
+fn a_signal_reaches_all_instances_on_all_partitions() {
     let mut cluster = Cluster::new(3);
     let body = [start("s"), catch("c", &on_signal("go")), end("e"), flows("s>c>e")];
     cluster.deploy(&model("p", &body));
@@ -58,7 +58,7 @@ fn it_starts_one_instance_of_the_newest_version() {
 }
 
 #[test]
-fn a_boundary_event_that_does_not_interrupt_takes_each() {
+fn a_non_interrupting_boundary_event_catches_every_signal() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),
@@ -83,7 +83,7 @@ fn a_process_throws_it_with_its_local_variables() {
     let mut cluster = Cluster::new(2);
     let inputs =
         format!("<bpmn:extensionElements>{}</bpmn:extensionElements>", io(&[("=n + 1", "m")], &[]));
-    let thrown = throw("tell", &format!("{inputs}{}", on_signal("go")));
+    let thrown = throw("notify", &format!("{inputs}{}", on_signal("go")));
     let on_go = [task("h", "handle"), flows("esp-start>h")].concat();
     let waits = [
         start("s"),
@@ -95,7 +95,7 @@ fn a_process_throws_it_with_its_local_variables() {
     ];
     cluster.deploy(&model("waits", &waits));
     let esp = event_sub_process("esp", false, &on_signal("go"), &on_go);
-    cluster.deploy(&model("throws", &[start("s"), thrown, end("e"), flows("s>tell>e"), esp]));
+    cluster.deploy(&model("throws", &[start("s"), thrown, end("e"), flows("s>notify>e"), esp]));
     cluster.create(2, "waits", json!({}));
     cluster.create(1, "throws", json!({"n": 1}));
     let (job, record) = cluster.take(2, "work");

@@ -26,7 +26,7 @@ fn streaming(streams: Vec<JobStream>) -> Cluster {
 }
 
 #[test]
-fn new_jobs_are_pushed_to_the_streams_in_turn() {
+fn new_jobs_are_pushed_to_the_streams_round_robin() {
     let mut cluster = streaming(vec![stream(1, "w1"), stream(2, "w2")]);
     for _ in 0..4 {
         cluster.create(1, "p", json!({"a": 1, "b": 2}));
@@ -51,8 +51,7 @@ fn a_job_that_was_not_accepted_is_announced() {
     assert_eq!(cluster.available, ["work"]);
     assert!(cluster.pushed.is_empty());
     assert_eq!(cluster.take(1, "work").0, key);
-    // Late news of a push that failed does not take the job from its new worker... unless it is
-    // the same push; a completed job is left alone.
+    // A late report of a failed push does not affect a completed job.
     cluster.complete(key, json!({}));
     cluster.input(1, Input::PushFailed { key });
     assert!(cluster.activate(1, "work", 1).is_empty());

@@ -24,7 +24,7 @@ fn waiting_for(event: &str, beside: &str) -> String {
 }
 
 #[test]
-fn nobody_gets_or_completes_its_jobs() {
+fn jobs_cannot_be_activated_or_completed() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&one(&task("t", "work")));
     let (first, second) = (cluster.create(1, "p", json!({})), cluster.create(1, "p", json!({})));
@@ -44,7 +44,7 @@ fn nobody_gets_or_completes_its_jobs() {
     assert_eq!(reason, expected);
     rejected(&cluster.fail(job, 1, 0));
     rejected(&cluster.throw(job, "E1", json!({})));
-    // The worker's time is over.
+    // The job times out.
     cluster.advance(60_000);
     assert!(cluster.activate(1, "work", 10).is_empty());
 
@@ -85,7 +85,7 @@ fn a_stream_gets_its_jobs_on_resumption() {
 }
 
 #[test]
-fn it_is_suspended_and_resumed_once() {
+fn suspending_or_resuming_twice_is_rejected() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&one(&task("t", "work")));
     let instance = cluster.create(1, "p", json!({}));
@@ -129,14 +129,14 @@ fn a_timer_that_was_due_fires_on_resumption_and_once_only() {
 }
 
 #[test]
-fn messages_wait_as_long_as_they_live() {
+fn messages_stay_buffered_for_their_time_to_live() {
     for partitions in [1, 3] {
         let mut cluster = Cluster::new(partitions);
         cluster.deploy(&waiting_for(&on_message("paid"), &message("paid", "=key")));
         let home = crate::partition_of_correlation_key("k", partitions).0;
         let instance = cluster.create(1, "p", json!({"key": "k"}));
         cluster.suspend(instance);
-        // Nobody else wants them, and they are not kept.
+        // No other subscription matches, and they are not buffered.
         cluster.publish(home, "paid", "k", 0, json!({"lost": 1}));
         let record = MessageCorrelationRecord {
             name: "paid".to_owned(),
@@ -171,7 +171,7 @@ fn a_message_goes_to_another_instance_of_the_process() {
 }
 
 #[test]
-fn signals_are_not_heard() {
+fn signals_are_not_received() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&waiting_for(&on_signal("go"), &signal("go")));
     let instance = cluster.create(1, "p", json!({}));
@@ -185,7 +185,7 @@ fn signals_are_not_heard() {
 }
 
 #[test]
-fn people_cannot_work_on_it_and_nobody_moves_its_tokens() {
+fn user_task_commands_and_modifications_are_rejected() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&one(&element("userTask", "t", "<zeebe:userTask/>")));
     let instance = cluster.create(1, "p", json!({}));
@@ -226,7 +226,7 @@ fn incidents_are_resolved_and_variables_set_meanwhile() {
 }
 
 #[test]
-fn what_it_called_goes_on_and_returns_later() {
+fn a_called_process_continues_and_returns_after_resumption() {
     let mut cluster = Cluster::new(1);
     let child = process("child", &[start("cs"), task("ct", "inner"), flows("cs>ct")].concat());
     cluster.deploy_as("child.bpmn", &child);
@@ -243,7 +243,7 @@ fn what_it_called_goes_on_and_returns_later() {
     cluster.resume(instance);
     cluster.check_empty();
 
-    // With the instance ends what it called, suspended or not.
+    // Cancelling the instance also cancels the called process, suspended or not.
     let instance = cluster.create(1, "p", json!({}));
     let called = Key(cluster.take(1, "inner").1.process_instance_key);
     cluster.suspend(called);
@@ -253,7 +253,7 @@ fn what_it_called_goes_on_and_returns_later() {
 }
 
 #[test]
-fn conditions_are_looked_at_once_on_resumption() {
+fn conditions_are_checked_once_on_resumption() {
     let mut cluster = Cluster::new(1);
     let condition = "<bpmn:conditionalEventDefinition><bpmn:condition>=x &gt; 1</bpmn:condition>\
         </bpmn:conditionalEventDefinition>";
@@ -270,8 +270,8 @@ fn conditions_are_looked_at_once_on_resumption() {
 }
 
 #[test]
-fn work_under_way_waits_in_its_order() {
-    // So much at once that the suspension comes in between.
+fn pending_steps_are_deferred_in_order() {
+    // So many steps that the suspension arrives between two transactions.
     let mut cluster = Cluster::configured(1, |config| config.max_steps = 3);
     let body = [
         start("s"),
@@ -298,15 +298,15 @@ fn work_under_way_waits_in_its_order() {
 }
 
 #[test]
-fn who_cancels_a_suspended_instance_has_its_listeners_called() {
+fn cancelling_a_suspended_instance_runs_its_listeners() {
     let mut cluster = Cluster::new(1);
     let extensions = r#"<zeebe:userTask/><zeebe:taskListeners><zeebe:taskListener
-        eventType="canceling" type="told"/></zeebe:taskListeners>"#;
+        eventType="canceling" type="notified"/></zeebe:taskListeners>"#;
     cluster.deploy(&one(&element("userTask", "t", extensions)));
     let instance = cluster.create(1, "p", json!({}));
     cluster.suspend(instance);
     cluster.cancel(instance);
-    let (job, _) = cluster.take(1, "told");
+    let (job, _) = cluster.take(1, "notified");
     cluster.complete(job, json!({}));
     cluster.check_empty();
 }

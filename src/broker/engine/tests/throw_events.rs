@@ -28,7 +28,7 @@ fn a_worker_throws_the_messages() {
 }
 
 #[test]
-fn a_link_goes_on_where_it_is_caught() {
+fn a_link_continues_at_its_catch_event() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),

@@ -13,7 +13,7 @@ fn delayed(text: &str) -> String {
 }
 
 #[test]
-fn a_timer_delays_as_long_as_it_says() {
+fn a_timer_fires_after_its_duration() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&delayed("=wait"));
     let request = cluster.start(1, "p", json!({"wait": "PT1M30S"}));
@@ -26,7 +26,7 @@ fn a_timer_delays_as_long_as_it_says() {
 }
 
 #[test]
-fn a_duration_that_is_none_raises_an_incident() {
+fn an_invalid_duration_raises_an_incident() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&delayed("=wait"));
     let instance = cluster.create(1, "p", json!({"wait": "soon"}));
@@ -71,7 +71,7 @@ fn a_boundary_timer_interrupts() {
 }
 
 #[test]
-fn a_repeating_boundary_timer_fires_as_often_as_it_says() {
+fn a_repeating_boundary_timer_fires_for_each_repetition() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),
@@ -126,7 +126,7 @@ fn a_timer_start_event_starts_instances_of_the_newest_version_on_one_partition()
 }
 
 #[test]
-fn a_pinned_clock_stands_still_and_can_be_moved() {
+fn a_pinned_clock_does_not_advance_and_can_be_moved() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&delayed("PT1H"));
     let pin = |time: i64| ClockRecord { time };

@@ -1,4 +1,4 @@
-//! Tasks that people do.
+//! User tasks.
 
 use serde_json::json;
 
@@ -27,7 +27,7 @@ fn command(cluster: &mut Cluster, kind: CommandKind, record: &UserTaskRecord) ->
 }
 
 #[test]
-fn without_an_engine_task_a_worker_gets_a_job() {
+fn a_job_based_user_task_creates_a_job() {
     let mut cluster = Cluster::new(1);
     let extensions = format!(
         r#"<zeebe:formDefinition formKey="camunda-forms:bpmn:f"/>
@@ -56,7 +56,7 @@ fn without_an_engine_task_a_worker_gets_a_job() {
 }
 
 #[test]
-fn what_cannot_be_evaluated_is_an_incident_until_it_can() {
+fn a_failed_expression_raises_an_incident_that_can_be_resolved() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&one(r#"<zeebe:assignmentDefinition candidateGroups="=groups"/>"#));
     let instance = cluster.create(1, "p", json!({"groups": "none"}));
@@ -73,7 +73,7 @@ fn what_cannot_be_evaluated_is_an_incident_until_it_can() {
 }
 
 #[test]
-fn the_engine_keeps_a_task_until_it_is_completed() {
+fn a_native_user_task_stays_open_until_it_is_completed() {
     let mut cluster = Cluster::new(1);
     let extensions = r#"<zeebe:userTask/><zeebe:assignmentDefinition candidateGroups="g1"/>
         <zeebe:priorityDefinition priority="=prio"/><zeebe:formDefinition externalReference="my-form"/>"#;
@@ -131,7 +131,7 @@ fn a_priority_out_of_range_is_an_incident() {
 }
 
 #[test]
-fn a_boundary_event_takes_the_task_away() {
+fn a_boundary_event_cancels_the_task() {
     let mut cluster = Cluster::new(1);
     let body = [
         start("s"),

@@ -8,7 +8,7 @@ use crate::Response;
 use beegate_model::{Key, RejectionType};
 
 #[test]
-fn output_mappings_decide_what_leaves_a_task() {
+fn output_mappings_select_the_variables_that_leave_a_task() {
     let mut cluster = Cluster::new(1);
     let mapping = io(
         &[("=order.id", "id"), ("=id + 1", "next")],
@@ -25,7 +25,7 @@ fn output_mappings_decide_what_leaves_a_task() {
 }
 
 #[test]
-fn without_output_mappings_a_result_goes_where_the_variable_is() {
+fn without_output_mappings_results_are_propagated() {
     let mut cluster = Cluster::new(1);
     let mapping = io(&[("=a", "local")], &[]);
     let body = [start("s"), mapped_task("t", "work", &mapping), end("e"), flows("s>t>e")].concat();

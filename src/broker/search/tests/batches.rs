@@ -1,63 +1,66 @@
-//! Batch operations, without anybody who executes them.
+//! Batch operations without an executor.
 
 use super::*;
 
-fn key_of(answer: &ApiResponse) -> Key {
-    let ApiResponse::Json(json) = answer else { panic!("{answer:?}") };
+fn key_of(outcome: &ApiResponse) -> Key {
+    let ApiResponse::Json(json) = outcome else { panic!("{outcome:?}") };
     Key(json["batchOperationKey"].as_str().unwrap().parse().unwrap())
 }
 
 #[tokio::test]
-async fn a_batch_operation_pauses_goes_on_and_ends_as_it_is_told() {
-    let mut stand = Stand::new(10);
+async fn a_batch_operation_is_suspended_resumed_and_canceled() {
+    let mut fixture = Fixture::new(10);
     for order in ["o-1", "o-2", "o-3"] {
-        stand.create(order);
+        fixture.create(order);
     }
-    let now = Millis(stand.now);
+    let now = Millis(fixture.now);
     let all = json!({"filter": {"processDefinitionId": "order"}});
-    let batch = key_of(&stand.query("process-instances/cancellation", all).await);
+    let batch = key_of(&fixture.query("process-instances/cancellation", all).await);
     let path = format!("batch-operations/{batch}");
-    let state = async || match stand.query(&path, Json::Null).await {
+    let state = async || match fixture.query(&path, Json::Null).await {
         ApiResponse::Json(batch) => {
             (batch["state"].clone(), batch["operationsCompletedCount"].clone())
         }
         other => panic!("{other:?}"),
     };
     assert!(
-        matches!(stand.query(&path, Json::Null).await, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN")
+        matches!(fixture.query(&path, Json::Null).await, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN")
     );
-    let search = &stand.search;
-    let first = search.next_changes(now, 2).await.expect("items");
+    let search = &fixture.search;
+    let first = search.next_items(now, 2).await.expect("items");
     assert_eq!(first.len(), 2);
-    search.changed(now, vec![(first[0].place.clone(), Outcome::Changed)]).await;
+    search.store_outcomes(now, vec![(first[0].id.clone(), Outcome::Changed)]).await;
     assert_eq!(state().await, (json!("ACTIVE"), json!(1)));
 
-    search.steer(now, batch, BatchAction::Suspend).await.unwrap();
-    assert_eq!(search.next_changes(now, 2).await, None);
-    let again = search.steer(now, batch, BatchAction::Suspend).await;
-    assert_eq!(again, Err(Refused::Now("SUSPENDED".to_owned())));
-    search.steer(now, batch, BatchAction::Resume).await.unwrap();
-    assert_eq!(search.next_changes(now, 9).await.expect("the others").len(), 2);
-    search.changed(now, vec![(first[1].place.clone(), Outcome::Gone)]).await;
+    search.apply_action(now, batch, BatchAction::Suspend).await.unwrap();
+    assert_eq!(search.next_items(now, 2).await, None);
+    let again = search.apply_action(now, batch, BatchAction::Suspend).await;
+    assert_eq!(again, Err(ActionError::InvalidState("SUSPENDED".to_owned())));
+    search.apply_action(now, batch, BatchAction::Resume).await.unwrap();
+    assert_eq!(search.next_items(now, 9).await.expect("the others").len(), 2);
+    search.store_outcomes(now, vec![(first[1].id.clone(), Outcome::Gone)]).await;
 
-    search.steer(now, batch, BatchAction::Cancel).await.unwrap();
+    search.apply_action(now, batch, BatchAction::Cancel).await.unwrap();
     assert_eq!(state().await, (json!("CANCELED"), json!(1)));
-    assert_eq!(search.next_changes(now, 2).await, None);
+    assert_eq!(search.next_items(now, 2).await, None);
     assert_eq!(
-        search.steer(now, batch, BatchAction::Resume).await,
-        Err(Refused::Now("CANCELED".into()))
+        search.apply_action(now, batch, BatchAction::Resume).await,
+        Err(ActionError::InvalidState("CANCELED".into()))
     );
-    assert_eq!(search.steer(now, Key(1), BatchAction::Cancel).await, Err(Refused::Unknown));
-    let items = stand.items("batch-operation-items/search", json!({})).await;
+    assert_eq!(
+        search.apply_action(now, Key(1), BatchAction::Cancel).await,
+        Err(ActionError::NotFound)
+    );
+    let items = fixture.items("batch-operation-items/search", json!({})).await;
     let mut states: Vec<_> = items.iter().map(|item| item["state"].as_str().unwrap()).collect();
     states.sort_unstable();
     assert_eq!(states, ["CANCELED", "COMPLETED", "SKIPPED"]);
 }
 
 #[tokio::test]
-async fn a_wrong_batch_operation_is_refused_before_it_begins() {
-    let stand = Stand::new(10);
-    let refused = async |path: &str, body: Json| match stand.query(path, body).await {
+async fn an_invalid_batch_operation_is_refused_before_it_starts() {
+    let fixture = Fixture::new(10);
+    let refused = async |path: &str, body: Json| match fixture.query(path, body).await {
         ApiResponse::Problem(400, _, detail) => detail,
         other => panic!("{other:?}"),
     };
@@ -81,20 +84,20 @@ async fn a_wrong_batch_operation_is_refused_before_it_begins() {
     assert!(refused(cancel, changes).await.contains("belongs to an update of jobs"));
     let reference = json!({"filter": {"state": "ACTIVE"}, "operationReference": 0});
     assert!(refused(cancel, reference).await.contains("must be > 0"));
-    assert!(stand.items("batch-operations/search", json!({})).await.is_empty());
+    assert!(fixture.items("batch-operations/search", json!({})).await.is_empty());
     let unknown =
-        stand.query("process-instances/explosion", json!({"filter": {"state": "x"}})).await;
+        fixture.query("process-instances/explosion", json!({"filter": {"state": "x"}})).await;
     assert!(matches!(unknown, ApiResponse::Problem(404, ..)), "{unknown:?}");
 }
 
 #[tokio::test]
-async fn who_begins_a_batch_operation_is_known_by_the_login() {
-    let mut stand = Stand::new(10);
+async fn the_actor_of_a_batch_operation_is_the_caller() {
+    let mut fixture = Fixture::new(10);
     let every = json!({"filter": {"processDefinitionId": "order"}});
-    stand.query("process-instances/cancellation", every.clone()).await;
-    stand.caller = Some("ann".to_owned());
-    stand.query("process-instances/suspension", every).await;
-    let batches = stand.items("batch-operations/search", json!({})).await;
+    fixture.query("process-instances/cancellation", every.clone()).await;
+    fixture.caller = Some("ann".to_owned());
+    fixture.query("process-instances/suspension", every).await;
+    let batches = fixture.items("batch-operations/search", json!({})).await;
     let actors: Vec<_> = batches.iter().map(|it| [&it["actorType"], &it["actorId"]]).collect();
     assert_eq!(json!(actors), json!([["UNKNOWN", null], ["USER", "ann"]]));
 }

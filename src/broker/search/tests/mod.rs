@@ -1,4 +1,4 @@
-//! Searches over what a real engine did.
+//! Searches over the records of a real engine.
 
 mod batches;
 mod statistics;
@@ -30,7 +30,7 @@ fn keep(finished: usize) -> Retention {
     Retention { finished, bytes: 64 << 20 }
 }
 
-struct Stand {
+struct Fixture {
     engine: Engine,
     search: Search,
     now: i64,
@@ -38,14 +38,14 @@ struct Stand {
     tenants: Option<Vec<String>>,
 }
 
-impl Stand {
+impl Fixture {
     fn new(finished: usize) -> Self {
         let config = EngineConfig { keep_records: true, ..EngineConfig::new(ONE, 1) };
         let search = Search::open(None, keep(finished)).unwrap();
         let (engine, now) = (Engine::new(config), 1_800_000_000_000);
-        let mut stand = Self { engine, search, now, caller: None, tenants: None };
-        stand.deploy(PROCESS);
-        stand
+        let mut fixture = Self { engine, search, now, caller: None, tenants: None };
+        fixture.deploy(PROCESS);
+        fixture
     }
 
     fn deploy(&mut self, process: &str) {
@@ -92,7 +92,7 @@ impl Stand {
         self.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
     }
 
-    /// Takes jobs and fails them for good.
+    /// Activates jobs and fails them without retries.
     async fn fail_jobs(&mut self, message: &str) {
         let action = JobBatchRecord {
             job_type: "charge".to_owned(),
@@ -114,8 +114,8 @@ impl Stand {
     async fn query(&self, path: &str, body: Json) -> ApiResponse {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         let query = query.split('&').filter_map(|one| one.split_once('='));
-        let question = ApiRequest {
-            posts: !body.is_null(),
+        let api_request = ApiRequest {
+            is_write: !body.is_null(),
             path: path.to_owned(),
             query: query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             now: Millis(self.now),
@@ -123,7 +123,7 @@ impl Stand {
             tenants: self.tenants.clone(),
             body: if body.is_null() { Vec::new() } else { body.to_string().into() },
         };
-        self.search.query(question).await.expect("it runs")
+        self.search.query(api_request).await.expect("it runs")
     }
 
     async fn items(&self, path: &str, body: Json) -> Vec<Json> {
@@ -135,83 +135,83 @@ impl Stand {
 }
 
 #[tokio::test]
-async fn what_runs_is_found_with_its_job_variables_and_place() {
-    let mut stand = Stand::new(10);
-    stand.create("o-1");
-    stand.create("o-2");
+async fn a_running_instance_is_found_with_its_job_variables_and_element() {
+    let mut fixture = Fixture::new(10);
+    fixture.create("o-1");
+    fixture.create("o-2");
     let filter = json!({"variables": [{"name": "order", "value": "\"o-2\""}]});
-    let found = stand.items("process-instances/search", json!({"filter": filter})).await;
+    let found = fixture.items("process-instances/search", json!({"filter": filter})).await;
     let [instance] = &found[..] else { panic!("{found:?}") };
     assert_eq!((&instance["state"], &instance["hasIncident"]), (&json!("ACTIVE"), &json!(false)));
     assert_eq!(instance["startDate"], "2027-01-15T08:00:03.000Z");
     let key = instance["processInstanceKey"].clone();
-    // As the Java client asks.
+    // The form of filter that the Java client sends.
     let exactly = json!({"$eq": key, "$in": [], "$notIn": []});
     let filter = json!({"processInstanceKey": exactly, "tags": [], "variables": [], "$or": []});
-    let same = stand.items("process-instances/search", json!({"filter": filter})).await;
+    let same = fixture.items("process-instances/search", json!({"filter": filter})).await;
     assert_eq!(same, found);
     assert_eq!(instance["rootProcessInstanceKey"], key);
 
     let of = json!({"filter": {"processInstanceKey": key}});
-    let elements = stand.items("element-instances/search", of.clone()).await;
+    let elements = fixture.items("element-instances/search", of.clone()).await;
     let places: Vec<_> =
         elements.iter().map(|it| (it["elementId"].clone(), it["state"].clone())).collect();
     assert_eq!(json!(places), json!([["start", "COMPLETED"], ["charge", "ACTIVE"]]));
-    let jobs = stand.items("jobs/search", of.clone()).await;
+    let jobs = fixture.items("jobs/search", of.clone()).await;
     assert_eq!((&jobs[0]["type"], &jobs[0]["state"]), (&json!("charge"), &json!("CREATED")));
-    let variables = stand.items("variables/search", of).await;
+    let variables = fixture.items("variables/search", of).await;
     assert_eq!(
         (&variables[0]["name"], &variables[0]["value"]),
         (&json!("order"), &json!("\"o-2\""))
     );
 
-    // Both jobs fail for good: the incidents show at their instances, too.
-    stand.fail_jobs("closed").await;
+    // Both jobs fail without retries. Their instances report the incidents too.
+    fixture.fail_jobs("closed").await;
     let troubled =
-        stand.items("process-instances/search", json!({"filter": {"hasIncident": true}})).await;
+        fixture.items("process-instances/search", json!({"filter": {"hasIncident": true}})).await;
     assert_eq!(troubled[1]["processInstanceKey"], key);
     let path = format!("process-instances/{}/incidents/search", key.as_str().unwrap());
-    let incidents = stand.items(&path, json!({})).await;
+    let incidents = fixture.items(&path, json!({})).await;
     assert_eq!(incidents[0]["errorType"], "JOB_NO_RETRIES");
     let path = format!("process-instances/{}/statistics/element-instances", key.as_str().unwrap());
-    let statistics = stand.items(&path, Json::Null).await;
+    let statistics = fixture.items(&path, Json::Null).await;
     assert_eq!(statistics[0]["elementId"], "charge");
     assert_eq!((&statistics[0]["active"], &statistics[0]["incidents"]), (&json!(0), &json!(1)));
 }
 
 #[tokio::test]
-async fn a_suspended_instance_is_found_as_such() {
-    let mut stand = Stand::new(10);
-    stand.create("o-1");
-    stand.create("o-2");
-    let first = stand.items("process-instances/search", json!({})).await.remove(0);
+async fn a_suspended_instance_is_found_by_its_state() {
+    let mut fixture = Fixture::new(10);
+    fixture.create("o-1");
+    fixture.create("o-2");
+    let first = fixture.items("process-instances/search", json!({})).await.remove(0);
     let key = Key(first["processInstanceKey"].as_str().unwrap().parse().unwrap());
     assert_eq!(first["suspendedDate"], Json::Null);
     let record = ProcessInstanceRecord::default();
-    stand.command(CommandKind::SuspendProcessInstance, key, record.to_bytes());
+    fixture.command(CommandKind::SuspendProcessInstance, key, record.to_bytes());
     let suspended = json!({"filter": {"state": "SUSPENDED"}});
-    let found = stand.items("process-instances/search", suspended.clone()).await;
+    let found = fixture.items("process-instances/search", suspended.clone()).await;
     assert_eq!(found[0]["processInstanceKey"], first["processInstanceKey"]);
     assert_eq!(found[0]["suspendedDate"], "2027-01-15T08:00:04.000Z");
     let active = json!({"filter": {"state": "ACTIVE"}});
-    assert_eq!(stand.items("process-instances/search", active).await.len(), 1);
-    // Told anew, as after a restart with an older file.
-    stand.search.clear();
-    stand.engine.record_all(Millis(stand.now));
-    stand.search.publish(ONE, stand.engine.take_records());
-    assert_eq!(stand.items("process-instances/search", suspended).await.len(), 1);
-    stand.command(CommandKind::ResumeProcessInstance, key, record.to_bytes());
-    let found = stand.items("process-instances/search", json!({})).await;
+    assert_eq!(fixture.items("process-instances/search", active).await.len(), 1);
+    // Publish the whole state, as after a restart with an older file.
+    fixture.search.clear();
+    fixture.engine.record_all(Millis(fixture.now));
+    fixture.search.publish(ONE, fixture.engine.take_records());
+    assert_eq!(fixture.items("process-instances/search", suspended).await.len(), 1);
+    fixture.command(CommandKind::ResumeProcessInstance, key, record.to_bytes());
+    let found = fixture.items("process-instances/search", json!({})).await;
     assert_eq!((&found[0]["state"], &found[0]["suspendedDate"]), (&json!("ACTIVE"), &Json::Null));
 }
 
 #[tokio::test]
-async fn pages_go_on_from_a_cursor_in_any_order() {
-    let mut stand = Stand::new(10);
+async fn cursors_page_through_any_sort_order() {
+    let mut fixture = Fixture::new(10);
     for number in 0..7 {
-        stand.create(&format!("o-{number}"));
+        fixture.create(&format!("o-{number}"));
     }
-    let all = stand.items("process-instances/search", json!({})).await;
+    let all = fixture.items("process-instances/search", json!({})).await;
     assert_eq!(all.len(), 7);
     for order in ["ASC", "DESC"] {
         let sort =
@@ -219,17 +219,17 @@ async fn pages_go_on_from_a_cursor_in_any_order() {
         let (mut seen, mut page) = (Vec::new(), json!({"limit": 3}));
         loop {
             let body = json!({"sort": sort, "page": page});
-            let ApiResponse::Json(answer) = stand.query("process-instances/search", body).await
+            let ApiResponse::Json(outcome) = fixture.query("process-instances/search", body).await
             else {
                 panic!("no page")
             };
-            assert_eq!(answer["page"]["totalItems"], 7);
-            let items = answer["items"].as_array().unwrap().clone();
+            assert_eq!(outcome["page"]["totalItems"], 7);
+            let items = outcome["items"].as_array().unwrap().clone();
             if items.is_empty() {
                 break;
             }
             seen.extend(items);
-            page = json!({"limit": 3, "after": answer["page"]["endCursor"]});
+            page = json!({"limit": 3, "after": outcome["page"]["endCursor"]});
         }
         if order == "DESC" {
             seen.reverse();
@@ -239,24 +239,24 @@ async fn pages_go_on_from_a_cursor_in_any_order() {
 }
 
 #[tokio::test]
-async fn a_wrong_search_is_told_what_is_wrong() {
-    let stand = Stand::new(10);
-    let refused = async |path: &str, body: Json| match stand.query(path, body).await {
+async fn an_invalid_search_gets_a_precise_error() {
+    let fixture = Fixture::new(10);
+    let refused = async |path: &str, body: Json| match fixture.query(path, body).await {
         ApiResponse::Problem(status, _, detail) => (status, detail),
         other => panic!("{other:?}"),
     };
     let (status, detail) = refused("jobs/search", json!({"filter": {"colour": "red"}})).await;
     assert_eq!((status, &*detail), (400, "filter.colour: there is no such property"));
     let (_, detail) = refused("jobs/search", json!({"sort": [{"field": "colour"}]})).await;
-    assert_eq!(detail, "`colour` is nothing to sort by");
+    assert_eq!(detail, "cannot sort by `colour`");
     let (_, detail) = refused("jobs/search", json!({"filter": {"jobKey": "x' OR 1"}})).await;
-    assert!(detail.contains("does not fit"), "{detail}");
+    assert!(detail.contains("has the wrong type"), "{detail}");
     assert_eq!(refused("process-instances/1", Json::Null).await.0, 404);
     assert_eq!(refused("nothing/search", json!({})).await.0, 404);
 }
 
 #[test]
-fn every_search_and_every_filter_is_sql() {
+fn every_search_and_filter_produces_valid_sql() {
     let database = Connection::open_in_memory().unwrap();
     prepare(&database).unwrap().unwrap();
     for table in tables::ALL {
@@ -268,14 +268,14 @@ fn every_search_and_every_filter_is_sql() {
                 columns::Kind::Date => json!({"$lt": "2027-01-15T08:00:03Z", "$exists": true}),
                 columns::Kind::Json => continue,
             };
-            let sort: Json = match column.shown {
-                columns::Shown::Never => json!([]),
+            let sort: Json = match column.visibility {
+                columns::Visibility::Never => json!([]),
                 _ => json!([{"field": column.name}]),
             };
             let body = json!({"filter": {column.name: wanted}, "sort": sort}).to_string().into();
             let path = format!("{}/search", table.name);
-            let question = ApiRequest {
-                posts: true,
+            let api_request = ApiRequest {
+                is_write: true,
                 path,
                 query: Vec::new(),
                 body,
@@ -283,10 +283,10 @@ fn every_search_and_every_filter_is_sql() {
                 caller: None,
                 tenants: None,
             };
-            let answer = routes::answer(&database, &question);
+            let outcome = routes::respond(&database, &api_request);
             assert!(
-                matches!(answer, ApiResponse::Json(_)),
-                "{} {}: {answer:?}",
+                matches!(outcome, ApiResponse::Json(_)),
+                "{} {}: {outcome:?}",
                 table.name,
                 column.name
             );
@@ -295,9 +295,9 @@ fn every_search_and_every_filter_is_sql() {
 }
 
 #[tokio::test]
-async fn a_file_of_an_earlier_release_gets_what_came_later() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("search.db");
+async fn a_file_of_an_earlier_release_is_upgraded() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("search.db");
     drop(Search::open(Some(&path), keep(10)).unwrap());
     let before = Connection::open(&path).unwrap();
     before
@@ -309,9 +309,9 @@ async fn a_file_of_an_earlier_release_gets_what_came_later() {
     drop(before);
     let search = Search::open(Some(&path), keep(10)).unwrap();
     assert!(search.contains(PartitionId(7)));
-    assert_eq!(search.next_changes(Millis(0), 1).await, None);
-    let question = ApiRequest {
-        posts: true,
+    assert_eq!(search.next_items(Millis(0), 1).await, None);
+    let api_request = ApiRequest {
+        is_write: true,
         path: "batch-operations/search".to_owned(),
         query: Vec::new(),
         body: Vec::new(),
@@ -319,24 +319,25 @@ async fn a_file_of_an_earlier_release_gets_what_came_later() {
         caller: None,
         tenants: None,
     };
-    let instances = ApiRequest { path: "process-instances/search".to_owned(), ..question.clone() };
-    for question in [question, instances] {
-        let answer = search.query(question).await;
-        assert!(matches!(answer, Some(ApiResponse::Json(_))), "{answer:?}");
+    let instances =
+        ApiRequest { path: "process-instances/search".to_owned(), ..api_request.clone() };
+    for api_request in [api_request, instances] {
+        let outcome = search.query(api_request).await;
+        assert!(matches!(outcome, Some(ApiResponse::Json(_))), "{outcome:?}");
     }
 }
 
 #[test]
-fn what_was_written_before_a_restart_is_not_written_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("search.db");
-    let mut stand = Stand::new(10);
-    stand.search = Search::open(Some(&path), keep(10)).unwrap();
-    stand.deploy(PROCESS);
-    stand.create("o-1");
-    drop(std::mem::replace(&mut stand.search, Search::open(None, keep(10)).unwrap()));
+fn replay_skips_records_that_are_already_indexed() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("search.db");
+    let mut fixture = Fixture::new(10);
+    fixture.search = Search::open(Some(&path), keep(10)).unwrap();
+    fixture.deploy(PROCESS);
+    fixture.create("o-1");
+    drop(std::mem::replace(&mut fixture.search, Search::open(None, keep(10)).unwrap()));
     let search = Search::open(Some(&path), keep(10)).unwrap();
-    let last = search.known[&ONE];
+    let last = search.positions[&ONE];
     assert!(last > 0);
     let record =
         |position| Record { position, at: Millis(0), change: Change::ProcessDeleted(Key(1)) };
@@ -348,7 +349,7 @@ fn what_was_written_before_a_restart_is_not_written_again() {
 }
 
 #[test]
-fn what_nobody_takes_any_more_does_not_wait() {
+fn records_are_not_counted_as_queued_after_the_writer_exits() {
     let search = Search::open(None, keep(10)).unwrap();
     search.queue.lock().unwrap().take();
     let gone = Record { position: 1, at: Millis(0), change: Change::ProcessDeleted(Key(1)) };
@@ -357,14 +358,14 @@ fn what_nobody_takes_any_more_does_not_wait() {
 }
 
 #[test]
-fn all_flows_of_an_instance_are_told_however_many() {
+fn all_sequence_flows_of_an_instance_are_listed() {
     let database = Connection::open_in_memory().unwrap();
     prepare(&database).unwrap().unwrap();
     let flows = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 250) \
         INSERT INTO \"sequence-flows\" (sequenceFlowId, processInstanceKey) SELECT '5_' || i, 5 FROM n";
     database.execute_batch(flows).unwrap();
-    let question = ApiRequest {
-        posts: false,
+    let api_request = ApiRequest {
+        is_write: false,
         path: "process-instances/5/sequence-flows".to_owned(),
         query: Vec::new(),
         body: Vec::new(),
@@ -372,13 +373,15 @@ fn all_flows_of_an_instance_are_told_however_many() {
         caller: None,
         tenants: None,
     };
-    let ApiResponse::Json(found) = routes::answer(&database, &question) else { panic!("no flows") };
+    let ApiResponse::Json(found) = routes::respond(&database, &api_request) else {
+        panic!("no flows")
+    };
     assert_eq!(found["items"].as_array().unwrap().len(), 250);
 }
 
 #[tokio::test]
-async fn a_loop_that_never_ends_leaves_only_its_newest_elements() {
-    let mut stand = Stand::new(10);
+async fn an_endless_loop_retains_only_its_newest_elements() {
+    let mut fixture = Fixture::new(10);
     let task = |id: &str, extension: &str| {
         format!(
             "<serviceTask id=\"{id}\"><extensionElements>{extension}</extensionElements></serviceTask>"
@@ -392,7 +395,7 @@ async fn a_loop_that_never_ends_leaves_only_its_newest_elements() {
         )
     };
     let again = "<conditionExpression>=i &lt; 700</conditionExpression>";
-    stand.deploy(&format!(
+    fixture.deploy(&format!(
         "<definitions xmlns=\"http://www.omg.org/spec/BPMN/20100524/MODEL\" targetNamespace=\"t\" \
          xmlns:zeebe=\"http://camunda.org/schema/zeebe/1.0\"><process id=\"loop\" isExecutable=\"true\">\
          <startEvent id=\"start\"/><exclusiveGateway id=\"merge\"/>{script}\
@@ -410,32 +413,32 @@ async fn a_loop_that_never_ends_leaves_only_its_newest_elements() {
             .unwrap(),
         ..ProcessInstanceCreationRecord::default()
     };
-    stand.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
+    fixture.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
     let all = json!({"page": {"limit": 10_000}});
-    let elements = stand.items("element-instances/search", all).await;
-    // 2,100 elements ended; it is looked after each 500 or more.
+    let elements = fixture.items("element-instances/search", all).await;
+    // 2,100 elements ended. Retention is checked after every 500 or more.
     assert!((10..1_000).contains(&elements.len()), "{}", elements.len());
     let last = elements.last().unwrap();
     assert_eq!((&last["elementId"], &last["state"]), (&json!("last"), &json!("ACTIVE")));
-    let variables = stand.items("variables/search", json!({})).await;
+    let variables = fixture.items("variables/search", json!({})).await;
     assert_eq!((&variables[0]["name"], &variables[0]["value"]), (&json!("i"), &json!("700")));
 }
 
 #[tokio::test]
-async fn large_variables_are_forgotten_sooner() {
-    let mut stand = Stand::new(1_000);
-    stand.search = Search::open(None, Retention { finished: 1_000, bytes: 8 << 20 }).unwrap();
+async fn instances_with_large_variables_are_pruned_sooner() {
+    let mut fixture = Fixture::new(1_000);
+    fixture.search = Search::open(None, Retention { finished: 1_000, bytes: 8 << 20 }).unwrap();
     let large = "x".repeat(1 << 20);
     for _ in 0..20 {
-        stand.create(&large);
+        fixture.create(&large);
     }
-    let running = stand.items("process-instances/search", json!({})).await;
+    let running = fixture.items("process-instances/search", json!({})).await;
     assert_eq!(running.len(), 20, "what runs stays");
     for instance in running {
         let key = Key(instance["processInstanceKey"].as_str().unwrap().parse().unwrap());
         let record = ProcessInstanceRecord::default();
-        stand.command(CommandKind::CancelProcessInstance, key, record.to_bytes());
+        fixture.command(CommandKind::CancelProcessInstance, key, record.to_bytes());
     }
-    let ended = stand.items("process-instances/search", json!({})).await;
+    let ended = fixture.items("process-instances/search", json!({})).await;
     assert!((1..8).contains(&ended.len()), "{} are left", ended.len());
 }

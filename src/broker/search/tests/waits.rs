@@ -1,4 +1,4 @@
-//! What elements wait for.
+//! Wait states of elements.
 
 use super::*;
 use beegate_wire::record::Document;
@@ -26,22 +26,22 @@ const MODEL: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524
  </message><signal id="g" name="go"/></definitions>"#;
 
 #[tokio::test]
-async fn each_wait_is_told_with_what_it_is_for_until_it_is_over() {
-    let mut stand = Stand::new(10);
-    stand.deploy(MODEL);
+async fn each_wait_state_is_listed_with_its_details_until_it_ends() {
+    let mut fixture = Fixture::new(10);
+    fixture.deploy(MODEL);
     let record = ProcessInstanceCreationRecord {
         bpmn_process_id: "all".to_owned(),
         variables: document("order", "o-1"),
         ..ProcessInstanceCreationRecord::default()
     };
-    stand.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
+    fixture.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
     let search = "element-instances/wait-states/search";
     let sorted = json!({"sort": [{"field": "elementId"}]});
-    let waits = stand.items(search, sorted).await;
-    let mut shown: Vec<_> =
+    let waits = fixture.items(search, sorted).await;
+    let mut visibility: Vec<_> =
         waits.iter().map(|it| json!([it["elementId"], it["elementType"], it["details"]])).collect();
     for (at, key) in [(1, "jobKey"), (3, "taskKey")] {
-        let key = shown[at][2].as_object_mut().unwrap().remove(key).unwrap();
+        let key = visibility[at][2].as_object_mut().unwrap().remove(key).unwrap();
         assert!(key.as_str().unwrap().parse::<i64>().is_ok(), "{key}");
     }
     let expected = json!([
@@ -54,48 +54,48 @@ async fn each_wait_is_told_with_what_it_is_for_until_it_is_over() {
         ["person", "USER_TASK", {"waitStateType": "USER_TASK", "dueDate": "2027-02-01T00:00:00.000Z"}],
         ["signal", "INTERMEDIATE_CATCH_EVENT", {"waitStateType": "SIGNAL", "signalName": "go"}],
         ["timer", "INTERMEDIATE_CATCH_EVENT",
-         {"waitStateType": "TIMER", "dueDate": stand.now + 60_000, "repetitions": 0}],
+         {"waitStateType": "TIMER", "dueDate": fixture.now + 60_000, "repetitions": 0}],
     ]);
-    assert_eq!(json!(shown), expected);
+    assert_eq!(json!(visibility), expected);
     assert_eq!(waits[0]["bpmnProcessId"], "all");
     assert_eq!(waits[0]["rootProcessInstanceKey"], waits[0]["processInstanceKey"]);
 
-    // Time passes, and somebody sets the variable.
-    stand.now += 60_000;
-    stand.engine.handle(Millis(stand.now), Input::Tick, &mut Vec::new());
+    // Time passes, and the variable is set.
+    fixture.now += 60_000;
+    fixture.engine.handle(Millis(fixture.now), Input::Tick, &mut Vec::new());
     let record = beegate_wire::record::VariableDocumentRecord {
         scope_key: waits[0]["processInstanceKey"].as_str().unwrap().parse().unwrap(),
         variables: Document::from_msgpack(b"\x81\xa1x\x05"[..].into()).unwrap(),
         ..Default::default()
     };
-    stand.command(CommandKind::SetVariables, Key::NONE, record.to_bytes());
+    fixture.command(CommandKind::SetVariables, Key::NONE, record.to_bytes());
     let timers = json!({"filter": {"waitStateType": {"$in": ["TIMER", "CONDITION"]}}});
-    assert!(stand.items(search, timers).await.is_empty());
+    assert!(fixture.items(search, timers).await.is_empty());
     let path = format!("process-instances/{}/statistics/wait-states", record.scope_key);
-    let counts = stand.items(&path, Json::Null).await;
+    let counts = fixture.items(&path, Json::Null).await;
     let expected = ["job", "message", "person", "signal"]
         .map(|id| json!({"elementId": id, "waitingCount": 1}));
     assert_eq!(counts, expected);
 }
 
 #[tokio::test]
-async fn tables_of_an_earlier_release_are_told_what_events_wait_for() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("search.db");
-    let mut stand = Stand::new(10);
-    stand.search = Search::open(Some(&path), keep(10)).unwrap();
-    stand.deploy(MODEL);
+async fn tables_of_an_earlier_release_get_wait_states_by_replay() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("search.db");
+    let mut fixture = Fixture::new(10);
+    fixture.search = Search::open(Some(&path), keep(10)).unwrap();
+    fixture.deploy(MODEL);
     let record = ProcessInstanceCreationRecord {
         bpmn_process_id: "all".to_owned(),
         variables: document("order", "o-1"),
         ..ProcessInstanceCreationRecord::default()
     };
-    stand.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
-    drop(std::mem::replace(&mut stand.search, Search::open(None, keep(10)).unwrap()));
+    fixture.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
+    drop(std::mem::replace(&mut fixture.search, Search::open(None, keep(10)).unwrap()));
     Connection::open(&path).unwrap().execute_batch("DROP TABLE awaited").unwrap();
-    stand.search = Search::open(Some(&path), keep(10)).unwrap();
-    stand.engine.record_all(Millis(stand.now));
-    stand.search.replay(ONE, stand.engine.take_records());
+    fixture.search = Search::open(Some(&path), keep(10)).unwrap();
+    fixture.engine.record_all(Millis(fixture.now));
+    fixture.search.replay(ONE, fixture.engine.take_records());
     let events = json!({"filter": {"elementType": "INTERMEDIATE_CATCH_EVENT"}});
-    assert_eq!(stand.items("element-instances/wait-states/search", events).await.len(), 3);
+    assert_eq!(fixture.items("element-instances/wait-states/search", events).await.len(), 3);
 }

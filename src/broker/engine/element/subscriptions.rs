@@ -1,25 +1,24 @@
-//! Waiting for messages, timers and signals, and what happens when they come.
+//! Subscriptions of element instances to messages, timers, signals and conditions.
 
 use std::sync::Arc;
 
+use super::context::{Context, Failure};
+use super::expression;
 use super::time::{self, Firing};
-use super::{Context, Failure, event_sub_process, expression, lifecycle};
 use crate::condition;
-use crate::event::Event;
-use crate::overload;
-use crate::remote::{RemoteCommand, SubscribeCommand, partition_of_correlation_key};
+use crate::state::Event;
+
+use crate::message::partition_of_correlation_key;
 use crate::signal;
-use crate::start_event;
-use crate::state::{
-    Address, ConditionWait, Entries, MessageWait, Occurrence, Phase, Repetition, SubscriptionId,
-    Timer,
-};
+use crate::state::{RemoteCommand, SubscribeCommand};
+
+use crate::state::{Address, ConditionWait, MessageWait, Repetition, SubscriptionId, Timer};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Message, Timer as TimerModel, Trigger};
 use beegate_feel::Expression;
 use beegate_model::{Key, Millis};
 
-/// An event an instance waits for, with everything evaluated.
+/// An event to subscribe to, with its expressions evaluated.
 pub enum Wait {
     Timer { event: ElementIndex, firing: Firing },
     Message { event: ElementIndex, name: String, correlation_key: String, interrupting: bool },
@@ -27,7 +26,7 @@ pub enum Wait {
     Condition { event: ElementIndex },
 }
 
-/// The model of an event that comes from outside of the process instance.
+/// The model of an event that is triggered from outside the process instance.
 enum Awaited<'a> {
     Message(&'a Message),
     Timer(&'a TimerModel),
@@ -50,8 +49,8 @@ impl<'a> Awaited<'a> {
     }
 }
 
-/// What an element may wait for: its own event, those that follow an event-based gateway, those
-/// of its boundary events and of the event sub-processes in it. Each with whether it interrupts.
+/// The events an element subscribes to, each with whether it interrupts: its own, those after an
+/// event-based gateway, its boundary events and the start events of its event sub-processes.
 fn awaited(context: &Context) -> Vec<(ElementIndex, Awaited<'_>, bool)> {
     let process = &context.definition.process;
     let element = context.element();
@@ -75,14 +74,14 @@ fn awaited(context: &Context) -> Vec<(ElementIndex, Awaited<'_>, bool)> {
     awaited.collect()
 }
 
-/// Begins to wait for all events of an element.
+/// Subscribes to all events of an element.
 pub fn subscribe(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
     let waits = evaluate(tx, context, |_| true)?;
     wait(tx, context, waits);
     Ok(())
 }
 
-/// Evaluates what an element waits for, as far as these events go.
+/// Evaluates the events of an element that `which` selects.
 pub fn evaluate(
     tx: &Transaction<'_>,
     context: &Context,
@@ -98,7 +97,7 @@ pub fn evaluate(
                 evaluate_message(tx, context, event, message, interrupting)?
             }
             Awaited::Signal(name) => {
-                let name = expression::text(tx, outside(context, event), name)?;
+                let name = expression::string(tx, outside(context, event), name)?;
                 Wait::Signal { event, name }
             }
             Awaited::Condition => Wait::Condition { event },
@@ -107,7 +106,7 @@ pub fn evaluate(
     evaluated.collect()
 }
 
-/// Begins to wait.
+/// Subscribes to evaluated events.
 pub fn wait(tx: &mut Transaction<'_>, context: &Context, waits: Vec<Wait>) {
     for wait in waits {
         match wait {
@@ -136,7 +135,7 @@ pub fn wait(tx: &mut Transaction<'_>, context: &Context, waits: Vec<Wait>) {
     }
 }
 
-/// Whose variables an event sees. A boundary event is outside of its activity.
+/// The variable scope of an event. A boundary event is outside its activity.
 fn outside(context: &Context, event: ElementIndex) -> Key {
     match context.definition.process.element(event).kind {
         ElementKind::BoundaryEvent(_) if event != context.index => {
@@ -154,7 +153,7 @@ fn evaluate_message(
     interrupting: bool,
 ) -> Result<Wait, Failure> {
     let scope = outside(context, event);
-    let name = expression::text(tx, scope, &message.name)?;
+    let name = expression::string(tx, scope, &message.name)?;
     let correlation_key = match &message.correlation_key {
         Some(key) => expression::correlation_key(tx, scope, key)?,
         None => String::new(),
@@ -190,12 +189,12 @@ fn open(
     tx.send(partition, RemoteCommand::Subscribe(Box::new(command)));
 }
 
-/// Waits for nothing any more.
+/// Closes all subscriptions of an element instance.
 pub fn unsubscribe(tx: &mut Transaction<'_>, element_instance: Key) {
     stop_waiting(tx, element_instance, |_| true);
 }
 
-/// Does not wait for these events any more.
+/// Closes the subscriptions that `which` selects.
 pub fn stop_waiting(tx: &mut Transaction<'_>, owner: Key, which: impl Fn(ElementIndex) -> bool) {
     for key in tx.state.timers.of_owner(owner) {
         if tx.state.timers.get(key).is_some_and(|timer| which(timer.event)) {
@@ -221,86 +220,9 @@ pub fn stop_waiting(tx: &mut Transaction<'_>, owner: Key, which: impl Fn(Element
     }
 }
 
-/// A message reached what waits for it.
-pub fn message_arrived(tx: &mut Transaction<'_>, wait: MessageWait, variables: Entries) {
-    let MessageWait { id, event, interrupting, .. } = wait;
-    let element_instance = id.element_instance;
-    if interrupting {
-        // The subscription closes itself with the answer.
-        tx.emit(Event::MessageWaitEnded { id });
-    }
-    trigger(tx, element_instance, event, variables);
-}
-
-/// A timer's time has come.
-pub fn timer_fired(tx: &mut Transaction<'_>, key: Key) {
-    let Some(timer) = tx.state.timers.get(key).cloned() else { return };
-    tx.emit(Event::TimerRemoved { key });
-    if overload::pauses(tx, &timer) {
-        return;
-    }
-    repeat(tx, &timer);
-    event_happened(tx, timer.owner, timer.event, Entries::new());
-}
-
-/// Lets an event happen to who waits for it: an element instance, or a definition.
-pub fn event_happened(
-    tx: &mut Transaction<'_>,
-    owner: Key,
-    event: ElementIndex,
-    variables: Entries,
-) {
-    match tx.state.elements.get(owner) {
-        Some(_) => trigger(tx, owner, event, variables),
-        None => start_event::happened(tx, owner, event, variables),
-    }
-}
-
-fn repeat(tx: &mut Transaction<'_>, timer: &Timer) {
-    let Some(Repetition { every, left }) = timer.repetition else { return };
-    let Some(due) = every.after(timer.due) else { return };
-    let repetition = match left {
-        None => timer.repetition,
-        Some(1) => None,
-        Some(left) => Some(Repetition { every, left: Some(left - 1) }),
-    };
-    let key = tx.new_key();
-    tx.emit(Event::TimerCreated { timer: Timer { key, due, repetition, ..timer.clone() } });
-}
-
-/// Lets an event happen to the element instance that it belongs to.
-pub fn trigger(
-    tx: &mut Transaction<'_>,
-    element_instance: Key,
-    event: ElementIndex,
-    variables: Entries,
-) {
-    let Some(instance) = tx.state.elements.get(element_instance) else { return };
-    if instance.phase != Phase::Active {
-        return;
-    }
-    if event == instance.element {
-        return lifecycle::complete(tx, element_instance, variables);
-    }
-    let scope = instance.scope;
-    let occurrence = Occurrence { event, variables };
-    match &instance.definition.process.element(event).kind {
-        ElementKind::StartEvent(_) => {
-            event_sub_process::trigger(tx, element_instance, occurrence);
-        }
-        ElementKind::BoundaryEvent(boundary) if !boundary.interrupting => {
-            if let Some(scope) = scope {
-                let Occurrence { event, variables } = occurrence;
-                lifecycle::activate(tx, event, scope, Vec::new(), Some(variables));
-            }
-        }
-        _ => lifecycle::terminate(tx, element_instance, Some(occurrence)),
-    }
-}
-
 /// The name of a start event's message or signal. No variables exist yet.
 pub fn event_name(tx: &Transaction<'_>, name: &Expression) -> Result<String, Failure> {
-    expression::text(tx, Key::NONE, name)
+    expression::string(tx, Key::NONE, name)
 }
 
 /// When a start event's timer fires.

@@ -1,17 +1,18 @@
-//! What is left to do for running processes. A transaction works through these one by one.
+//! Steps: the units of pending work, which a transaction executes one by one.
 
 use serde::{Deserialize, Serialize};
 
-use super::remote::RemoteCommand;
-use super::state::{ConditionWait, Entries, SubscriptionId};
+use super::conditions::ConditionWait;
+use super::messages::SubscriptionId;
+use super::remote_command::RemoteCommand;
+use super::variables::Entries;
 use beegate_bpmn::{ElementIndex, FlowIndex};
 use beegate_model::{Key, PartitionId};
 
-/// A pending piece of execution. What it refers to may be gone when its turn comes; then there is
-/// nothing to do.
+/// A pending piece of execution. If its target no longer exists when it runs, it does nothing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Step {
-    /// Begin an element in a scope.
+    /// Activate an element in a scope.
     Activate {
         /// The element.
         element: ElementIndex,
@@ -20,34 +21,35 @@ pub enum Step {
         /// The flows whose tokens arrive.
         consumed: Vec<FlowIndex>,
     },
-    /// Begin a joining inclusive gateway if all tokens have come that can.
+    /// Activate a joining inclusive gateway if no further token can arrive.
     Join {
         /// The gateway.
         element: ElementIndex,
         /// The scope's key.
         scope: Key,
     },
-    /// Trigger an event if its condition holds.
+    /// Trigger an event if its condition is true.
     CheckCondition {
-        /// Who waits for it.
+        /// The subscription.
         wait: Box<ConditionWait>,
     },
-    /// Prepare an activating element, again after an incident.
+    /// Prepare an activating element, after an incident or a listener.
     Prepare {
         /// Its key.
         key: Key,
     },
-    /// An active element's work is done.
+    /// Complete an active element.
     Complete {
         /// Its key.
         key: Key,
     },
-    /// Hand over a completing element's output, again after an incident.
-    HandOver {
+    /// Finish a completing element, after an incident or a listener.
+    #[serde(rename = "HandOver")]
+    Finish {
         /// Its key.
         key: Key,
     },
-    /// Begin the next instance of a multi-instance activity.
+    /// Activate the next inner instance of a multi-instance activity.
     Iterate {
         /// The key of its body.
         key: Key,
@@ -59,28 +61,29 @@ pub enum Step {
         /// The variables of the process.
         variables: Entries,
     },
-    /// See whether a scope has anything left to do.
+    /// Check whether a scope can complete.
     CheckScope {
         /// Its key.
         key: Key,
     },
-    /// End an element from outside.
+    /// Terminate an element.
     Terminate {
         /// Its key.
         key: Key,
     },
-    /// What another partition would be told, were it not this one.
+    /// Execute a remote command that this partition sent to itself.
     Execute(Box<RemoteCommand>),
-    /// Find a worker for a job that can be taken again.
+    /// Offer an activatable job to workers.
     Offer {
         /// Its key.
         key: Key,
     },
-    /// Have messages sent again to an element instance that could take none.
-    ListenAgain {
+    /// Resume a message subscription that was paused during a suspension.
+    #[serde(rename = "ListenAgain")]
+    ResumeSubscription {
         /// The partition with the subscription.
         to: PartitionId,
-        /// Which.
+        /// The subscription.
         id: SubscriptionId,
     },
 }

@@ -1,81 +1,93 @@
-//! What happened: the only things that change state, and what a journal will keep.
+//! Events: the only way to change state, and the content of the log.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::api::RequestId;
-use super::remote::RemoteCommand;
-use super::state::{
-    Compensation, ConditionWait, Definition, Deletion, ElementInstance, Entries, Incident, Job,
-    Message, MessageWait, MigrationPlan, Name, Occurrence, Resource, SignalWait, StartLock,
-    StartSubscription, Subscription, SubscriptionId, Timer, UserTask,
-};
+use super::compensations::Compensation;
+use super::conditions::ConditionWait;
+use super::definitions::Definition;
+use super::deletion::Deletion;
+use super::elements::{ElementInstance, Occurrence};
+use super::incidents::Incident;
+use super::jobs::Job;
+use super::messages::{Message, Subscription, SubscriptionId};
+use super::migration::MigrationPlan;
+use super::remote_command::RemoteCommand;
+use super::resources::Resource;
+use super::signals::SignalWait;
+use super::starts::{StartLock, StartSubscription};
 use super::step::Step;
+use super::timers::Timer;
+use super::user_tasks::UserTask;
+use super::variables::{Entries, Name};
+use super::waits::MessageWait;
+use crate::request::RequestId;
 use beegate_bpmn::{ElementIndex, FlowIndex};
 use beegate_model::{Key, Millis, PartitionId};
 
-/// What came of one input.
+/// The events that one input produced.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Moment {
+pub struct EventBatch {
     /// The engine's time.
     pub at: Millis,
-    /// What happened, in order.
+    /// The events, in order.
     pub events: Vec<Event>,
 }
 
-/// A fact. Carries everything its application needs, times included.
+/// A state change. It carries everything needed to apply it, including times.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Event {
-    /// A key was handed out that no entity keeps.
+    /// A key was assigned that no entity stores.
     KeyUsed {
         /// The key.
         key: Key,
     },
-    /// The clock was stopped at a time, or let run again.
+    /// The clock was pinned or reset.
     ClockSet {
         /// Key of the record.
         key: Key,
-        /// Where it was stopped; `None` when it runs.
+        /// The pinned time; `None` after a reset.
         pinned: Option<Millis>,
     },
 
-    /// A process definition can be used from now on.
+    /// A process definition was deployed.
     DefinitionAdded {
         /// The definition.
-        #[serde(with = "crate::journal::in_full")]
+        #[serde(with = "super::stored_definition::in_full")]
         definition: Arc<Definition>,
     },
-    /// Decisions or a form can be used from now on.
+    /// A DMN resource or a form was deployed.
     ResourceAdded {
         /// The resource.
         resource: Arc<Resource>,
     },
-    /// Decisions or a form cannot be used any more.
+    /// A DMN resource or a form was deleted.
     ResourceDeleted {
         /// The resource's key.
         key: Key,
     },
-    /// A process definition cannot be used any more.
+    /// A process definition was deleted.
     DefinitionDeleted {
         /// Its key.
         key: Key,
     },
 
-    /// The deletion of a definition waits for what the partitions tell.
+    /// The deletion of a definition waits for the partitions' reports.
     DeletionBegun {
         /// The deletion.
         deletion: Box<Deletion>,
     },
-    /// A partition told that it does not use the definition.
-    UnusedTold {
+    /// A partition reported that it runs no instance of the definition.
+    #[serde(rename = "UnusedTold")]
+    UnusedReported {
         /// The deletion.
         key: Key,
         /// The partition.
         partition: PartitionId,
     },
-    /// The deletion was answered.
+    /// The deletion was completed or rejected.
     DeletionEnded {
         /// The deletion.
         key: Key,
@@ -90,141 +102,142 @@ pub enum Event {
         /// Names of the variables to return; empty means all.
         fetch_variables: Vec<String>,
     },
-    /// A waiting request was answered.
+    /// The waiting request got its response.
     ResultSent {
         /// The process instance.
         process_instance: Key,
     },
 
-    /// An element instance came into being, in phase activating.
+    /// An element instance was created, in the activating phase.
     ElementActivating {
         /// The instance.
         instance: Box<ElementInstance>,
         /// The flows whose tokens it consumes in its scope.
         consumed: Vec<FlowIndex>,
     },
-    /// Its input is ready.
+    /// An element instance became active.
     ElementActivated {
         /// Its key.
         key: Key,
     },
-    /// Its work is done.
+    /// An element instance finished its work.
     ElementCompleting {
         /// Its key.
         key: Key,
     },
-    /// It ended.
+    /// An element instance completed.
     ElementCompleted {
         /// Its key.
         key: Key,
     },
-    /// It is being ended from outside.
+    /// An element instance is being terminated.
     ElementTerminating {
         /// Its key.
         key: Key,
-        /// What goes on in its place.
+        /// The interrupting event to activate afterwards.
         interruption: Option<Occurrence>,
     },
-    /// It was ended from outside.
+    /// An element instance was terminated.
     ElementTerminated {
         /// Its key.
         key: Key,
     },
-    /// An event sub-process takes a scope over once all that it contains has ended.
+    /// An event sub-process interrupted a scope. It starts when the scope's children have
+    /// terminated.
     ScopeInterrupted {
         /// The scope.
         key: Key,
-        /// The start event that happened.
+        /// The triggered start event.
         interruption: Occurrence,
     },
-    /// An element waits because its process instance has too many.
+    /// An element is held because its process instance has too many active elements.
     ElementHeld {
         /// Its key.
         key: Key,
         /// The process instance.
         process_instance: Key,
     },
-    /// The elements that waited for that go on.
+    /// The held elements continue.
     ElementsReleased {
         /// The process instance.
         process_instance: Key,
     },
-    /// A process instance goes on with another definition.
+    /// A process instance was migrated.
     InstanceMigrated {
         /// The process instance.
         process_instance: Key,
-        /// The definition.
-        #[serde(with = "crate::journal::by_key")]
+        /// The target definition.
+        #[serde(with = "super::stored_definition::by_key")]
         definition: Arc<Definition>,
-        /// What of it stands for what was.
+        /// The mapping from source to target elements.
         plan: Box<MigrationPlan>,
     },
-    /// A process instance got its business id while it runs.
+    /// A running process instance was assigned a business id.
     BusinessIdAssigned {
         /// Its key.
         process_instance: Key,
         /// The business id.
         business_id: String,
     },
-    /// A process instance does not go on until somebody resumes it.
+    /// A process instance was suspended.
     InstanceSuspended {
         /// Its key.
         process_instance: Key,
     },
-    /// Something that it would do waits for that.
+    /// A step of a suspended process instance was deferred.
     StepHeld {
         /// The process instance.
         process_instance: Key,
-        /// What.
+        /// The step.
         step: Box<Step>,
     },
-    /// One of its timers became due, and waits for that.
+    /// A timer of a suspended process instance became due and was deferred.
     TimerHeld {
         /// The process instance.
         process_instance: Key,
         /// The timer.
         key: Key,
     },
-    /// It goes on.
+    /// A process instance was resumed.
     InstanceResumed {
         /// Its key.
         process_instance: Key,
-        /// When.
+        /// The time of resumption.
         at: Millis,
     },
-    /// A worker did a listener of an element.
+    /// An execution listener completed.
     ListenerDone {
         /// The element instance's key.
         key: Key,
     },
-    /// A multi-instance activity has its list.
+    /// A multi-instance activity evaluated its input collection.
     LoopBegun {
         /// The key of its body.
         key: Key,
-        /// What there will be an instance for, each a MsgPack value.
+        /// The items of the collection, as MsgPack values.
         items: Arc<[Bytes]>,
-        /// The variable for what is collected.
+        /// The output collection variable.
         output: Option<Name>,
     },
     /// An ad-hoc sub-process was entered.
     AdHocBegun {
         /// Its key.
         key: Key,
-        /// The variable for what is collected.
+        /// The output collection variable.
         output: Option<Name>,
-        /// Whether it ends when all that began has ended.
+        /// Whether it completes when all activated elements have.
         ends_when_empty: bool,
     },
-    /// An instance of a multi-instance activity gave something.
+    /// An inner instance produced its output element.
     LoopCollected {
         /// The key of the activity's body.
         key: Key,
-        /// Which instance, from 0; beyond the last one the value is added.
+        /// The zero-based index in the output collection; past the end, the value is appended.
         index: usize,
         /// A MsgPack value.
         value: Bytes,
     },
-    /// The rest of a multi-instance activity is not needed any more.
+    /// The completion condition was met, so no more inner instances start.
     LoopCut {
         /// The key of its body.
         key: Key,
@@ -237,7 +250,7 @@ pub enum Event {
         flow: FlowIndex,
     },
 
-    /// All tokens on the flows of a scope are gone, and nothing begins in it any more.
+    /// All tokens of a scope were discarded, and no more elements start in it.
     TokensDropped {
         /// The scope.
         scope: Key,
@@ -251,25 +264,24 @@ pub enum Event {
         entries: Entries,
     },
 
-    /// There is work for a worker.
+    /// A job was created.
     JobCreated {
         /// The job.
         job: Box<Job>,
     },
-    /// A worker took jobs.
+    /// A worker activated jobs.
     JobsActivated {
         /// The jobs.
         keys: Vec<Key>,
         /// The worker.
         worker: Arc<str>,
-        /// Until when it holds them.
+        /// When the activation times out.
         deadline: Millis,
-        /// The token of each; none where the worker wants none.
+        /// The lease token of each job; empty if the worker requested none.
         #[serde(default)]
         leases: Vec<String>,
     },
-    /// A job can be taken again: its time, its back-off or its incident is over, or its push
-    /// failed.
+    /// A job became activatable again, after a timeout, a back-off, an incident or a failed push.
     JobActivatable {
         /// Its key.
         key: Key,
@@ -278,13 +290,13 @@ pub enum Event {
     JobFailed {
         /// Its key.
         key: Key,
-        /// Attempts left.
+        /// Remaining retries.
         retries: i32,
-        /// The wait asked for, milliseconds.
+        /// The requested back-off, in milliseconds.
         backoff_ms: i64,
-        /// When it is over.
+        /// When the back-off ends.
         recurs_at: Option<Millis>,
-        /// Why it failed.
+        /// The error message.
         message: String,
     },
     /// A job cannot be activated until its incident is resolved.
@@ -313,7 +325,7 @@ pub enum Event {
         #[serde(default)]
         priority: Option<i32>,
     },
-    /// A job is gone: completed, ended by an error, or with its element.
+    /// A job was removed: completed, ended by an error, or canceled with its element.
     JobRemoved {
         /// Its key.
         key: Key,
@@ -321,28 +333,28 @@ pub enum Event {
         element_instance: Key,
     },
 
-    /// There is work for people.
+    /// A user task was created.
     UserTaskCreated {
         /// The task.
         task: Box<UserTask>,
     },
     /// A user task was assigned or updated.
     UserTaskChanged {
-        /// The task as it is now.
+        /// The updated task.
         task: Box<UserTask>,
     },
-    /// A user task is gone: completed, or with its element.
+    /// A user task was completed or canceled.
     UserTaskRemoved {
         /// Its key.
         key: Key,
     },
 
-    /// An element instance waits for time to pass.
+    /// A timer was created.
     TimerCreated {
         /// The timer.
         timer: Timer,
     },
-    /// A timer fired or is not needed any more.
+    /// A timer fired or was canceled.
     TimerRemoved {
         /// Its key.
         key: Key,
@@ -350,38 +362,38 @@ pub enum Event {
 
     /// An element instance or a start event waits for a signal.
     SignalAwaited {
-        /// What for.
+        /// The subscription.
         wait: SignalWait,
     },
-    /// It does not any more.
+    /// A signal subscription was closed.
     SignalWaitEnded {
-        /// Who waited.
+        /// The subscriber.
         owner: Key,
-        /// Which wait.
+        /// The subscription's key.
         key: Key,
     },
     /// An element instance waits for a condition.
     ConditionAwaited {
-        /// What for.
+        /// The subscription.
         wait: ConditionWait,
     },
-    /// It does not any more.
+    /// A condition subscription was closed.
     ConditionWaitEnded {
         /// The process instance.
         process_instance: Key,
-        /// Who waited.
+        /// The subscriber.
         owner: Key,
-        /// For which event.
+        /// The conditional event.
         event: ElementIndex,
     },
-    /// An activity is done that can be compensated.
+    /// An activity with a compensation handler completed.
     CompensationAdded {
         /// The scope it is in.
         scope: Key,
-        /// What would undo it.
+        /// The activity and its handler.
         compensation: Compensation,
     },
-    /// A sub-process is done: what was done in it is compensated with it.
+    /// A sub-process completed, and its compensations moved to the enclosing scope.
     CompensationsMoved {
         /// The sub-process.
         from: Key,
@@ -394,17 +406,17 @@ pub enum Event {
     CompensationsTaken {
         /// The scope they are in.
         scope: Key,
-        /// Which of them; all without.
+        /// The activity to compensate; `None` means all.
         activity: Option<ElementIndex>,
     },
     /// An element instance waits for a message.
     MessageAwaited {
-        /// What for.
+        /// The wait.
         wait: MessageWait,
     },
-    /// It does not any more.
+    /// An element instance stopped waiting for a message.
     MessageWaitEnded {
-        /// Which wait.
+        /// The subscription.
         id: SubscriptionId,
     },
     /// A message was published.
@@ -412,48 +424,48 @@ pub enum Event {
         /// The message.
         message: Box<Message>,
     },
-    /// A message is gone.
+    /// A message was removed.
     MessageExpired {
         /// Its key.
         key: Key,
     },
-    /// A process took a message at a start event.
+    /// A message was correlated to a start event.
     MessageTaken {
         /// The message.
         message: Key,
         /// The process.
         process_id: Arc<str>,
     },
-    /// A start event listens to messages.
+    /// A message start event was subscribed.
     StartSubscriptionOpened {
-        /// Which.
+        /// The subscription.
         subscription: StartSubscription,
     },
-    /// The start events of a definition do not listen any more.
+    /// The message start events of a definition were unsubscribed.
     StartSubscriptionsClosed {
         /// The definition.
         definition: Key,
     },
-    /// A process instance keeps further messages from starting another one.
+    /// A process instance locked its correlation key, so that messages start no second instance.
     StartLocked {
         /// The instance.
         process_instance: Key,
-        /// Which messages.
+        /// The lock.
         lock: StartLock,
     },
-    /// It does not any more.
+    /// A process instance released its correlation key.
     StartUnlocked {
         /// The instance.
         process_instance: Key,
     },
-    /// A subscription to the messages of an address was opened.
+    /// A message subscription was opened.
     SubscriptionOpened {
         /// The subscription.
         subscription: Box<Subscription>,
     },
-    /// It was closed.
+    /// A message subscription was closed.
     SubscriptionClosed {
-        /// Which.
+        /// The subscription.
         id: SubscriptionId,
     },
     /// A message was sent to a subscription.
@@ -462,47 +474,48 @@ pub enum Event {
         id: SubscriptionId,
         /// The message.
         message: Key,
-        /// The process that gets it.
+        /// The receiving process.
         process_id: Arc<str>,
     },
-    /// What was sent to a subscription was taken or declined.
+    /// A correlation was accepted or rejected.
     CorrelationEnded {
         /// The subscription.
         id: SubscriptionId,
         /// The message.
         message: Key,
     },
-    /// A process did not take a message after all.
+    /// A correlation was undone, so the process can receive the message again.
     CorrelationUndone {
         /// The message.
         message: Key,
         /// The process.
         process_id: Arc<str>,
     },
-    /// A message came back from a suspended process instance; its subscription gets no other.
+    /// A suspended process instance returned a message, and its subscription was paused.
     SubscriptionPaused {
         /// The subscription.
         id: SubscriptionId,
         /// The message.
         message: Key,
     },
-    /// It gets messages again.
+    /// A paused subscription was resumed.
     SubscriptionResumed {
         /// The subscription.
         id: SubscriptionId,
     },
-    /// The request that waited for a message's correlation was answered.
-    CorrelationAnswered {
+    /// The request that waited for a message's correlation got its response.
+    #[serde(rename = "CorrelationAnswered")]
+    CorrelationResponseSent {
         /// The message.
         message: Key,
     },
 
-    /// Processing stopped until somebody acts.
+    /// An incident was raised.
     IncidentCreated {
         /// The incident.
         incident: Box<Incident>,
     },
-    /// The incident is over.
+    /// An incident was resolved or discarded.
     IncidentRemoved {
         /// Its key.
         key: Key,
@@ -514,39 +527,39 @@ pub enum Event {
         to: PartitionId,
         /// The command.
         command: Box<RemoteCommand>,
-        /// When to send it again.
+        /// When to resend it.
         resend_at: Millis,
     },
-    /// Another partition did what it was told.
+    /// Another partition acknowledged commands.
     CommandsAcknowledged {
         /// The partition.
         by: PartitionId,
-        /// Number of the last command it did.
+        /// The sequence number of the last executed command.
         through: u64,
     },
-    /// Unacknowledged commands were sent again.
+    /// Unacknowledged commands were resent.
     CommandsResent {
         /// The receiver.
         to: PartitionId,
-        /// When to send them once more.
+        /// When to resend them next.
         next: Millis,
     },
     /// A command of another partition was executed.
     CommandExecuted {
         /// The sender.
         from: PartitionId,
-        /// Its number.
+        /// Its sequence number.
         sequence: u64,
     },
 
-    /// There was more to do than one transaction does.
+    /// Steps exceeded the transaction's limit and were postponed.
     StepsPostponed {
-        /// What is left, in order.
+        /// The remaining steps, in order.
         steps: Vec<Step>,
     },
-    /// The oldest of the postponed steps were taken up.
+    /// The oldest postponed steps were executed.
     StepsResumed {
-        /// How many.
+        /// Their number.
         count: usize,
     },
 }

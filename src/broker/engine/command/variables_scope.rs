@@ -1,4 +1,4 @@
-//! The variables that a command brings, as expressions see them.
+//! The variables of a command, as a FEEL scope.
 
 use crate::element;
 use crate::state::Entries;
@@ -7,15 +7,15 @@ use beegate_feel::{FeelError, Scope, Value};
 use beegate_model::Key;
 use beegate_wire::msgpack::Reader;
 
-/// The variables of a command, before those of an element instance.
-pub struct Given<'a> {
+/// The variables of a command. They shadow those of an element instance.
+pub struct CommandScope<'a> {
     pub tx: &'a Transaction<'a>,
     pub variables: &'a Entries,
     /// The element instance, or none.
     pub scope: Key,
 }
 
-impl Scope for Given<'_> {
+impl Scope for CommandScope<'_> {
     fn variable(&self, name: &str) -> Result<Option<Value>, FeelError> {
         let found = self.variables.iter().rev().find(|(known, _)| *known.0 == *name);
         match found {

@@ -1,8 +1,8 @@
-//! Reads what [`rmp_serde::to_vec`] wrote.
+//! A decoder for the output of [`rmp_serde::to_vec`].
 //!
-//! Its own reader takes any value for any type, which costs each of our types thousands of instructions
-//! and a third of the time to compile this crate. This one takes only the form in which a type is
-//! written: structs are lists, variants are named, and nothing has to tell what it is.
+//! The decoder of `rmp_serde` accepts any value for any type, which costs each of our types
+//! thousands of instructions and a third of this crate's compile time. This one accepts only the
+//! form in which a type is written: structs as arrays, variants by name, no self-describing values.
 
 use std::fmt::Display;
 
@@ -12,7 +12,7 @@ use serde::de::{
 };
 use serde::forward_to_deserialize_any;
 
-/// Bytes that hold something else.
+/// The bytes do not match the expected type.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ReadError(String);
@@ -23,10 +23,10 @@ impl serde::de::Error for ReadError {
     }
 }
 
-/// Containers in containers.
+/// Maximum nesting depth of containers.
 const DEPTH: u16 = 1024;
 
-/// The value that `bytes` begin with, and what follows it.
+/// Decodes the first value and returns the remaining bytes.
 pub(super) fn first<'de, T: Deserialize<'de>>(
     bytes: &'de [u8],
 ) -> Result<(T, &'de [u8]), ReadError> {
@@ -35,7 +35,7 @@ pub(super) fn first<'de, T: Deserialize<'de>>(
     Ok((value, input.rest))
 }
 
-/// The value that `bytes` are.
+/// Decodes a value that spans all of `bytes`.
 pub(super) fn all<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, ReadError> {
     match first(bytes)? {
         (value, []) => Ok(value),
@@ -43,7 +43,7 @@ pub(super) fn all<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, ReadE
     }
 }
 
-/// What the next value is, with its content unless that consists of values.
+/// A scalar value or the header of a container.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Token<'de> {
     Nil,
@@ -123,7 +123,7 @@ impl<'de> Input<'de> {
         })
     }
 
-    /// Reads what is in a container, and that it is no more than that.
+    /// Reads the items of a container and checks that none is left over.
     fn within<T>(
         &mut self,
         left: usize,
@@ -134,19 +134,19 @@ impl<'de> Input<'de> {
         let value = read(&mut items)?;
         let left = items.left;
         self.depth += 1;
-        if left == 0 { Ok(value) } else { Err(ReadError(format!("{left} members too many"))) }
+        if left == 0 { Ok(value) } else { Err(ReadError(format!("{left} fields too many"))) }
     }
 }
 
 fn cut_off() -> ReadError {
-    ReadError("it is cut off".to_owned())
+    ReadError("the input is truncated".to_owned())
 }
 
 fn not(expected: &str, token: Token<'_>) -> ReadError {
-    ReadError(format!("{token:?} is no {expected}"))
+    ReadError(format!("expected {expected}, found {token:?}"))
 }
 
-/// Reads scalars: the visitor judges whether a number fits.
+/// Reads scalars. The visitor checks the range of numbers.
 macro_rules! scalars {
     ($($method:ident $expected:literal $($token:ident $visit:ident)*;)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
@@ -182,7 +182,7 @@ impl<'de> serde::Deserializer<'de> for &mut Input<'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, ReadError> {
-        Err(ReadError("a type that does not know its form".to_owned()))
+        Err(ReadError("self-describing types are not supported".to_owned()))
     }
 
     forward_to_deserialize_any! { ignored_any }
@@ -279,7 +279,7 @@ impl<'de> serde::Deserializer<'de> for &mut Input<'de> {
     }
 }
 
-/// What is in a container.
+/// The remaining items of a container.
 struct Items<'a, 'de> {
     input: &'a mut Input<'de>,
     left: usize,
@@ -321,7 +321,7 @@ impl<'de> MapAccess<'de> for &mut Items<'_, 'de> {
     }
 }
 
-/// A variant with content: its name, then that.
+/// A variant with content: its name, then the content.
 impl<'de> EnumAccess<'de> for &mut Input<'de> {
     type Error = ReadError;
     type Variant = Self;
@@ -335,7 +335,7 @@ impl<'de> VariantAccess<'de> for &mut Input<'de> {
     type Error = ReadError;
 
     fn unit_variant(self) -> Result<(), ReadError> {
-        Err(ReadError("a variant has content that it had not".to_owned()))
+        Err(ReadError("a unit variant has content".to_owned()))
     }
 
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, ReadError> {
@@ -416,10 +416,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_written_is_read(value in everything()) {
+        fn decodes_what_rmp_serde_encodes(value in everything()) {
             let bytes = rmp_serde::to_vec(&value).expect("written");
             prop_assert_eq!(all::<Everything>(&bytes), Ok(value.clone()));
-            // Nothing of it can be missing, and what follows is somebody else's.
+            // Truncated input is an error, and trailing bytes are left unread.
             for end in [0, bytes.len() / 2, bytes.len() - 1] {
                 prop_assert!(all::<Everything>(&bytes[..end]).is_err());
             }
@@ -429,13 +429,13 @@ mod tests {
         }
 
         #[test]
-        fn anything_else_is_an_error(bytes in prop::collection::vec(any::<u8>(), 0..100)) {
+        fn random_bytes_are_an_error(bytes in prop::collection::vec(any::<u8>(), 0..100)) {
             prop_assert!(all::<Everything>(&bytes).is_err());
         }
     }
 
     #[test]
-    fn members_may_be_added_at_the_end_and_containers_have_a_limit() {
+    fn trailing_fields_may_be_added_and_nesting_is_limited() {
         let older = rmp_serde::to_vec(&(1u8,)).expect("written");
         #[derive(Debug, PartialEq, Deserialize)]
         struct Newer(u8, #[serde(default)] u8);

@@ -1,71 +1,75 @@
-//! What partitions ask of each other.
+//! Messages between partitions.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::state::{Address, Definition, Resource, SubscriptionId};
+use super::definitions::Definition;
+use super::messages::{Address, SubscriptionId};
+use super::resources::Resource;
 use beegate_model::Key;
 use beegate_wire::record::Document;
 
 /// One message between partitions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum PartitionMessage {
-    /// Something to do.
+    /// A command to execute.
     Command {
-        /// Its number among the sender's commands to this receiver.
+        /// Its sequence number on the channel to this receiver.
         sequence: u64,
-        /// What to do.
+        /// The command.
         command: RemoteCommand,
     },
-    /// Everything up to this number was done.
+    /// All commands up to this number were executed.
     Acknowledge {
-        /// The number of the last command done.
+        /// The sequence number of the last executed command.
         through: u64,
     },
 }
 
-/// Something one partition asks of another.
+/// A command from one partition to another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RemoteCommand {
-    /// Take over deployed definitions.
-    AddDefinitions(#[serde(with = "crate::journal::all_in_full")] Vec<Arc<Definition>>),
-    /// Take over deployed decisions and forms.
+    /// Add deployed definitions.
+    AddDefinitions(#[serde(with = "super::stored_definition::all_in_full")] Vec<Arc<Definition>>),
+    /// Add deployed DMN resources and forms.
     AddResources(Vec<Arc<Resource>>),
-    /// Forget deployed decisions or a form.
+    /// Delete a DMN resource or a form.
     DeleteResource(Key),
-    /// Forget a deployed definition.
+    /// Delete a definition.
     DeleteDefinition(Key),
-    /// Let a signal happen to all who wait for it.
+    /// Trigger all subscriptions to a signal.
     Broadcast(Box<BroadcastCommand>),
-    /// Tell whether instances of a definition run.
-    AskIfRunning {
+    /// Report whether instances of a definition are running.
+    #[serde(rename = "AskIfRunning")]
+    QueryRunning {
         /// The deletion that depends on it.
         deletion: Key,
         /// The definition.
         definition: Key,
     },
-    /// The answer to that.
-    TellIfRunning {
+    /// The response to [`RemoteCommand::QueryRunning`].
+    #[serde(rename = "TellIfRunning")]
+    ReportRunning {
         /// The deletion.
         deletion: Key,
-        /// Whether any runs.
+        /// Whether any instance is running.
         running: bool,
     },
     /// Open a subscription for an element instance of the sender.
     Subscribe(Box<SubscribeCommand>),
-    /// Close it.
+    /// Close a subscription.
     Unsubscribe(SubscriptionId),
     /// A message for an element instance of the receiver.
     Correlate(Box<CorrelateCommand>),
-    /// The element instance took the message.
+    /// The element instance accepted the message.
     Correlated {
         /// The subscription.
         id: SubscriptionId,
         /// The message.
         message: Key,
     },
-    /// The element instance does not wait any more.
+    /// The element instance no longer waits for the message.
     NotCorrelated {
         /// The subscription.
         id: SubscriptionId,
@@ -74,8 +78,9 @@ pub enum RemoteCommand {
         /// The process that may have another instance for it.
         process_id: Arc<str>,
     },
-    /// The element instance's process instance is suspended: it asks again.
-    NotNow {
+    /// The process instance is suspended, so pause the subscription.
+    #[serde(rename = "NotNow")]
+    PauseSubscription {
         /// The subscription.
         id: SubscriptionId,
         /// The message.
@@ -83,8 +88,9 @@ pub enum RemoteCommand {
         /// The process that may have another instance for it.
         process_id: Arc<str>,
     },
-    /// It does.
-    ListenAgain(SubscriptionId),
+    /// Resume a paused subscription.
+    #[serde(rename = "ListenAgain")]
+    ResumeSubscription(SubscriptionId),
 }
 
 /// Content of [`RemoteCommand::Broadcast`].
@@ -94,16 +100,16 @@ pub struct BroadcastCommand {
     pub tenant: Arc<str>,
     /// The signal's name.
     pub name: Arc<str>,
-    /// What it carries.
+    /// The signal's variables.
     pub variables: Document,
 }
 
 /// Content of [`RemoteCommand::Subscribe`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SubscribeCommand {
-    /// Who waits for what.
+    /// The subscription's id.
     pub id: SubscriptionId,
-    /// The message waited for.
+    /// The address of the message.
     pub address: Address,
     /// The waiting process instance.
     pub process_instance: Key,
@@ -120,8 +126,8 @@ pub struct CorrelateCommand {
     pub id: SubscriptionId,
     /// The message.
     pub message: Key,
-    /// The process that waits.
+    /// The receiving process.
     pub process_id: Arc<str>,
-    /// What it carries.
+    /// The message's variables.
     pub variables: Document,
 }

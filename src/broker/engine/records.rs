@@ -1,34 +1,35 @@
-//! What happened, told to who keeps a history beside the engine: searches and exporters.
+//! Records for search and exporters.
 //!
-//! Events say no more than the state needs. Here they are put together with what they are about, before
-//! they take effect and that may be gone.
+//! Events hold only what the state needs. A record adds the entities that an event refers to. It is
+//! built before the event is applied, which may remove them.
 
 use std::sync::Arc;
 
-use super::event::Event;
 use super::state::{
-    ConditionWait, Definition, ElementInstance, Entity, Entries, Incident, Job, JobState,
-    MessageWait, Names, Part, Phase, Repetition, Resource, SignalWait, State, Subscription, Timer,
+    ConditionWait, Definition, ElementInstance, Entity, Entries, Incident, Job, JobState, Labels,
+    MessageWait, Part, Phase, Repetition, Resource, SignalWait, State, Subscription, Timer,
     UserTask,
 };
+use crate::state::Event;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Trigger};
 use beegate_model::{Key, Millis};
 use beegate_wire::record::DecisionEvaluationRecord;
 
-/// One thing that happened.
+/// A change with its position and time.
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// Grows with every event of a partition, over restarts, too; some records share one.
+    /// Increases with every event of a partition, also across restarts. Several records may share
+    /// one.
     pub position: u64,
     /// The engine's time.
     pub at: Millis,
-    /// What happened.
+    /// The change.
     pub change: Change,
 }
 
-/// An element instance, as it was identified.
+/// The identifying data of an element instance.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct ElementRef {
     /// Its key.
     pub key: Key,
     /// Its element.
@@ -39,15 +40,15 @@ pub struct Place {
     pub process_instance: Key,
     /// The containing sub-process or process.
     pub scope: Option<Key>,
-    /// Of a called process: the call activity, and the process instance that has it.
+    /// For a called process: the call activity and its process instance.
     pub caller: Option<(Key, Key)>,
     /// Whether it is the body of a multi-instance activity.
     pub is_body: bool,
-    /// Of a process instance: what its creator calls it.
-    pub names: Option<Box<Names>>,
+    /// For a process instance: its tags and business id.
+    pub names: Option<Box<Labels>>,
 }
 
-impl Place {
+impl ElementRef {
     /// Its element.
     #[must_use]
     pub fn element(&self) -> &Element {
@@ -58,140 +59,140 @@ impl Place {
 /// What an intermediate catch event waits for, other than a message.
 #[derive(Clone, Debug)]
 pub enum Awaited {
-    /// Time to pass.
+    /// A timer.
     Timer {
-        /// Until when.
+        /// The due date.
         due: Millis,
-        /// How often it repeats; -1 without end.
+        /// The remaining repetitions; -1 if unlimited.
         repetitions: i64,
     },
-    /// A signal of this name.
+    /// A signal with this name.
     Signal(Arc<str>),
-    /// A condition to hold.
+    /// A condition.
     Condition {
-        /// The condition.
+        /// The condition's expression.
         expression: String,
-        /// What has it looked at: variables that are there for the first time or change; both without.
+        /// The variable events that trigger a check: `create` or `update`. Empty means both.
         events: Vec<&'static str>,
     },
 }
 
-/// What happened.
+/// The content of a record.
 #[derive(Clone, Debug)]
 pub enum Change {
-    /// A process can be used.
+    /// A process was deployed.
     ProcessDeployed(Arc<Definition>),
-    /// A process cannot be used any more.
+    /// A process was deleted.
     ProcessDeleted(Key),
-    /// Decisions or a form can be used.
+    /// A DMN resource or a form was deployed.
     ResourceDeployed(Arc<Resource>),
-    /// They cannot be used any more.
+    /// A DMN resource or a form was deleted.
     ResourceDeleted(Key),
-    /// An element instance began.
-    ElementBegan(Place),
-    /// It went on: activated, completing or terminating.
+    /// An element instance is activating.
+    ElementBegan(ElementRef),
+    /// An element instance is activated, completing or terminating.
     ElementStepped {
-        /// Which.
-        place: Place,
-        /// The name of the step.
+        /// The element instance.
+        element_ref: ElementRef,
+        /// The name of the intent.
         intent: &'static str,
     },
-    /// It ended; by itself or from outside.
+    /// An element instance completed or was terminated.
     ElementEnded {
-        /// Which.
-        place: Place,
-        /// Whether it came to its end.
+        /// The element instance.
+        element_ref: ElementRef,
+        /// Whether it completed.
         completed: bool,
     },
-    /// It goes on with another definition.
-    ElementMigrated(Place),
-    /// A process instance got its business id while it runs.
-    Named(Place),
-    /// A process instance is suspended, or goes on.
+    /// An element instance was migrated.
+    ElementMigrated(ElementRef),
+    /// A running process instance was assigned a business id.
+    BusinessIdAssigned(ElementRef),
+    /// A process instance was suspended or resumed.
     Suspended {
-        /// Which.
-        place: Place,
-        /// Whether it goes on.
+        /// The process instance.
+        element_ref: ElementRef,
+        /// Whether it was resumed.
         resumed: bool,
     },
     /// A sequence flow was taken.
     FlowTaken {
         /// The scope of the flow.
-        scope: Place,
+        scope: ElementRef,
         /// The flow.
         flow: FlowIndex,
     },
     /// Variables were set.
     VariablesSet {
         /// Their scope.
-        scope: Place,
+        scope: ElementRef,
         /// Names and values.
         entries: Entries,
-        /// Of each, whether the scope did not have it before.
+        /// For each entry, whether it is new in the scope.
         are_new: Vec<bool>,
     },
-    /// A job is as it is here.
+    /// A job changed.
     Job {
         /// The job.
         job: Box<Job>,
-        /// What happened to it.
+        /// The kind of change.
         step: JobStep,
     },
-    /// A user task is as it is here.
+    /// A user task changed.
     UserTask {
         /// The task.
         task: Box<UserTask>,
         /// The name of its state.
         state: &'static str,
     },
-    /// Processing stopped, or goes on.
+    /// An incident was raised or resolved.
     Incident {
         /// The incident.
         incident: Box<Incident>,
-        /// Where.
-        place: Place,
-        /// Whether it is over.
+        /// The blocked element instance.
+        element_ref: ElementRef,
+        /// Whether it was resolved.
         resolved: bool,
     },
-    /// An event waits for something else than a message.
+    /// A catch event waits for a timer, a signal or a condition.
     Awaited {
-        /// Who waits.
-        place: Place,
-        /// For what.
+        /// The catch event's instance.
+        element_ref: ElementRef,
+        /// Its trigger.
         what: Awaited,
     },
     /// An element instance waits for a message.
     MessageAwaited {
-        /// Who waits.
-        place: Place,
-        /// For what.
+        /// The element instance.
+        element_ref: ElementRef,
+        /// The wait.
         wait: MessageWait,
     },
-    /// A subscription is as it is here.
+    /// A message subscription changed.
     Subscription {
         /// The subscription.
         subscription: Box<Subscription>,
         /// The name of its state.
         state: &'static str,
-        /// The message that it got.
+        /// The correlated message.
         message: Option<Key>,
     },
     /// Decisions were evaluated.
     DecisionEvaluated {
-        /// The evaluation's.
+        /// The evaluation's key.
         key: Key,
-        /// With all that was evaluated for it.
+        /// The evaluation, with all required decisions.
         record: Box<DecisionEvaluationRecord>,
     },
 }
 
-/// What happens to a job.
+/// The kinds of change to a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names say it")]
+#[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum JobStep {
     Created,
     Activated,
-    /// A worker lost or gave back the job, or its incident is over.
+    /// The job timed out or was returned, or its incident was resolved.
     Activatable,
     Updated,
     Failed,
@@ -201,12 +202,12 @@ pub enum JobStep {
 }
 
 impl State {
-    fn place(&self, instance: &ElementInstance) -> Place {
+    fn element_ref(&self, instance: &ElementInstance) -> ElementRef {
         let caller = instance.caller.map(|key| {
             let owner = self.elements.get(key).map_or(Key::NONE, |caller| caller.process_instance);
             (key, owner)
         });
-        Place {
+        ElementRef {
             key: instance.key,
             element: instance.element,
             definition: instance.definition.clone(),
@@ -218,8 +219,8 @@ impl State {
         }
     }
 
-    fn place_of(&self, key: Key) -> Option<Place> {
-        Some(self.place(self.elements.get(key)?))
+    fn element_ref_of(&self, key: Key) -> Option<ElementRef> {
+        Some(self.element_ref(self.elements.get(key)?))
     }
 
     fn job(&self, key: Key, step: JobStep, change: impl FnOnce(&mut Job)) -> Option<Change> {
@@ -234,10 +235,10 @@ impl State {
     }
 }
 
-/// Lets an event take effect and tells what it was about.
+/// Applies an event and appends its records.
 pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Record>) {
     let position = state.position + 1;
-    let mut tell = |change| records.push(Record { position, at, change });
+    let mut push = |change| records.push(Record { position, at, change });
     let migrated = match &event {
         Event::InstanceMigrated { process_instance, .. } => Some(*process_instance),
         Event::JobsActivated { keys, worker, deadline, .. } => {
@@ -246,18 +247,21 @@ pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Reco
                     (job.worker, job.deadline) = (worker.clone(), Some(*deadline));
                 })
             };
-            keys.iter().filter_map(taken).for_each(&mut tell);
+            keys.iter().filter_map(taken).for_each(&mut push);
             None
         }
         other => {
-            change(state, other).into_iter().for_each(&mut tell);
+            change(state, other).into_iter().for_each(&mut push);
             None
         }
     };
     state.apply(event);
     if let Some(process_instance) = migrated {
-        let places = state.elements.of_process_instance(process_instance).into_iter();
-        places.filter_map(|key| state.place_of(key)).map(Change::ElementMigrated).for_each(tell);
+        let instances = state.elements.of_process_instance(process_instance).into_iter();
+        instances
+            .filter_map(|key| state.element_ref_of(key))
+            .map(Change::ElementMigrated)
+            .for_each(push);
     }
 }
 
@@ -267,34 +271,38 @@ fn change(state: &State, event: &Event) -> Option<Change> {
         Event::DefinitionDeleted { key } => Change::ProcessDeleted(*key),
         Event::ResourceAdded { resource } => Change::ResourceDeployed(resource.clone()),
         Event::ResourceDeleted { key } => Change::ResourceDeleted(*key),
-        Event::ElementActivating { instance, .. } => Change::ElementBegan(state.place(instance)),
+        Event::ElementActivating { instance, .. } => {
+            Change::ElementBegan(state.element_ref(instance))
+        }
         Event::ElementActivated { key } => stepped(state, *key, "ELEMENT_ACTIVATED")?,
         Event::ElementCompleting { key } => stepped(state, *key, "ELEMENT_COMPLETING")?,
         Event::ElementTerminating { key, .. } => stepped(state, *key, "ELEMENT_TERMINATING")?,
         Event::BusinessIdAssigned { process_instance, business_id } => {
-            let mut place = state.place_of(*process_instance)?;
-            place.names.get_or_insert_default().business_id.clone_from(business_id);
-            Change::Named(place)
+            let mut element_ref = state.element_ref_of(*process_instance)?;
+            element_ref.names.get_or_insert_default().business_id.clone_from(business_id);
+            Change::BusinessIdAssigned(element_ref)
         }
-        Event::InstanceSuspended { process_instance } => {
-            Change::Suspended { place: state.place_of(*process_instance)?, resumed: false }
-        }
-        Event::InstanceResumed { process_instance, .. } => {
-            Change::Suspended { place: state.place_of(*process_instance)?, resumed: true }
-        }
+        Event::InstanceSuspended { process_instance } => Change::Suspended {
+            element_ref: state.element_ref_of(*process_instance)?,
+            resumed: false,
+        },
+        Event::InstanceResumed { process_instance, .. } => Change::Suspended {
+            element_ref: state.element_ref_of(*process_instance)?,
+            resumed: true,
+        },
         Event::ElementCompleted { key } => {
-            Change::ElementEnded { place: state.place_of(*key)?, completed: true }
+            Change::ElementEnded { element_ref: state.element_ref_of(*key)?, completed: true }
         }
         Event::ElementTerminated { key } => {
-            Change::ElementEnded { place: state.place_of(*key)?, completed: false }
+            Change::ElementEnded { element_ref: state.element_ref_of(*key)?, completed: false }
         }
         Event::FlowTaken { scope, flow } => {
-            Change::FlowTaken { scope: state.place_of(*scope)?, flow: *flow }
+            Change::FlowTaken { scope: state.element_ref_of(*scope)?, flow: *flow }
         }
         Event::VariablesSet { scope, entries } => {
             let is_new = |(name, _): &_| state.variables.get(*scope, name).is_none();
             Change::VariablesSet {
-                scope: state.place_of(*scope)?,
+                scope: state.element_ref_of(*scope)?,
                 entries: entries.clone(),
                 are_new: entries.iter().map(is_new).collect(),
             }
@@ -309,17 +317,17 @@ fn change(state: &State, event: &Event) -> Option<Change> {
             Change::UserTask { task: Box::new(task.clone()), state }
         }
         Event::IncidentCreated { incident } => Change::Incident {
-            place: state.place_of(incident.element_instance)?,
+            element_ref: state.element_ref_of(incident.element_instance)?,
             incident: incident.clone(),
             resolved: false,
         },
         Event::IncidentRemoved { key } => {
             let incident = Box::new(state.incidents.get(*key)?.clone());
-            let place = state.place_of(incident.element_instance)?;
-            Change::Incident { incident, place, resolved: true }
+            let element_ref = state.element_ref_of(incident.element_instance)?;
+            Change::Incident { incident, element_ref, resolved: true }
         }
         Event::MessageAwaited { wait } => Change::MessageAwaited {
-            place: state.place_of(wait.id.element_instance)?,
+            element_ref: state.element_ref_of(wait.id.element_instance)?,
             wait: wait.clone(),
         },
         Event::TimerCreated { timer } => awaits_time(state, timer)?,
@@ -345,29 +353,30 @@ fn change(state: &State, event: &Event) -> Option<Change> {
 }
 
 fn stepped(state: &State, key: Key, intent: &'static str) -> Option<Change> {
-    Some(Change::ElementStepped { place: state.place_of(key)?, intent })
+    Some(Change::ElementStepped { element_ref: state.element_ref_of(key)?, intent })
 }
 
-/// The event that waits, if it is one of its own and not at the border of an activity.
-fn own_event(state: &State, owner: Key, event: ElementIndex) -> Option<Place> {
-    state.place_of(owner).filter(|place| place.element == event)
+/// The owner, if it is the catch event itself and not an activity with a boundary event.
+fn catch_event(state: &State, owner: Key, event: ElementIndex) -> Option<ElementRef> {
+    state.element_ref_of(owner).filter(|element_ref| element_ref.element == event)
 }
 
 fn awaits_time(state: &State, timer: &Timer) -> Option<Change> {
-    let place = own_event(state, timer.owner, timer.event)?;
+    let element_ref = catch_event(state, timer.owner, timer.event)?;
     let left = |repetition: Repetition| repetition.left.map_or(-1, i64::from);
     let what = Awaited::Timer { due: timer.due, repetitions: timer.repetition.map_or(0, left) };
-    Some(Change::Awaited { place, what })
+    Some(Change::Awaited { element_ref, what })
 }
 
 fn awaits_signal(state: &State, wait: &SignalWait) -> Option<Change> {
-    let place = own_event(state, wait.owner, wait.event)?;
-    Some(Change::Awaited { place, what: Awaited::Signal(wait.name.clone()) })
+    let element_ref = catch_event(state, wait.owner, wait.event)?;
+    Some(Change::Awaited { element_ref, what: Awaited::Signal(wait.name.clone()) })
 }
 
 fn awaits_condition(state: &State, wait: &ConditionWait) -> Option<Change> {
-    let place = own_event(state, wait.owner, wait.event)?;
-    let ElementKind::IntermediateCatchEvent(Trigger::Condition(condition)) = &place.element().kind
+    let element_ref = catch_event(state, wait.owner, wait.event)?;
+    let ElementKind::IntermediateCatchEvent(Trigger::Condition(condition)) =
+        &element_ref.element().kind
     else {
         return None;
     };
@@ -377,7 +386,7 @@ fn awaits_condition(state: &State, wait: &ConditionWait) -> Option<Change> {
         _ => Vec::new(),
     };
     let expression = format!("={}", condition.expression.text());
-    Some(Change::Awaited { place, what: Awaited::Condition { expression, events } })
+    Some(Change::Awaited { element_ref, what: Awaited::Condition { expression, events } })
 }
 
 fn job_change(state: &State, event: &Event) -> Option<Change> {
@@ -416,27 +425,28 @@ fn job_change(state: &State, event: &Event) -> Option<Change> {
     }
 }
 
-/// Tells all that is there, for who knows nothing of it yet.
+/// Appends records that describe the whole state, for a consumer that has none yet.
 pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
     let change = |entity| {
         Some(match entity {
             Entity::Definition(it) | Entity::DeletedDefinition(it) => Change::ProcessDeployed(it),
             Entity::Resource(it) => Change::ResourceDeployed(it),
-            Entity::Element(it) => Change::ElementBegan(state.place(&it)),
+            Entity::Element(it) => Change::ElementBegan(state.element_ref(&it)),
             Entity::Variables(scope, entries) => {
                 let are_new = vec![true; entries.len()];
-                Change::VariablesSet { scope: state.place_of(scope)?, entries, are_new }
+                Change::VariablesSet { scope: state.element_ref_of(scope)?, entries, are_new }
             }
             Entity::Job(job) => Change::Job { job, step: JobStep::Created },
             Entity::UserTask(task) => Change::UserTask { task, state: "CREATED" },
             Entity::Incident(incident) => Change::Incident {
-                place: state.place_of(incident.element_instance)?,
+                element_ref: state.element_ref_of(incident.element_instance)?,
                 incident,
                 resolved: false,
             },
-            Entity::MessageWait(wait) => {
-                Change::MessageAwaited { place: state.place_of(wait.id.element_instance)?, wait }
-            }
+            Entity::MessageWait(wait) => Change::MessageAwaited {
+                element_ref: state.element_ref_of(wait.id.element_instance)?,
+                wait,
+            },
             Entity::Timer(timer) => awaits_time(state, &timer)?,
             Entity::SignalWait(wait) => awaits_signal(state, &wait)?,
             Entity::ConditionWait(wait) => awaits_condition(state, &wait)?,
@@ -444,7 +454,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
                 Change::Subscription { subscription, state: "CREATED", message: None }
             }
             Entity::Suspension(key, _) => {
-                Change::Suspended { place: state.place_of(key)?, resumed: false }
+                Change::Suspended { element_ref: state.element_ref_of(key)?, resumed: false }
             }
             _ => return None,
         })

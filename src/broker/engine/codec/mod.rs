@@ -1,0 +1,111 @@
+//! The encoding of logs, snapshots and partition messages, and recovery from them.
+//!
+//! Everything is MsgPack through serde: variants by name, structs as arrays of their fields. A
+//! later release may add variants, and trailing fields with a default. It must not remove or
+//! reorder fields, and a renamed variant needs `#[serde(rename)]`. A definition is written in full
+//! where it is added, and by key elsewhere.
+
+mod decoder;
+
+use crate::engine::Engine;
+use crate::state::{Entity, EventBatch, KnownDefinitions, PartitionMessage, with_definitions};
+
+/// An encoding or decoding error.
+#[derive(Debug, thiserror::Error)]
+pub enum CodecError {
+    /// Encoding failed.
+    #[error("cannot encode events: {0}")]
+    Write(#[from] rmp_serde::encode::Error),
+    /// Decoding failed.
+    #[error("cannot decode events: {0}")]
+    Read(#[from] decoder::ReadError),
+}
+
+/// Encodes events for the log.
+///
+/// # Errors
+/// A value has no MsgPack representation.
+pub fn write(history: &[EventBatch]) -> Result<Vec<u8>, CodecError> {
+    Ok(rmp_serde::to_vec(history)?)
+}
+
+impl Engine {
+    /// Encodes the whole state, for [`Restoration::snapshot`].
+    ///
+    /// # Errors
+    /// A value has no MsgPack representation.
+    pub fn snapshot(&self) -> Result<Vec<u8>, CodecError> {
+        let mut bytes = Vec::new();
+        for entity in self.state.entities() {
+            rmp_serde::encode::write(&mut bytes, &entity)?;
+        }
+        Ok(bytes)
+    }
+}
+
+/// Restores an engine from an optional snapshot and the events after it.
+#[derive(Debug)]
+pub struct Restoration {
+    engine: Engine,
+    definitions: KnownDefinitions,
+}
+
+impl Restoration {
+    /// Starts with an engine that has an empty state.
+    #[must_use]
+    pub fn new(engine: Engine) -> Self {
+        Self { engine, definitions: KnownDefinitions::new() }
+    }
+
+    /// Loads the output of [`Engine::snapshot`].
+    ///
+    /// # Errors
+    /// The bytes are not a snapshot.
+    pub fn snapshot(&mut self, bytes: &[u8]) -> Result<(), CodecError> {
+        let Self { engine, definitions } = self;
+        with_definitions(definitions, || {
+            let mut rest = bytes;
+            while !rest.is_empty() {
+                let (entity, following) = decoder::first::<Entity>(rest)?;
+                engine.state.restore(entity);
+                rest = following;
+            }
+            Ok(())
+        })
+    }
+
+    /// Replays the output of [`write()`].
+    ///
+    /// # Errors
+    /// The bytes are malformed, or refer to a definition that was never added.
+    pub fn history(&mut self, bytes: &[u8]) -> Result<(), CodecError> {
+        let Self { engine, definitions } = self;
+        let history: Vec<EventBatch> = with_definitions(definitions, || decoder::all(bytes))?;
+        history.into_iter().for_each(|batch| engine.replay(batch));
+        Ok(())
+    }
+
+    /// Returns the restored engine.
+    #[must_use]
+    pub fn finish(self) -> Engine {
+        self.engine
+    }
+}
+
+impl PartitionMessage {
+    /// Encodes the message for a partition in another process of the same release.
+    ///
+    /// # Errors
+    /// A value has no MsgPack representation.
+    pub fn to_bytes(&self) -> Result<Vec<u8>, CodecError> {
+        Ok(rmp_serde::to_vec(self)?)
+    }
+
+    /// Decodes a message.
+    ///
+    /// # Errors
+    /// The bytes are malformed.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, CodecError> {
+        with_definitions(&mut KnownDefinitions::new(), || Ok(decoder::all(bytes)?))
+    }
+}

@@ -1,0 +1,48 @@
+//! The effect of a triggered catch event on the element instance that subscribed to it.
+
+use super::{event_sub_process, lifecycle};
+use crate::state::{Entries, Event, MessageWait, Occurrence, Phase};
+use crate::transaction::Transaction;
+use beegate_bpmn::{ElementIndex, ElementKind};
+use beegate_model::Key;
+
+/// Triggers the event that a message was correlated to.
+pub fn message_arrived(tx: &mut Transaction<'_>, wait: MessageWait, variables: Entries) {
+    let MessageWait { id, event, interrupting, .. } = wait;
+    let element_instance = id.element_instance;
+    if interrupting {
+        // The subscription is closed when its partition receives the acceptance.
+        tx.emit(Event::MessageWaitEnded { id });
+    }
+    trigger(tx, element_instance, event, variables);
+}
+
+/// Triggers an event of an element instance.
+pub fn trigger(
+    tx: &mut Transaction<'_>,
+    element_instance: Key,
+    event: ElementIndex,
+    variables: Entries,
+) {
+    let Some(instance) = tx.state.elements.get(element_instance) else { return };
+    if instance.phase != Phase::Active {
+        return;
+    }
+    if event == instance.element {
+        return lifecycle::complete(tx, element_instance, variables);
+    }
+    let scope = instance.scope;
+    let occurrence = Occurrence { event, variables };
+    match &instance.definition.process.element(event).kind {
+        ElementKind::StartEvent(_) => {
+            event_sub_process::trigger(tx, element_instance, occurrence);
+        }
+        ElementKind::BoundaryEvent(boundary) if !boundary.interrupting => {
+            if let Some(scope) = scope {
+                let Occurrence { event, variables } = occurrence;
+                lifecycle::activate(tx, event, scope, Vec::new(), Some(variables));
+            }
+        }
+        _ => lifecycle::terminate(tx, element_instance, Some(occurrence)),
+    }
+}

@@ -1,0 +1,35 @@
+//! Execution of queued steps.
+
+use super::state::{ElementInstance, Entries, RemoteCommand, Step};
+use super::transaction::Transaction;
+use super::{element, jobs, remote, suspension, trigger};
+
+/// Executes one step.
+pub fn run(tx: &mut Transaction<'_>, step: Step) {
+    let Some(step) = suspension::pass(tx, step) else { return };
+    match step {
+        Step::Activate { element, scope, consumed } => {
+            element::activate(tx, element, scope, consumed, None);
+        }
+        Step::Join { element, scope } => element::join(tx, element, scope),
+        Step::CheckCondition { wait } => trigger::condition(tx, &wait),
+        Step::Prepare { key } => element::prepare(tx, key),
+        Step::Complete { key } => {
+            // An event may have activated an element in a scope that was about to complete.
+            if tx.state.elements.get(key).is_some_and(ElementInstance::is_empty) {
+                element::complete(tx, key, Entries::new());
+            }
+        }
+        Step::Finish { key } => element::finish(tx, key),
+        Step::Iterate { key } => element::iterate(tx, key),
+        Step::Return { key, variables } => element::called_process_completed(tx, key, variables),
+        Step::CheckScope { key } => element::check_scope(tx, key),
+        Step::Terminate { key } => element::terminate(tx, key, None),
+        Step::Execute(command) => {
+            let local = tx.config.partition;
+            remote::execute(tx, local, *command);
+        }
+        Step::Offer { key } => jobs::offer(tx, key),
+        Step::ResumeSubscription { to, id } => tx.send(to, RemoteCommand::ResumeSubscription(id)),
+    }
+}

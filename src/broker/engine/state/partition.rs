@@ -1,0 +1,113 @@
+//! The state of a partition: all its stores.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::channels::Channels;
+use super::compensations::Compensations;
+use super::conditions::Conditions;
+use super::definitions::Definitions;
+use super::deletion::Deletion;
+use super::elements::Elements;
+use super::incidents::Incidents;
+use super::jobs::Jobs;
+use super::keys::Keys;
+use super::loops::Loops;
+use super::messages::Messages;
+use super::requests::Requests;
+use super::resources::Resources;
+use super::schedule::Schedule;
+use super::signals::Signals;
+use super::starts::Starts;
+use super::step::Step;
+use super::suspensions::Suspensions;
+use super::timers::Timers;
+use super::user_tasks::UserTasks;
+use super::variables::Variables;
+use super::waits::Waits;
+use beegate_model::{Key, Millis, PartitionId};
+
+/// The state of one partition. Two states are equal when they hold the same entities.
+#[derive(Clone, Debug, PartialEq)]
+pub struct State {
+    /// The number of applied events.
+    pub position: u64,
+    /// The key generator.
+    pub keys: Keys,
+    /// The pinned time, if any.
+    pub pinned_clock: Option<Millis>,
+    /// Process definitions.
+    pub definitions: Definitions,
+    /// Pending deletions of definitions.
+    pub deletions: BTreeMap<Key, Deletion>,
+    /// Decisions and forms.
+    pub resources: Resources,
+    /// Element instances.
+    pub elements: Elements,
+    /// The progress of multi-instance activities and ad-hoc sub-processes.
+    pub loops: Loops,
+    /// Variables.
+    pub variables: Variables,
+    /// Jobs.
+    pub jobs: Jobs,
+    /// User tasks.
+    pub user_tasks: UserTasks,
+    /// Timers.
+    pub timers: Timers,
+    /// The messages that element instances wait for.
+    pub waits: Waits,
+    /// Messages and subscriptions of this partition's correlation keys.
+    pub messages: Messages,
+    /// Signal subscriptions.
+    pub signals: Signals,
+    /// Condition subscriptions.
+    pub conditions: Conditions,
+    /// Suspended process instances.
+    pub suspensions: Suspensions,
+    /// Completed activities that can be compensated.
+    pub compensations: Compensations,
+    /// Subscriptions and locks of message start events.
+    pub starts: Starts,
+    /// Open incidents.
+    pub incidents: Incidents,
+    /// Requests that wait for the end of an instance.
+    pub requests: Requests,
+    /// The channels to other partitions.
+    pub channels: Channels,
+    /// All deadlines, by time.
+    pub schedule: Schedule,
+    /// Steps that exceeded the limit of their transaction.
+    pub postponed: VecDeque<Step>,
+}
+
+impl State {
+    /// The state of a partition that was never used.
+    #[must_use]
+    pub fn new(partition: PartitionId) -> Self {
+        Self {
+            position: 0,
+            keys: Keys::new(partition),
+            pinned_clock: None,
+            definitions: Definitions::default(),
+            deletions: BTreeMap::new(),
+            resources: Resources::default(),
+            elements: Elements::default(),
+            loops: Loops::default(),
+            variables: Variables::default(),
+            jobs: Jobs::default(),
+            user_tasks: UserTasks::default(),
+            timers: Timers::default(),
+            waits: Waits::default(),
+            messages: Messages::default(),
+            signals: Signals::default(),
+            conditions: Conditions::default(),
+            suspensions: Suspensions::default(),
+            compensations: Compensations::default(),
+            starts: Starts::default(),
+            incidents: Incidents::default(),
+            requests: Requests::default(),
+            channels: Channels::default(),
+            schedule: Schedule::default(),
+            postponed: VecDeque::new(),
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! The state changes of suspending and resuming a process instance.
+
+use super::partition::State;
+use super::step::Step;
+use super::suspensions::Suspension;
+use super::timers::Timer;
+use beegate_model::{Key, Millis};
+
+impl State {
+    /// Suspends a process instance.
+    pub fn suspend(&mut self, process_instance: Key, it: Suspension) {
+        for timer in it.timers.iter().filter_map(|key| self.timers.get(*key)) {
+            self.schedule.remove(timer.due, timer.deadline());
+        }
+        self.suspensions.insert(process_instance, it);
+        let instances = self.elements.of_process_instance(process_instance).into_iter();
+        let jobs: Vec<Key> = instances.filter_map(|key| self.elements.get(key)?.job).collect();
+        self.jobs.withhold(process_instance, &jobs);
+    }
+
+    /// Defers a due timer of a suspended process instance.
+    pub fn hold_timer(&mut self, process_instance: Key, key: Key) {
+        if let Some(timer) = self.timers.get(key) {
+            self.schedule.remove(timer.due, timer.deadline());
+        }
+        self.suspensions.hold_timer(process_instance, key);
+    }
+
+    /// Resumes a process instance. Its deferred steps run after all postponed ones, and its
+    /// deferred timers are due now.
+    pub fn resume(&mut self, process_instance: Key, now: Millis) {
+        let Some(it) = self.suspensions.remove(process_instance) else {
+            return;
+        };
+
+        for key in it.timers {
+            if let Some(timer) = self.timers.get(key).cloned() {
+                self.timers.insert(Timer { due: now, ..timer }, &mut self.schedule);
+            }
+        }
+        let free = self.jobs.release(process_instance);
+        self.postponed.extend(it.steps);
+        self.postponed.extend(free.into_iter().map(|key| Step::Offer { key }));
+    }
+}

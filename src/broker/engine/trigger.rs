@@ -1,0 +1,62 @@
+//! Triggering of timer, signal and conditional events.
+
+use super::state::{BroadcastCommand, ConditionWait, Entries, Event, Repetition, Timer, entries};
+use super::transaction::Transaction;
+use super::{condition, element, overload, suspension};
+use beegate_bpmn::ElementIndex;
+use beegate_model::Key;
+
+/// Fires a timer.
+pub fn timer(tx: &mut Transaction<'_>, key: Key) {
+    let Some(timer) = tx.state.timers.get(key).cloned() else { return };
+    tx.emit(Event::TimerRemoved { key });
+    if overload::pauses(tx, &timer) {
+        return;
+    }
+    repeat(tx, &timer);
+    trigger_owner(tx, timer.owner, timer.event, Entries::new());
+}
+
+fn repeat(tx: &mut Transaction<'_>, timer: &Timer) {
+    let Some(Repetition { every, left }) = timer.repetition else { return };
+    let Some(due) = every.after(timer.due) else { return };
+    let repetition = match left {
+        None => timer.repetition,
+        Some(1) => None,
+        Some(left) => Some(Repetition { every, left: Some(left - 1) }),
+    };
+    let key = tx.new_key();
+    tx.emit(Event::TimerCreated { timer: Timer { key, due, repetition, ..timer.clone() } });
+}
+
+/// Triggers this partition's subscriptions to a signal.
+pub fn signal(tx: &mut Transaction<'_>, command: &BroadcastCommand) {
+    // Broadcasting rejects unreadable documents.
+    let Ok(variables) = entries(&command.variables) else { return };
+    for wait in tx.state.signals.waiting(&command.tenant, &command.name) {
+        // Signals are not buffered for suspended instances.
+        if suspension::of(tx.state, wait.owner).is_some() {
+            continue;
+        }
+        trigger_owner(tx, wait.owner, wait.event, variables.clone());
+    }
+}
+
+/// Triggers a conditional event if its subscription is still open and its condition is true.
+pub fn condition(tx: &mut Transaction<'_>, wait: &ConditionWait) {
+    let waits = tx.state.conditions.of_owner(wait.process_instance, wait.owner);
+    let condition = condition::model(tx, wait).filter(|_| waits.contains(wait));
+    let Some(expression) = condition.map(|condition| condition.expression.clone()) else { return };
+    if element::holds(tx, wait.scope, &expression) {
+        trigger_owner(tx, wait.owner, wait.event, Entries::new());
+    }
+}
+
+/// Triggers an event of `owner`, which is an element instance or a definition.
+fn trigger_owner(tx: &mut Transaction<'_>, owner: Key, event: ElementIndex, variables: Entries) {
+    if tx.state.elements.get(owner).is_some() {
+        element::trigger(tx, owner, event, variables);
+    } else if let Some(definition) = tx.state.definitions.of_any_tenant(owner).cloned() {
+        element::start_process_by_event(tx, &definition, event, variables);
+    }
+}
