@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ReplyToken, RequestToken};
+use super::io::{ReplyToken, RequestToken};
 use beegate_model::{MemberId, Millis};
 
 /// What a request of ours is for.

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::Event;
 use super::broker_directory::{BrokerDirectory, Change, Configuration};
+use super::io::Event;
 use beegate_model::Millis;
 use beegate_wire::broker_info::{self, PropertyError};
 use beegate_wire::configuration::{

@@ -8,9 +8,9 @@ use rand::seq::IteratorRandom as _;
 
 use super::config::SwimConfig;
 use super::detector::{Outstanding, Purpose, Round};
+use super::io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 use super::members::{Counters, KnownMember, Members, Source};
 use super::targets::Targets;
-use super::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Request, Response};
 

@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 
 use super::*;
-use beegate_model::MemberState;
+use beegate_model::{MemberId, MemberState, Millis};
+use beegate_wire::swim::{Address, Member, Properties, Request, Response, Version};
 
 const START: Millis = Millis(1_700_000_000_000);
 

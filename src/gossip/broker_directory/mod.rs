@@ -14,7 +14,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use super::Event;
+use super::io::Event;
 use super::members::KnownMember;
 use beegate_model::{
     BrokerId, BrokerView, ClusterView, MemberId, MemberState, MemberView, Millis, PartitionHealth,

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use bytes::{Buf, Bytes, BytesMut};
 
 use super::handshake::ProtocolVersion;
-use super::{
+use super::message::{
     Frame, FrameError, HOST_BYTES_MAX, SUBJECT_BYTES_MAX, Status, Subject, TYPE_REPLY, TYPE_REQUEST,
 };
 use crate::address::Address;

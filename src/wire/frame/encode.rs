@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use bytes::{BufMut, BytesMut};
 
 use super::handshake::ProtocolVersion;
-use super::{FrameError, HOST_BYTES_MAX, SUBJECT_BYTES_MAX, Status, TYPE_REPLY, TYPE_REQUEST};
+use super::message::{
+    FrameError, HOST_BYTES_MAX, SUBJECT_BYTES_MAX, Status, TYPE_REPLY, TYPE_REQUEST,
+};
 use crate::address::Address;
 use crate::varint;
 

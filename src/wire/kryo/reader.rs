@@ -2,9 +2,11 @@
 
 use std::borrow::Cow;
 
-use super::FIELD_NAMES_MAX;
 use crate::error::DecodeError;
 use crate::varint;
+
+/// The maximum number of field names in a class. The largest class in use has twelve.
+const FIELD_NAMES_MAX: u32 = 64;
 
 /// Reads primitives, strings, collections and chunked fields. Offsets in errors count from the start
 /// of the chunked value being read.
