@@ -5,7 +5,6 @@ mod calls;
 mod idle;
 mod kept;
 mod scaling;
-mod threads;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,7 +41,6 @@ pub fn run(part: Option<&str>) -> Result<()> {
         Some("--kept") => return kept::run(&binary),
         Some("--calls") => return calls::run(&binary),
         Some("--scaling") => return scaling::run(&binary),
-        Some("--threads") => return threads::run(&binary),
         _ => {}
     }
     let log = cache()?.join("figures.log");

@@ -6,11 +6,9 @@ mod counts;
 mod figures;
 mod interop;
 mod load;
-mod order;
 mod page;
 mod peers;
 mod pgo;
-mod sharing;
 mod shipping;
 
 use std::process::ExitCode;
@@ -62,13 +60,7 @@ cargo xtask <command>
   figures [--idle]          (as `cargo run --release --package xtask -- figures`) start-up time, memory, throughput and CPU of the release binary; or only what waiting workers cost
   figures --calls           the gateway's processor time for each kind of call
   figures --scaling         how it grows with calls in flight, connections, partitions and payload
-  figures --threads         how many cores each kind of call can use before one thread is full
   pgo                       builds the fastest binary, with profile-guided optimisation; needs llvm-profdata
-  order [--check | PROFILE...]
-                            writes link/order.ld anew, or fails if the code that a gateway runs has spread
-                            over the binary; needs valgrind
-  sharing                   the cache lines that all threads write in a call; fails if one is written more
-                            than once; needs valgrind with its headers
   counts [--guard | --keep] instructions of codecs and of whole calls beside those in benches/counts.txt;
                             fails if one has grown by more than 5 %, or keeps them there; needs valgrind";
 
@@ -91,12 +83,9 @@ fn main() -> ExitCode {
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
         ["figures"] => figures::run(None),
-        ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling" | "--threads")] => {
+        ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling")] => {
             figures::run(Some(part))
         }
-        ["order", "--check"] => order::check(),
-        ["order", profiles @ ..] => order::write(profiles),
-        ["sharing"] => sharing::run(),
         ["pgo"] => pgo::build(),
         ["counts", options @ ..] => counts::run(options),
         _ => {

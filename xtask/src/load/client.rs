@@ -2,8 +2,6 @@
 //!
 //! gRPC is spoken with h2 alone: head and message leave in one write, so the gateway always does the same work.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-
 use anyhow::{Context as _, Result, bail, ensure};
 use beegate_proto::gateway as pb;
 use bytes::Bytes;
@@ -20,8 +18,6 @@ use crate::gateway::Gateway;
 pub enum Call {
     Topology,
     Create,
-    /// With an idempotency key. Not among [`Call::ALL`]: by default keys mean nothing.
-    CreateOnce,
     Complete,
     Activate,
     RestCreate,
@@ -42,7 +38,6 @@ impl Call {
         match self {
             Self::Topology => "Topology",
             Self::Create => "CreateProcessInstance",
-            Self::CreateOnce => "CreateProcessInstance with an idempotency key",
             Self::Complete => "CompleteJob",
             Self::Activate => "ActivateJobs, 32 jobs",
             Self::RestCreate => "POST /v2/process-instances",
@@ -77,7 +72,6 @@ pub struct Request {
     bytes: Bytes,
     /// Bytes that its answer has at least.
     least: usize,
-    has_key: bool,
 }
 
 impl Client {
@@ -88,11 +82,10 @@ impl Client {
         call: Call,
         count: usize,
         connections: usize,
-        job_types: usize,
     ) -> Result<Vec<Self>> {
         let mut senders = Vec::new();
-        for number in 0..connections {
-            let job_type = format!("charge-{}", number % job_types);
+        for _ in 0..connections {
+            let job_type = "charge-0".to_owned();
             let request = Request::new(call, &job_type, stub.variables.to_string());
             let mut http = h2::client::Builder::new();
             http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
@@ -165,9 +158,6 @@ impl Request {
                 };
                 Self::grpc("CreateProcessInstance", &create)
             }
-            Call::CreateOnce => {
-                Self { has_key: true, ..Self::new(Call::Create, job_type, variables) }
-            }
             Call::Complete => {
                 let complete =
                     pb::CompleteJobRequest { job_key: KEY.0, variables, ..Default::default() };
@@ -199,19 +189,14 @@ impl Request {
                      Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
                     body.len()
                 );
-                Self { rpc: "", bytes: text.into(), least: 0, has_key: false }
+                Self { rpc: "", bytes: text.into(), least: 0 }
             }
         }
     }
 
     fn grpc(rpc: &'static str, message: &impl Message) -> Self {
         let length = (message.encoded_len() as u32).to_be_bytes();
-        Self {
-            rpc,
-            bytes: [&[0], &length[..], &message.encode_to_vec()].concat().into(),
-            least: 1,
-            has_key: false,
-        }
+        Self { rpc, bytes: [&[0], &length[..], &message.encode_to_vec()].concat().into(), least: 1 }
     }
 }
 
@@ -222,18 +207,11 @@ async fn dial(port: u16) -> Result<TcpStream> {
 }
 
 /// With a deadline, as Zeebe's clients send it.
-async fn rpc(
-    sender: SendRequest<Bytes>,
-    Request { rpc, bytes, least, has_key }: Request,
-) -> Result<()> {
-    static KEYS: AtomicU64 = AtomicU64::new(0);
-    let mut head = http::Request::post(format!("http://localhost/gateway_protocol.Gateway/{rpc}"))
+async fn rpc(sender: SendRequest<Bytes>, Request { rpc, bytes, least }: Request) -> Result<()> {
+    let head = http::Request::post(format!("http://localhost/gateway_protocol.Gateway/{rpc}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .header("grpc-timeout", "10M");
-    if has_key {
-        head = head.header("x-idempotency-key", KEYS.fetch_add(1, Relaxed));
-    }
     let (answer, mut sending) = sender.ready().await?.send_request(head.body(())?, false)?;
     sending.send_data(bytes, true)?;
     let ((head, mut body), mut received) = (answer.await?.into_parts(), 0);

@@ -4,8 +4,7 @@ mod client;
 mod stub;
 pub mod valgrind;
 
-use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use tokio::runtime::Runtime;
@@ -19,8 +18,6 @@ use stub::Stub;
 /// See the module. Clients and broker share one thread.
 pub struct Rig {
     pub gateway: Gateway,
-    /// How many job types the connections of new clients have among them.
-    pub job_types: usize,
     stub: Stub,
     runtime: Runtime,
 }
@@ -41,13 +38,13 @@ impl Rig {
         let (contact, log) =
             ([stub.address.to_string()], logs.join(format!("{}.log", stub.address.port)));
         let gateway = Gateway::start(binary, Behind::Cluster(&contact), settings, log)?;
-        Ok(Self { gateway, job_types: 1, stub, runtime })
+        Ok(Self { gateway, stub, runtime })
     }
 
     /// Connects so many clients, spread over so many connections.
     pub fn clients(&self, call: Call, count: usize, connections: usize) -> Result<Vec<Client>> {
-        let Self { gateway, job_types, stub, runtime } = self;
-        runtime.block_on(Client::connect(gateway, stub, call, count, connections, *job_types))
+        let Self { gateway, stub, runtime } = self;
+        runtime.block_on(Client::connect(gateway, stub, call, count, connections))
     }
 
     /// Has each client make so many calls, one after the other.
@@ -65,29 +62,23 @@ impl Rig {
         })
     }
 
-    /// The same, with the gateway's processor time for each call in µs.
+    /// Like [`Rig::run`], and returns the gateway's CPU time per call in µs.
     pub fn cost(&self, clients: &mut Vec<Client>, calls: usize) -> Result<f64> {
-        Ok(self.cost_by_thread(clients, calls)?.iter().sum())
-    }
-
-    /// The same for each of the gateway's threads.
-    pub fn cost_by_thread(&self, clients: &mut Vec<Client>, calls: usize) -> Result<Vec<f64>> {
-        let before = self.cpu()?;
+        let before = self.cpu_nanos()?;
         self.run(clients, calls)?;
-        let used = self.cpu()?.into_iter().map(|(id, now)| now - before.get(&id).unwrap_or(&0));
-        Ok(used.map(|nanos| nanos as f64 / 1e3 / (calls * clients.len()) as f64).collect())
+        let used = self.cpu_nanos()?.saturating_sub(before);
+        Ok(used as f64 / 1e3 / (calls * clients.len()) as f64)
     }
 
-    /// Nanoseconds of each thread, as the scheduler counts them, which is finer than ticks.
-    fn cpu(&self) -> Result<HashMap<PathBuf, u64>> {
+    /// The CPU time of all threads as the scheduler counts it, which is finer than ticks.
+    fn cpu_nanos(&self) -> Result<u64> {
         let threads = std::fs::read_dir(format!("/proc/{}/task", self.gateway.pid()))?;
         threads
             .map(|thread| {
-                let thread = thread?.path();
-                let stat = std::fs::read_to_string(thread.join("schedstat"))?;
-                Ok((thread, stat.split(' ').next().context("no time")?.parse()?))
+                let stat = std::fs::read_to_string(thread?.path().join("schedstat"))?;
+                Ok(stat.split(' ').next().context("schedstat is empty")?.parse::<u64>()?)
             })
-            .collect()
+            .sum()
     }
 
     pub fn stop(self) -> Result<()> {
