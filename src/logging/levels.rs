@@ -1,24 +1,29 @@
-//! Which module logs from which level on. Plain data.
+//! The filter directives behind the log.
 //!
-//! A module without a level of its own has that of the nearest module around it. The names of the
-//! JVM gateway's loggers that operators use stand for modules here.
+//! `env_logger` can neither list nor change its directives, so they are stored here for `/loggers`
+//! and turned into a new filter after each change.
 
 use std::collections::BTreeMap;
 
-use log::LevelFilter;
+use log::{Level, LevelFilter, Log as _, Metadata};
 
-/// The name of what is around all modules.
-pub const ROOT: &str = "ROOT";
+use crate::format::module_of;
 
-/// Loggers of the JVM gateway (monitoring §5.8), and what they stand for.
-const JVM: [(&str, &str); 3] = [
-    ("io.camunda.zeebe", "beegate"),
-    ("io.camunda.zeebe.gateway", "beegate::api"),
-    ("io.atomix", "beegate::net"),
+/// The name of the root logger.
+const ROOT: &str = "ROOT";
+
+/// Other names for modules: the JVM gateway's loggers (monitoring §5.8) and former module names.
+const ALIASES: [(&str, &str); 4] = [
+    ("beegate::journal", "beegate::request_log"),
+    ("io::atomix", "beegate::net"),
+    ("io::camunda::zeebe", "beegate"),
+    ("io::camunda::zeebe::gateway", "beegate::api"),
 ];
 
-/// Modules that are shown though nothing is set for them.
-const SHOWN: [&str; 12] = [
+/// Loggers that `/loggers` lists even when they have no level of their own.
+const LISTED: [&str; 17] = [
+    ROOT,
+    "actix_server",
     "beegate",
     "beegate::actors",
     "beegate::api",
@@ -27,208 +32,243 @@ const SHOWN: [&str; 12] = [
     "beegate::broker",
     "beegate::config",
     "beegate::gossip",
-    "beegate::request_log",
+    "beegate::journal",
     "beegate::net",
+    "beegate::request_log",
     "beegate::slow",
-    "actix_server",
+    "io.atomix",
+    "io.camunda.zeebe",
+    "io.camunda.zeebe.gateway",
 ];
 
-/// Modules with a level of their own.
+/// Maximum number of modules with a configured level.
 const MODULES_MAX: usize = 200;
-/// Longest name of a module, in bytes.
+/// Maximum length of a module name, in bytes.
 const NAME_MAX: usize = 200;
 
-/// Why a level cannot be set.
+/// An invalid filter directive.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LevelError {
-    /// It is no level.
-    #[error("'{0}' is no level; levels are OFF, ERROR, WARN, INFO, DEBUG and TRACE")]
+    /// Unknown level.
+    #[error("'{0}' is not a level; use OFF, ERROR, WARN, INFO, DEBUG or TRACE")]
     Level(String),
-    /// No module can have this name.
-    #[error("'{0}' is not the name of a module")]
+    /// Invalid module name.
+    #[error("'{0}' is not a module name")]
     Name(String),
-    /// Too many modules have one.
-    #[error("{MODULES_MAX} modules have a level of their own already")]
+    /// Too many modules have a level.
+    #[error("{MODULES_MAX} modules already have a configured level")]
     Full,
+    /// Invalid `/regex` suffix.
+    #[error("{0}")]
+    Regex(String),
 }
 
-/// See the module.
+/// The root level, the levels of modules, and an optional regex that messages must match.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Levels {
     root: LevelFilter,
     modules: BTreeMap<String, LevelFilter>,
+    /// In `RUST_LOG` syntax, including the leading `/`; empty if there is none.
+    regex: String,
 }
 
-/// A level by its name, in any case; FATAL is ERROR here.
+/// Parses a level, ignoring case. Log4j's FATAL maps to ERROR.
 ///
 /// # Errors
 /// [`LevelError::Level`].
-pub fn level(text: &str) -> Result<LevelFilter, LevelError> {
-    if text.eq_ignore_ascii_case("fatal") {
+pub fn level(name: &str) -> Result<LevelFilter, LevelError> {
+    if name.eq_ignore_ascii_case("fatal") {
         return Ok(LevelFilter::Error);
     }
-    text.parse().map_err(|_| LevelError::Level(text.to_owned()))
+    name.parse().map_err(|_| LevelError::Level(name.to_owned()))
 }
 
-/// The module that a name stands for: as it is, with dots, or a logger of the JVM gateway.
+/// Resolves a logger name (a path with `::` or dots, a crate name, or an alias) to a module path.
 fn module(name: &str) -> Result<String, LevelError> {
-    let jvm = JVM.iter().find(|(jvm, _)| *jvm == name).map(|(_, module)| (*module).to_owned());
-    let module = jvm.unwrap_or_else(|| name.replace('.', "::"));
     let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | ':' | '-');
-    let fits = (1..=NAME_MAX).contains(&module.len()) && module.chars().all(legal);
-    if fits { Ok(module) } else { Err(LevelError::Name(name.to_owned())) }
+    let path = module_of(name).replace('.', "::");
+    if !(1..=NAME_MAX).contains(&path.len()) || !path.chars().all(legal) {
+        return Err(LevelError::Name(name.to_owned()));
+    }
+    let resolved = ALIASES.iter().find_map(|(alias, module)| {
+        let rest = path.strip_prefix(alias)?;
+        // A renamed module keeps its children; the JVM gateway's packages have none here.
+        let is_child = rest.starts_with("::") && alias.starts_with("beegate");
+        (rest.is_empty() || is_child).then(|| format!("{module}{rest}"))
+    });
+    Ok(resolved.unwrap_or(path))
 }
 
 impl Levels {
-    /// All modules from this level on.
-    #[must_use]
-    pub const fn new(root: LevelFilter) -> Self {
-        Self { root, modules: BTreeMap::new() }
+    /// One level for all modules.
+    pub(crate) const fn new(root: LevelFilter) -> Self {
+        Self { root, modules: BTreeMap::new(), regex: String::new() }
     }
 
-    /// The levels in `directives`, separated by commas, each `level`, `module=level` or `module`.
-    ///
-    /// # Errors
-    /// The first [`LevelError`].
-    pub fn parse(directives: &str) -> Result<Self, LevelError> {
-        let mut levels = Self::new(LevelFilter::Error);
+    /// Parses `RUST_LOG`: comma-separated `level`, `module` or `module=level`, then an optional
+    /// `/regex`. Modules that no directive covers log errors.
+    pub(crate) fn parse(spec: &str) -> Result<Self, LevelError> {
+        let (directives, regex) = spec.split_at(spec.find('/').unwrap_or(spec.len()));
+        env_filter::Builder::new()
+            .try_parse(regex)
+            .map_err(|error| LevelError::Regex(error.to_string()))?;
+        let mut levels = Self { regex: regex.to_owned(), ..Self::new(LevelFilter::Error) };
         for directive in directives.split(',').map(str::trim).filter(|one| !one.is_empty()) {
-            match directive.split_once('=') {
-                Some((name, text)) => levels.set(name.trim(), Some(level(text.trim())?))?,
-                None => match level(directive) {
-                    Ok(root) => levels.root = root,
-                    Err(_) => levels.set(directive, Some(LevelFilter::Trace))?,
-                },
-            }
+            let (name, value) = match directive.split_once('=') {
+                Some((name, value)) => (name.trim(), value.trim()),
+                None if level(directive).is_ok() => (ROOT, directive),
+                None => (directive, ""),
+            };
+            let value = if value.is_empty() { LevelFilter::Trace } else { level(value)? };
+            levels.set(name, Some(value))?;
         }
         Ok(levels)
     }
 
-    /// Sets the level of a module, or lets it have that of the one around it. For [`ROOT`] that is
-    /// INFO.
-    ///
-    /// # Errors
-    /// [`LevelError::Name`], [`LevelError::Full`].
-    pub fn set(&mut self, name: &str, level: Option<LevelFilter>) -> Result<(), LevelError> {
+    /// Sets a logger's level. With `None` a module inherits its level again, and the root logger
+    /// returns to INFO.
+    pub(crate) fn set(&mut self, name: &str, level: Option<LevelFilter>) -> Result<(), LevelError> {
         if name.eq_ignore_ascii_case(ROOT) {
             self.root = level.unwrap_or(LevelFilter::Info);
             return Ok(());
         }
         let module = module(name)?;
         match level {
-            None => {
-                self.modules.remove(&module);
-            }
+            None => self.modules.remove(&module),
             Some(_) if self.modules.len() >= MODULES_MAX && !self.modules.contains_key(&module) => {
                 return Err(LevelError::Full);
             }
-            Some(level) => {
-                self.modules.insert(module, level);
-            }
-        }
+            Some(level) => self.modules.insert(module, level),
+        };
         Ok(())
     }
 
-    /// From which level on a module logs. `target` is the module's path.
-    #[must_use]
-    pub fn effective(&self, target: &str) -> LevelFilter {
-        if self.modules.is_empty() {
-            return self.root;
-        }
-        let mut module = target;
-        loop {
-            if let Some(level) = self.modules.get(module) {
-                return *level;
-            }
-            match module.rsplit_once("::") {
-                Some((outer, _)) => module = outer,
-                None => return self.root,
+    /// An `env_logger` builder that filters by these directives.
+    pub(crate) fn builder(&self) -> env_logger::Builder {
+        let mut builder = env_logger::Builder::new();
+        builder.parse_filters(&self.regex).filter_level(self.root);
+        for (module, level) in &self.modules {
+            builder.filter_module(module, *level);
+            // Records carry the crate's name as their target.
+            if let Some(inner) = module.strip_prefix("beegate::") {
+                builder.filter_module(&format!("beegate_{inner}"), *level);
             }
         }
+        builder
     }
 
-    /// The most detailed level that any module logs.
-    #[must_use]
-    pub fn most(&self) -> LevelFilter {
-        self.modules.values().copied().max().unwrap_or(self.root).max(self.root)
+    /// The level that `env_logger` applies to a target.
+    fn effective(&self, target: &str) -> LevelFilter {
+        let logger = self.builder().build();
+        let enabled = |level: &Level| {
+            logger.enabled(&Metadata::builder().level(*level).target(target).build())
+        };
+        Level::iter()
+            .filter(enabled)
+            .max()
+            .map_or(LevelFilter::Off, |level| level.to_level_filter())
     }
 
-    /// What is set for the module of this name, and what holds for it; `None` for no module.
+    /// A logger's configured and effective level; `None` for a logger that is not listed.
     #[must_use]
-    pub fn of(&self, name: &str) -> Option<(Option<LevelFilter>, LevelFilter)> {
+    pub fn get(&self, name: &str) -> Option<(Option<LevelFilter>, LevelFilter)> {
         if name.eq_ignore_ascii_case(ROOT) {
             return Some((Some(self.root), self.root));
         }
         let module = module(name).ok()?;
-        let set = self.modules.get(&module).copied();
-        let known = set.is_some() || SHOWN.contains(&module.as_str());
-        known.then(|| (set, self.effective(&module)))
+        let configured = self.modules.get(&module).copied();
+        let listed = configured.is_some() || LISTED.contains(&module.as_str());
+        listed.then(|| (configured, self.effective(&module)))
     }
 
-    /// The names of all loggers: those with a level of their own and the usual ones.
-    #[must_use]
-    pub fn names(&self) -> Vec<String> {
-        let shown = SHOWN.iter().copied().chain(JVM.iter().map(|(jvm, _)| *jvm)).chain([ROOT]);
-        let mut names: Vec<String> =
-            self.modules.keys().cloned().chain(shown.map(str::to_owned)).collect();
-        names.sort_unstable();
-        names.dedup();
-        names
+    /// The loggers to list: the standard ones and those with a configured level.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let configured = self.modules.keys().map(String::as_str);
+        LISTED.into_iter().chain(configured.filter(|name| !LISTED.contains(name)))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use LevelFilter::{Debug, Error, Info, Off, Trace, Warn};
+
     use super::*;
 
     #[test]
-    fn a_module_has_the_level_of_the_nearest_one_around_it() {
-        let levels = Levels::parse("info,beegate::net=debug,beegate::net::peer=off,h2").unwrap();
+    fn the_longest_matching_directive_applies() {
+        let spec = "info,beegate::net=debug,beegate_net::peer=off,h2,rustls=,actix=warn";
+        let levels = Levels::parse(spec).expect("valid");
         for (target, level) in [
-            ("beegate", LevelFilter::Info),
-            ("beegate::network", LevelFilter::Info),
-            ("beegate::net", LevelFilter::Debug),
-            ("beegate::net::dial", LevelFilter::Debug),
-            ("beegate::net::peer::x", LevelFilter::Off),
-            ("h2::codec", LevelFilter::Trace),
+            ("beegate", Info),
+            ("beegate_net", Debug),
+            ("beegate_net::dial", Debug),
+            ("beegate_net::peer::x", Off),
+            ("h2::codec", Trace),
+            ("rustls", Trace),
+            ("actix_server::worker", Warn),
         ] {
             assert_eq!(levels.effective(target), level, "{target}");
         }
-        assert_eq!(levels.most(), LevelFilter::Trace);
+        let ours = Levels::parse("beegate=debug").expect("valid");
+        assert_eq!((ours.effective("beegate_api::grpc"), ours.effective("h2")), (Debug, Error));
     }
 
     #[test]
-    fn loggers_of_the_jvm_gateway_stand_for_modules() {
-        let mut levels = Levels::new(LevelFilter::Info);
-        levels.set("io.camunda.zeebe.gateway", Some(LevelFilter::Debug)).unwrap();
-        assert_eq!(levels.effective("beegate::api::grpc"), LevelFilter::Debug);
-        let both = Some((Some(LevelFilter::Debug), LevelFilter::Debug));
-        assert_eq!((levels.of("beegate.api"), levels.of("io.camunda.zeebe.gateway")), (both, both));
-        levels.set("beegate::api", None).unwrap();
-        assert_eq!(levels.of("beegate::api"), Some((None, LevelFilter::Info)));
-        assert_eq!(levels.of("nobody"), None);
-        levels.set("ROOT", Some(LevelFilter::Warn)).unwrap();
-        assert_eq!(levels.of("io.atomix"), Some((None, LevelFilter::Warn)));
+    fn jvm_loggers_are_aliases_of_modules() {
+        let mut levels = Levels::new(Info);
+        levels.set("io.camunda.zeebe.gateway", Some(Debug)).expect("valid");
+        assert_eq!(levels.effective("beegate_api::grpc"), Debug);
+        let both = Some((Some(Debug), Debug));
+        assert_eq!(
+            (levels.get("beegate.api"), levels.get("io.camunda.zeebe.gateway")),
+            (both, both)
+        );
+        levels.set("beegate::api", None).expect("valid");
+        assert_eq!(levels.get("beegate::api"), Some((None, Info)));
+        assert_eq!(levels.get("unknown"), None);
+        levels.set("ROOT", Some(Warn)).expect("valid");
+        assert_eq!(levels.get("io.atomix"), Some((None, Warn)));
+    }
+
+    #[test]
+    fn a_renamed_module_keeps_its_former_name() {
+        let levels = Levels::parse("beegate::journal=debug,beegate.journal.lines=off");
+        let levels = levels.expect("valid");
+        assert_eq!(levels.effective("beegate_request_log::sinks"), Debug);
+        assert_eq!(levels.effective("beegate_request_log::lines"), Off);
+        assert_eq!(levels.get("beegate::journal"), Some((Some(Debug), Debug)));
+    }
+
+    /// Fails when a module moves and leaves a listed logger without effect.
+    #[test]
+    fn listed_loggers_resolve_to_existing_modules() {
+        let sources = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        for name in LISTED.into_iter().chain(["beegate.api.grpc"]) {
+            let module = module(name).expect("valid");
+            // `beegate::slow` is an explicit target, not a module.
+            if let Some(path) = module.strip_prefix("beegate::").filter(|path| *path != "slow") {
+                assert!(sources.join(path.replace("::", "/")).is_dir(), "{name}");
+            }
+        }
     }
 
     #[test]
     fn names_and_their_number_are_bounded() {
-        let mut levels = Levels::new(LevelFilter::Info);
+        let mut levels = Levels::new(Info);
         for bad in ["", "a b", "a\n", "ä", &"x".repeat(NAME_MAX + 1)] {
-            assert!(levels.set(bad, Some(LevelFilter::Info)).is_err(), "{bad}");
+            assert!(levels.set(bad, Some(Info)).is_err(), "{bad}");
         }
         for index in 0..MODULES_MAX {
-            levels.set(&format!("m{index}"), Some(LevelFilter::Debug)).unwrap();
+            levels.set(&format!("m{index}"), Some(Debug)).expect("below the limit");
         }
-        assert_eq!(levels.set("one_more", Some(LevelFilter::Debug)), Err(LevelError::Full));
-        assert_eq!(levels.set("m1", Some(LevelFilter::Warn)), Ok(()));
+        assert_eq!(levels.set("one_more", Some(Debug)), Err(LevelError::Full));
+        assert_eq!(levels.set("m1", Some(Warn)), Ok(()));
     }
 
     #[test]
-    fn levels_are_named_as_by_log4j() {
-        assert_eq!(level("FATAL"), Ok(LevelFilter::Error));
-        assert_eq!(level("Debug"), Ok(LevelFilter::Debug));
-        assert_eq!(level("loud"), Err(LevelError::Level("loud".to_owned())));
+    fn log4j_levels_are_accepted_and_invalid_directives_are_not() {
+        assert_eq!((level("FATAL"), level("Debug")), (Ok(Error), Ok(Debug)));
         assert_eq!(Levels::parse("beegate=loud"), Err(LevelError::Level("loud".to_owned())));
+        assert!(matches!(Levels::parse("info/("), Err(LevelError::Regex(_))));
     }
 }

@@ -1,41 +1,41 @@
-//! Lets through so many events per period, and counts the others. Sans-IO: time is an input.
+//! A fixed-window rate limit that counts what it suppresses. The caller supplies the time.
 
 use beegate_model::Millis;
 
-/// See the module.
+const WINDOW: Millis = Millis(1_000);
+
+/// The rate limit of one call site.
 #[derive(Clone, Copy, Debug)]
-pub struct RateLimit {
-    most: u32,
-    period: Millis,
-    began: Millis,
-    passed: u32,
+pub(crate) struct RateLimit {
+    window_start: Millis,
+    admitted: u32,
     suppressed: u64,
 }
 
 impl RateLimit {
-    /// Lets `most` events pass in each period; the first one begins `now`.
-    #[must_use]
-    pub fn new(most: u32, period: Millis, now: Millis) -> Self {
-        Self { most, period, began: now, passed: 0, suppressed: 0 }
+    pub(crate) fn new(now: Millis) -> Self {
+        Self { window_start: now, admitted: 0, suppressed: 0 }
     }
 
-    /// An event `now`. When it passes: how many were suppressed since the last one that did.
-    pub fn pass(&mut self, now: Millis) -> Option<u64> {
-        if now - self.began >= self.period {
-            self.began = now;
-            self.passed = 0;
+    /// Admits up to `max` events per second. For an admitted event, returns how many were
+    /// suppressed since the previous one.
+    pub(crate) fn admit(&mut self, max: u32, now: Millis) -> Option<u64> {
+        if now - self.window_start >= WINDOW {
+            self.window_start = now;
+            self.admitted = 0;
         }
-        if self.passed >= self.most {
+        if self.admitted >= max {
             self.suppressed = self.suppressed.saturating_add(1);
             return None;
         }
-        self.passed += 1;
+        self.admitted += 1;
         Some(std::mem::take(&mut self.suppressed))
     }
 
-    /// How many were suppressed, if any and their period is over: nothing may come that tells.
-    pub fn overdue(&mut self, now: Millis) -> Option<u64> {
-        let due = self.suppressed > 0 && now - self.began >= self.period;
+    /// Takes the count of suppressed events once their window has passed, since no later event may
+    /// come to report it.
+    pub(crate) fn overdue(&mut self, now: Millis) -> Option<u64> {
+        let due = self.suppressed > 0 && now - self.window_start >= WINDOW;
         due.then(|| std::mem::take(&mut self.suppressed))
     }
 }
@@ -46,47 +46,47 @@ mod tests {
 
     use super::*;
 
-    const SECOND: Millis = Millis(1_000);
-
     #[test]
-    fn what_is_over_the_limit_is_counted_and_told_with_the_next_that_passes() {
-        let mut limit = RateLimit::new(2, SECOND, Millis(0));
-        let passed: Vec<_> = (0..5).map(|at| limit.pass(Millis(at * 100))).collect();
-        assert_eq!(passed, [Some(0), Some(0), None, None, None]);
+    fn the_next_admitted_event_reports_the_suppressed_ones() {
+        let mut limit = RateLimit::new(Millis(0));
+        let admitted: Vec<_> = (0..5).map(|at| limit.admit(2, Millis(at * 100))).collect();
+        assert_eq!(admitted, [Some(0), Some(0), None, None, None]);
         assert_eq!(limit.overdue(Millis(999)), None);
-        assert_eq!(limit.pass(SECOND), Some(3));
-        assert_eq!(limit.pass(SECOND), Some(0));
+        assert_eq!(limit.admit(2, WINDOW), Some(3));
+        assert_eq!(limit.admit(2, WINDOW), Some(0));
     }
 
     #[test]
-    fn what_nothing_follows_is_told_when_the_period_is_over() {
-        let mut limit = RateLimit::new(1, SECOND, Millis(0));
-        assert_eq!((limit.pass(Millis(0)), limit.pass(Millis(1))), (Some(0), None));
-        assert_eq!(limit.overdue(SECOND), Some(1));
-        assert_eq!(limit.overdue(SECOND), None);
-        assert_eq!(limit.pass(SECOND), Some(0));
+    fn suppressed_events_are_reported_once_after_their_window() {
+        let mut limit = RateLimit::new(Millis(0));
+        assert_eq!((limit.admit(1, Millis(0)), limit.admit(1, Millis(1))), (Some(0), None));
+        assert_eq!(limit.overdue(WINDOW), Some(1));
+        assert_eq!(limit.overdue(WINDOW), None);
+        assert_eq!(limit.admit(1, WINDOW), Some(0));
     }
 
     proptest! {
-        /// Over any run: no period has more than the limit, and every event passed or was told.
         #[test]
-        fn nothing_is_lost(steps in proptest::collection::vec(0i64..700, 1..300), most in 1u32..5) {
-            let mut limit = RateLimit::new(most, SECOND, Millis(0));
-            let (mut now, mut passed, mut told) = (Millis(0), Vec::new(), 0);
+        fn every_event_is_admitted_or_reported(
+            steps in proptest::collection::vec(0i64..700, 1..300),
+            max in 1u32..5,
+        ) {
+            let mut limit = RateLimit::new(Millis(0));
+            let (mut now, mut admitted, mut reported) = (Millis(0), Vec::new(), 0);
             for step in &steps {
                 now = now + Millis(*step);
-                told += limit.overdue(now).unwrap_or(0);
-                if let Some(suppressed) = limit.pass(now) {
-                    told += suppressed;
-                    passed.push(now);
+                reported += limit.overdue(now).unwrap_or(0);
+                if let Some(suppressed) = limit.admit(max, now) {
+                    reported += suppressed;
+                    admitted.push(now);
                 }
             }
-            told += limit.overdue(now + SECOND).unwrap_or(0);
-            prop_assert_eq!(passed.len() as u64 + told, steps.len() as u64);
-            // Two periods may touch, so any second has at most twice the limit.
-            for (index, first) in passed.iter().enumerate() {
-                let within = passed[index..].iter().take_while(|at| **at - *first < SECOND).count();
-                prop_assert!(within <= 2 * most as usize);
+            reported += limit.overdue(now + WINDOW).unwrap_or(0);
+            prop_assert_eq!(admitted.len() as u64 + reported, steps.len() as u64);
+            // Any second overlaps two windows, so it holds at most twice the limit.
+            for (index, first) in admitted.iter().enumerate() {
+                let within = admitted[index..].iter().take_while(|at| **at - *first < WINDOW);
+                prop_assert!(within.count() <= 2 * max as usize);
             }
         }
     }

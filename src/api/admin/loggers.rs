@@ -90,15 +90,14 @@ fn shown(request: &HttpRequest, value: &Value) -> HttpResponse {
 }
 
 fn all(levels: &Levels) -> Value {
-    let names = levels.names();
-    let loggers = names.into_iter().filter_map(|name| one(levels, &name).map(|one| (name, one)));
+    let loggers = levels.names().filter_map(|name| Some((name.to_owned(), one(levels, name)?)));
     let loggers: serde_json::Map<String, Value> = loggers.collect();
     let words = ["OFF", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
     json!({ "levels": words, "loggers": loggers, "groups": {} })
 }
 
 fn one(levels: &Levels, name: &str) -> Option<Value> {
-    let (configured, effective) = levels.of(name)?;
+    let (configured, effective) = levels.get(name)?;
     let mut value = json!({ "effectiveLevel": LevelFilter::as_str(&effective) });
     if let Some(level) = configured {
         value["configuredLevel"] = level.as_str().into();
