@@ -1,161 +1,137 @@
-//! What a gateway tells of itself in one property of its gossip member.
+//! The announcement that a gateway publishes as a gossip member property.
 //!
-//! Text: base64 of a version byte and, for version 1, the fields of [`Announcement`] in bincode 2's
-//! standard form. Fields may be added at the end: what follows those known here is not read. Last comes the
-//! [seal](super::seal) of a fleet with a secret.
+//! The value is base64 of a version byte followed, in version 1, by the fields of [`Announcement`]
+//! in bincode 2's standard encoding. Trailing bytes are ignored, so fields may be appended. In a
+//! fleet with a secret the [seal](super::seal) comes last.
 //!
-//! Invariant: a value from outside costs at most [`BYTES_MAX`] bytes, whatever it says.
+//! Any gossip member can set the property, so it is read in two steps. [`Envelope::open`] checks
+//! its size and version without bincode, and [`Envelope::decode`] runs bincode only after the MAC
+//! check.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bincode::{Decode, Encode};
 use serde::Serialize;
 
-use super::seal::Secret;
+use super::seal::{SealError, Secret};
 use beegate_model::Millis;
 
-/// Name of the property. Nobody but beegate uses it; brokers pass it on.
+/// Name of the property. Only beegate uses it; brokers pass it on.
 pub const PROPERTY: &str = "beegateFleet";
-/// The form written, and the only one read.
+/// The only format version.
 const VERSION: u8 = 1;
-/// Most bytes of a value, version included.
+/// Maximum size of a value, including the version byte.
 const BYTES_MAX: usize = 1024;
-/// The same as base64.
-const TEXT_MAX: usize = BYTES_MAX.div_ceil(3) * 4;
-/// Longest host name with a port.
+/// [`BYTES_MAX`] after base64 encoding.
+const BASE64_MAX: usize = BYTES_MAX.div_ceil(3) * 4;
+/// Maximum length of `host:port`.
 const LISTENER_MAX: usize = 253 + 6;
 
-/// How long texts of an announcement may be, in bytes.
+/// Maximum lengths of an announcement's strings, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Limit;
 
 impl Limit {
-    /// Of the fleet's id.
+    /// The fleet id.
     pub const CLUSTER_ID: usize = 128;
-    /// Of a member's id.
+    /// A member id.
     pub const MEMBER_ID: usize = 128;
-    /// Of a rack's id.
+    /// A rack id.
     pub const RACK: usize = 64;
-    /// Of a version.
+    /// A version.
     pub const VERSION: usize = 32;
 }
 
-/// How much a gateway has to do.
+/// A gateway's load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize)]
 pub struct Load {
-    /// Open gRPC connections of clients.
+    /// Open gRPC client connections.
     pub connections: u32,
     /// Open job streams.
     pub streams: u32,
-    /// ActivateJobs calls that are not answered yet.
+    /// Open ActivateJobs calls.
     pub polls: u32,
-    /// Commands being worked on.
+    /// Commands in flight.
     pub in_flight: u32,
 }
 
-/// A gateway, as it tells of itself. The order of the fields is that of the encoding.
+/// A gateway's description of itself. The field order is part of the wire format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Announcement {
     /// Its fleet.
     pub cluster_id: String,
     /// Its name in the fleet.
     pub member_id: String,
-    /// Where it runs; empty when it was not told.
+    /// Its rack; empty if none is configured.
     pub rack: String,
     /// `host:port` for gRPC clients.
     pub grpc: String,
-    /// `host:port` for REST clients; empty where it serves none.
+    /// `host:port` for REST clients; empty if REST is disabled.
     pub rest: String,
-    /// Its program's version.
+    /// Its beegate version.
     pub version: String,
     /// When its process started, by its own clock, in milliseconds since the epoch.
     pub started: i64,
-    /// Grows with each announcement of the process, so that a receiver sees that it is a new one.
+    /// Incremented with each announcement, so that receivers recognise a new one.
     pub sequence: u32,
-    /// Whether it is about to end.
+    /// Whether it is shutting down.
     pub draining: bool,
-    /// How much it has to do.
+    /// Its load.
     pub load: Load,
 }
 
-/// Why a value is not used.
+/// Why a property value is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AnnouncementError {
-    /// It is longer than any announcement.
+    /// It exceeds the size limit.
     #[error("{0} characters are too many")]
     TooLong(usize),
-    /// It is not base64, or nothing.
+    /// It is empty or not base64.
     #[error("is not base64")]
     NotBase64,
-    /// Its form is not known here.
-    #[error("version {0} is not known")]
+    /// Its format version is unsupported.
+    #[error("version {0} is not supported")]
     Version(u8),
-    /// It is not what its version says.
+    /// It does not match its format.
     #[error("cannot be read: {0}")]
     Malformed(String),
-    /// A text in it is none that a gateway may have.
-    #[error("has no usable {0}")]
-    Text(&'static str),
+    /// The named field is invalid.
+    #[error("has an invalid {0}")]
+    Field(&'static str),
 }
 
 impl Announcement {
-    /// The value of the property.
+    /// Encodes the property value without a seal.
     ///
     /// # Errors
-    /// [`AnnouncementError::Text`] or [`AnnouncementError::TooLong`]; what is written can be read.
+    /// [`AnnouncementError::Field`] or [`AnnouncementError::TooLong`] if receivers would reject it.
     pub fn to_property(&self) -> Result<String, AnnouncementError> {
         self.to_sealed_property(&Secret::none(), "", Millis(0))
     }
 
-    /// The same, sealed now by the gateway at `place`.
+    /// Encodes the property value, sealed for the given [`seal_context`](crate::seal_context).
     ///
     /// # Errors
     /// As [`Self::to_property`].
     pub fn to_sealed_property(
         &self,
         secret: &Secret,
-        place: &str,
+        context: &str,
         now: Millis,
     ) -> Result<String, AnnouncementError> {
         self.check()?;
         let mut bytes = vec![VERSION];
         let body = bincode::encode_to_vec(self, bincode::config::standard());
         bytes.extend(body.map_err(|error| AnnouncementError::Malformed(error.to_string()))?);
-        secret.seal(place.as_bytes(), &mut bytes, now);
+        secret.seal(context.as_bytes(), &mut bytes, now);
         match bytes.len() {
             len if len > BYTES_MAX => Err(AnnouncementError::TooLong(len)),
             _ => Ok(STANDARD.encode(bytes)),
         }
     }
 
-    /// Reads the value of the property, which anybody may have written.
-    ///
-    /// # Errors
-    /// Any [`AnnouncementError`].
-    pub fn from_property(text: &str) -> Result<Self, AnnouncementError> {
-        Self::read(text).map(|(announcement, _)| announcement)
-    }
-
-    /// Reads it together with the bytes that its seal is over, and the seal.
-    pub(super) fn read(text: &str) -> Result<(Self, Vec<u8>), AnnouncementError> {
-        if text.len() > TEXT_MAX {
-            return Err(AnnouncementError::TooLong(text.len()));
-        }
-        let bytes = STANDARD.decode(text).map_err(|_| AnnouncementError::NotBase64)?;
-        let (version, body) = bytes.split_first().ok_or(AnnouncementError::NotBase64)?;
-        if *version != VERSION {
-            return Err(AnnouncementError::Version(*version));
-        }
-        // No length in it can make bincode reserve more than the limit.
-        let config = bincode::config::standard().with_limit::<BYTES_MAX>();
-        let (announcement, _added_later): (Self, usize) = bincode::decode_from_slice(body, config)
-            .map_err(|error| AnnouncementError::Malformed(error.to_string()))?;
-        announcement.check()?;
-        Ok((announcement, bytes))
-    }
-
     fn check(&self) -> Result<(), AnnouncementError> {
-        let needed = |text: &str, max| !text.is_empty() && is_plain(text, max);
+        let needed = |value: &str, max| !value.is_empty() && is_plain(value, max);
         let checks = [
             ("cluster id", needed(&self.cluster_id, Limit::CLUSTER_ID)),
             ("member id", needed(&self.member_id, Limit::MEMBER_ID)),
@@ -165,28 +141,104 @@ impl Announcement {
             ("REST listener", self.rest.is_empty() || is_listener(&self.rest)),
         ];
         match checks.iter().find(|(_, fine)| !fine) {
-            Some((field, _)) => Err(AnnouncementError::Text(field)),
+            Some((field, _)) => Err(AnnouncementError::Field(field)),
             None => Ok(()),
         }
     }
 }
 
-/// Whether a text may stand in logs, tables and answers as it is.
-fn is_plain(text: &str, max: usize) -> bool {
-    text.len() <= max && !text.chars().any(|c| c.is_control() || c.is_whitespace())
+/// A received property value that is not authenticated or decoded yet.
+#[derive(Debug)]
+pub(crate) struct Envelope {
+    bytes: Vec<u8>,
+    /// The fleet that the sender claims to belong to.
+    pub(crate) cluster_id: String,
+    /// The member id that it claims, to list it by if authentication fails.
+    pub(crate) member_id: String,
+    /// The gRPC address that it claims, for the same purpose.
+    pub(crate) grpc: String,
 }
 
-/// Whether a text is `host:port`, with IPv6 hosts in brackets, that a client can connect to.
+/// Why an [`Envelope`] yields no announcement.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Rejection {
+    Unauthenticated(SealError),
+    Invalid(AnnouncementError),
+}
+
+impl Envelope {
+    /// Checks size and version, and reads the strings that identify the sender.
+    pub(crate) fn open(value: &str) -> Result<Self, AnnouncementError> {
+        if value.len() > BASE64_MAX {
+            return Err(AnnouncementError::TooLong(value.len()));
+        }
+        let bytes = STANDARD.decode(value).map_err(|_| AnnouncementError::NotBase64)?;
+        let (version, mut rest) = bytes.split_first().ok_or(AnnouncementError::NotBase64)?;
+        if *version != VERSION {
+            return Err(AnnouncementError::Version(*version));
+        }
+        let mut next = |field, max| {
+            let string = take_string(&mut rest).filter(|string| is_plain(string, max));
+            string.map(str::to_owned).ok_or(AnnouncementError::Field(field))
+        };
+        let cluster_id = next("cluster id", Limit::CLUSTER_ID)?;
+        let member_id = next("member id", Limit::MEMBER_ID)?;
+        next("rack", Limit::RACK)?;
+        let grpc = next("gRPC listener", LISTENER_MAX)?;
+        Ok(Self { bytes, cluster_id, member_id, grpc })
+    }
+
+    /// Verifies the MAC, then decodes the announcement. The flag says whether the MAC is valid; it
+    /// can be false only if `secret` admits unauthenticated peers.
+    pub(crate) fn decode(
+        &self,
+        secret: &Secret,
+        context: &str,
+        now: Millis,
+    ) -> Result<(Announcement, bool), Rejection> {
+        let authenticated = match secret.verify(context.as_bytes(), &self.bytes, now) {
+            Ok(()) => true,
+            Err(_) if secret.admits_unauthenticated() => false,
+            Err(error) => return Err(Rejection::Unauthenticated(error)),
+        };
+        // The limit bounds what a declared length can make bincode allocate.
+        let config = bincode::config::standard().with_limit::<BYTES_MAX>();
+        let body = self.bytes.get(1..).unwrap_or_default();
+        let (announcement, _): (Announcement, usize) = bincode::decode_from_slice(body, config)
+            .map_err(|error| Rejection::Invalid(AnnouncementError::Malformed(error.to_string())))?;
+        announcement.check().map_err(Rejection::Invalid)?;
+        Ok((announcement, authenticated))
+    }
+}
+
+/// Splits off a string whose length prefix is one byte below 251, or 251 and a little-endian `u16`.
+fn take_string<'a>(bytes: &mut &'a [u8]) -> Option<&'a str> {
+    let (length, rest) = match *bytes {
+        [length @ ..251, rest @ ..] => (u16::from(*length), rest),
+        [251, low, high, rest @ ..] => (u16::from_le_bytes([*low, *high]), rest),
+        _ => return None,
+    };
+    let (string, rest) = rest.split_at_checked(length.into())?;
+    *bytes = rest;
+    std::str::from_utf8(string).ok()
+}
+
+/// Whether a string is safe to include in logs, tables and responses without escaping.
+fn is_plain(value: &str, max: usize) -> bool {
+    value.len() <= max && !value.chars().any(|c| c.is_control() || c.is_whitespace())
+}
+
+/// Whether a string is a `host:port` that a client can connect to, with IPv6 hosts in brackets.
 #[must_use]
-pub fn is_listener(text: &str) -> bool {
-    let Some((host, port)) = text.rsplit_once(':') else { return false };
+pub fn is_listener(value: &str) -> bool {
+    let Some((host, port)) = value.rsplit_once(':') else { return false };
     let port = port.bytes().all(|b| b.is_ascii_digit()) && port.parse::<u16>().is_ok_and(|p| p > 0);
     let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
     let host = match bracketed {
         Some(inside) => inside.parse::<std::net::Ipv6Addr>().is_ok(),
         None => !host.is_empty() && !host.contains([':', '[', ']', '/', '@', ',']),
     };
-    host && port && is_plain(text, LISTENER_MAX)
+    host && port && is_plain(value, LISTENER_MAX)
 }
 
 #[cfg(test)]
@@ -210,47 +262,85 @@ mod tests {
         }
     }
 
-    #[test]
-    fn the_form_is_stated() {
-        let text = announcement().to_property().expect("plain");
-        assert_eq!(
-            text,
-            "AQZvcmRlcnMJZ2F0ZXdheS0xBnpvbmUtYQ4xMC4wLjAuNzoyNjUwMA0xMC4wLjAuNzo4MDgwBTAuMS4w/QDQyp8X\
-             AwAAAwD7LAEHFAE="
-        );
-        assert_eq!(Announcement::from_property(&text), Ok(announcement()));
+    fn from_property(value: &str) -> Result<Announcement, AnnouncementError> {
+        match Envelope::open(value)?.decode(&Secret::none(), "", Millis(0)) {
+            Ok((announcement, _)) => Ok(announcement),
+            Err(Rejection::Invalid(error)) => Err(error),
+            Err(other) => panic!("a fleet without a secret admits every peer: {other:?}"),
+        }
     }
 
     #[test]
-    fn fields_that_were_added_later_are_passed_over() {
-        let text = announcement().to_property().expect("plain");
-        let mut bytes = STANDARD.decode(text).expect("base64");
+    fn the_mac_is_checked_before_bincode_runs() {
+        let secret = Secret::new("0123456789abcdef", false);
+        let value = announcement().to_property().expect("plain");
+        let mut bytes = STANDARD.decode(value).expect("base64");
+        // Valid up to the gRPC address, then bytes that bincode rejects.
+        bytes.truncate(40);
+        bytes.push(0xff);
+        let decode = |bytes: &[u8]| {
+            let envelope = Envelope::open(&STANDARD.encode(bytes)).expect("a valid header");
+            assert_eq!((&*envelope.member_id, &*envelope.grpc), ("gateway-1", "10.0.0.7:26500"));
+            envelope.decode(&secret, "g@host:1", Millis(1))
+        };
+        assert_eq!(decode(&bytes), Err(Rejection::Unauthenticated(SealError::Code)));
+        secret.seal(b"g@host:1", &mut bytes, Millis(1));
+        assert!(matches!(decode(&bytes), Err(Rejection::Invalid(AnnouncementError::Malformed(_)))));
+    }
+
+    /// Gateways of different releases share a fleet during a rolling upgrade.
+    #[test]
+    fn the_sealed_wire_format_is_stable() {
+        let value = "AQZvcmRlcnMJZ2F0ZXdheS0xBnpvbmUtYQ4xMC4wLjAuNzoyNjUwMA0xMC4wLjAuNzo4MDgwBTAuMS\
+                     4w/QDQyp8XAwAAAwD7LAEHFAEAaOXPiwEAAGC91g6rTT5c8BCBlbloMG7xO2kYqqwjHsfp5ULwY8kE";
+        let (secret, now) = (Secret::new("0123456789abcdef", false), Millis(1_700_000_000_000));
+        let sealed = announcement().to_sealed_property(&secret, "g@host:1", now);
+        assert_eq!(sealed.as_deref(), Ok(value));
+        let decoded = Envelope::open(value).expect("valid").decode(&secret, "g@host:1", now);
+        assert_eq!(decoded, Ok((announcement(), true)));
+    }
+
+    #[test]
+    fn the_wire_format_is_stable() {
+        let value = announcement().to_property().expect("plain");
+        assert_eq!(
+            value,
+            "AQZvcmRlcnMJZ2F0ZXdheS0xBnpvbmUtYQ4xMC4wLjAuNzoyNjUwMA0xMC4wLjAuNzo4MDgwBTAuMS4w/QDQyp8X\
+             AwAAAwD7LAEHFAE="
+        );
+        assert_eq!(from_property(&value), Ok(announcement()));
+    }
+
+    #[test]
+    fn trailing_fields_are_ignored() {
+        let value = announcement().to_property().expect("plain");
+        let mut bytes = STANDARD.decode(value).expect("base64");
         bytes.extend([9; 40]);
-        let read = Announcement::from_property(&STANDARD.encode(bytes));
+        let read = from_property(&STANDARD.encode(bytes));
         assert_eq!(read, Ok(announcement()));
     }
 
     #[test]
-    fn what_is_not_ours_is_refused_with_the_reason() {
+    fn invalid_values_are_rejected_with_the_reason() {
         use AnnouncementError as E;
-        let refused = |bytes: &[u8]| Announcement::from_property(&STANDARD.encode(bytes));
-        assert_eq!(Announcement::from_property(""), Err(E::NotBase64));
-        assert_eq!(Announcement::from_property("a b"), Err(E::NotBase64));
+        let refused = |bytes: &[u8]| from_property(&STANDARD.encode(bytes));
+        assert_eq!(from_property(""), Err(E::NotBase64));
+        assert_eq!(from_property("a b"), Err(E::NotBase64));
         assert_eq!(refused(&[2, 1, 1]), Err(E::Version(2)));
-        assert!(matches!(refused(&[1]), Err(E::Malformed(_))));
-        // A text that announces four gigabytes.
-        assert!(matches!(refused(&[1, 252, 255, 255, 255, 255]), Err(E::Malformed(_))));
-        let long = "A".repeat(TEXT_MAX + 1);
-        assert_eq!(Announcement::from_property(&long), Err(E::TooLong(TEXT_MAX + 1)));
+        assert_eq!(refused(&[1]), Err(E::Field("cluster id")));
+        // A string with a declared length of 4 GiB.
+        assert!(matches!(refused(&[1, 0, 0, 0, 0, 252, 255, 255, 255, 255]), Err(E::Malformed(_))));
+        let long = "A".repeat(BASE64_MAX + 1);
+        assert_eq!(from_property(&long), Err(E::TooLong(BASE64_MAX + 1)));
         let with = |change: fn(&mut Announcement)| {
             let mut one = announcement();
             change(&mut one);
             one.to_property()
         };
-        assert_eq!(with(|a| a.member_id.clear()), Err(E::Text("member id")));
-        assert_eq!(with(|a| a.rack = "a\nb".to_owned()), Err(E::Text("rack")));
-        assert_eq!(with(|a| a.grpc = "nowhere".to_owned()), Err(E::Text("gRPC listener")));
-        assert_eq!(with(|a| a.version = "9".repeat(33)), Err(E::Text("version")));
+        assert_eq!(with(|a| a.member_id.clear()), Err(E::Field("member id")));
+        assert_eq!(with(|a| a.rack = "a\nb".to_owned()), Err(E::Field("rack")));
+        assert_eq!(with(|a| a.grpc = "nowhere".to_owned()), Err(E::Field("gRPC listener")));
+        assert_eq!(with(|a| a.version = "9".repeat(33)), Err(E::Field("version")));
     }
 
     #[test]
@@ -273,8 +363,8 @@ mod tests {
             },
         };
         let secret = Secret::new("0123456789abcdef", false);
-        let text = longest.to_sealed_property(&secret, "g@host:1", Millis(1)).expect("fits");
-        assert_eq!(Announcement::from_property(&text), Ok(longest));
+        let value = longest.to_sealed_property(&secret, "g@host:1", Millis(1)).expect("fits");
+        assert_eq!(from_property(&value), Ok(longest));
     }
 
     #[test]
@@ -291,41 +381,41 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_can_do_harm(bytes in proptest::collection::vec(any::<u8>(), 0..1200)) {
-            if let Ok(read) = Announcement::from_property(&STANDARD.encode(&bytes)) {
+        fn arbitrary_bytes_are_handled(bytes in proptest::collection::vec(any::<u8>(), 0..1200)) {
+            if let Ok(read) = from_property(&STANDARD.encode(&bytes)) {
                 prop_assert!(read.to_property().is_ok());
             }
             let mut ours = vec![VERSION];
             ours.extend(&bytes);
-            if let Ok(read) = Announcement::from_property(&STANDARD.encode(&ours)) {
+            if let Ok(read) = from_property(&STANDARD.encode(&ours)) {
                 prop_assert!(read.to_property().is_ok());
             }
         }
 
         #[test]
-        fn no_text_can_do_harm(text in "\\PC{0,1500}") {
-            prop_assert!(Announcement::from_property(&text).is_err() || text.is_ascii());
+        fn arbitrary_strings_are_handled(value in "\\PC{0,1500}") {
+            prop_assert!(from_property(&value).is_err() || value.is_ascii());
         }
 
         #[test]
-        fn a_broken_announcement_is_read_or_refused(
+        fn a_corrupted_announcement_is_decoded_or_rejected(
             flips in proptest::collection::vec((0_usize..200, any::<u8>()), 1..6),
             cut in 0_usize..200,
         ) {
-            let text = announcement().to_property().expect("plain");
-            let mut bytes = STANDARD.decode(text).expect("base64");
+            let value = announcement().to_property().expect("plain");
+            let mut bytes = STANDARD.decode(value).expect("base64");
             for (at, value) in flips {
                 let at = at % bytes.len();
                 bytes[at] ^= value;
             }
             bytes.truncate(cut.max(1));
-            if let Ok(read) = Announcement::from_property(&STANDARD.encode(&bytes)) {
+            if let Ok(read) = from_property(&STANDARD.encode(&bytes)) {
                 prop_assert!(read.to_property().is_ok());
             }
         }
 
         #[test]
-        fn what_is_written_is_read(
+        fn announcements_round_trip(
             cluster in "[!-~]{1,128}",
             member in "[!-~]{1,128}",
             rack in "[!-~]{0,64}",
@@ -345,8 +435,8 @@ mod tests {
                 draining,
                 load: Load { connections, streams, polls, in_flight },
             };
-            let text = one.to_property().expect("plain");
-            prop_assert_eq!(Announcement::from_property(&text), Ok(one));
+            let value = one.to_property().expect("plain");
+            prop_assert_eq!(from_property(&value), Ok(one));
         }
     }
 }

@@ -1,9 +1,8 @@
-//! How gateways of a fleet prove themselves to each other: by a code (HMAC-SHA-256) over what they say,
-//! about whom or what, and when.
+//! Authentication of messages between gateways with HMAC-SHA-256.
 //!
-//! The seal follows the sealed bytes: the time in milliseconds since the epoch (8 bytes, little-endian) and
-//! the code (32 bytes). Who has no secret reads the bytes before it and passes it over, so a fleet can get
-//! a secret one gateway after the other.
+//! A seal is appended to the message: the time in milliseconds since the epoch (8 bytes,
+//! little-endian) and the MAC (32 bytes) over a context, the message and the time. A gateway
+//! without a secret ignores the trailing bytes, so a fleet can adopt a secret in a rolling restart.
 
 use std::fmt;
 
@@ -11,26 +10,26 @@ use ring::hmac;
 
 use beegate_model::Millis;
 
-/// Bytes of a seal.
-pub const SEAL: usize = TIME + CODE;
+/// Length of a seal in bytes.
+pub const SEAL: usize = TIME + MAC;
 const TIME: usize = 8;
-const CODE: usize = 32;
+const MAC: usize = 32;
 
-/// The secret of a fleet, if it has one.
+/// The fleet's shared secret, if it has one.
 #[derive(Clone)]
 pub struct Secret {
     key: Option<hmac::Key>,
-    admit_unproven: bool,
+    admit_unauthenticated: bool,
 }
 
-/// Why something is not believed to be of this fleet.
+/// Why a message failed authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
-    /// It carries no code, or one of another secret, or is about something else.
+    /// The MAC is missing, or was made with another secret or context.
     #[error("does not know fleet.secret")]
     Code,
-    /// It was said too long ago, or will be said in the future.
-    #[error("proved itself {0} ms ago: an old announcement, or clocks that differ")]
+    /// The timestamp is too far in the past or the future.
+    #[error("was signed {0} ms ago: the message is old, or the clocks differ")]
     Time(i64),
 }
 
@@ -41,47 +40,48 @@ impl fmt::Debug for Secret {
 }
 
 impl Secret {
-    /// How far apart the clocks of gateways may be, or how old what they say.
+    /// Maximum age of a message, which also bounds the clock skew between gateways.
     pub const AGE_MAX: Millis = Millis(120_000);
 
-    /// The secret that this text is; an empty one is none. With `admit_unproven` everybody may be a member:
-    /// for the time in which not all gateways have it.
+    /// An empty `secret` means none. `admit_unauthenticated` admits members without a valid MAC
+    /// while the secret is being rolled out.
     #[must_use]
-    pub fn new(text: &str, admit_unproven: bool) -> Self {
-        let key = (!text.is_empty()).then(|| hmac::Key::new(hmac::HMAC_SHA256, text.as_bytes()));
-        Self { key, admit_unproven }
+    pub fn new(secret: &str, admit_unauthenticated: bool) -> Self {
+        let key =
+            (!secret.is_empty()).then(|| hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()));
+        Self { key, admit_unauthenticated }
     }
 
-    /// No secret: everybody may be a member, and nobody can prove anything.
+    /// No secret: every peer is admitted and none is authenticated.
     #[must_use]
     pub fn none() -> Self {
         Self::new("", true)
     }
 
-    /// Appends the seal. `about` is what the reader knows besides the bytes.
-    pub fn seal(&self, about: &[u8], bytes: &mut Vec<u8>, now: Millis) {
+    /// Appends the seal. `context` is covered by the MAC but not sent; the receiver must know it.
+    pub fn seal(&self, context: &[u8], bytes: &mut Vec<u8>, now: Millis) {
         let Some(key) = &self.key else { return };
         bytes.extend(now.0.to_le_bytes());
-        let code = code(key, about, bytes);
-        bytes.extend(code.as_ref());
+        let mac = mac(key, context, bytes);
+        bytes.extend(mac.as_ref());
     }
 
-    /// Whether who proves nothing may be a member all the same.
+    /// Whether peers without a valid MAC may be members.
     #[must_use]
-    pub fn admits_unproven(&self) -> bool {
-        self.key.is_none() || self.admit_unproven
+    pub fn admits_unauthenticated(&self) -> bool {
+        self.key.is_none() || self.admit_unauthenticated
     }
 
-    /// Whether these bytes were sealed with this secret, about the same, and not long ago.
+    /// Checks that the bytes were recently sealed with this secret and context.
     ///
     /// # Errors
-    /// [`SealError`], always if there is no secret.
-    pub fn verify(&self, about: &[u8], bytes: &[u8], now: Millis) -> Result<(), SealError> {
+    /// [`SealError`]; always when there is no secret.
+    pub fn verify(&self, context: &[u8], bytes: &[u8], now: Millis) -> Result<(), SealError> {
         let key = self.key.as_ref().ok_or(SealError::Code)?;
-        let (sealed, code) = bytes.split_last_chunk::<CODE>().ok_or(SealError::Code)?;
+        let (sealed, mac) = bytes.split_last_chunk::<MAC>().ok_or(SealError::Code)?;
         let (_, time) = sealed.split_last_chunk::<TIME>().ok_or(SealError::Code)?;
-        // Compares in a time that does not depend on where they differ.
-        hmac::verify(key, &message(about, sealed), code).map_err(|_| SealError::Code)?;
+        // The comparison runs in constant time.
+        hmac::verify(key, &message(context, sealed), mac).map_err(|_| SealError::Code)?;
         let age = now - Millis(i64::from_le_bytes(*time));
         match age.0.unsigned_abs() > Self::AGE_MAX.0.unsigned_abs() {
             true => Err(SealError::Time(age.0)),
@@ -90,14 +90,14 @@ impl Secret {
     }
 }
 
-fn code(key: &hmac::Key, about: &[u8], sealed: &[u8]) -> hmac::Tag {
-    hmac::sign(key, &message(about, sealed))
+fn mac(key: &hmac::Key, context: &[u8], sealed: &[u8]) -> hmac::Tag {
+    hmac::sign(key, &message(context, sealed))
 }
 
-/// What the code is over: with the length first, what it is about and the bytes cannot run into each other.
-fn message(about: &[u8], sealed: &[u8]) -> Vec<u8> {
-    let length = (about.len() as u64).to_le_bytes();
-    [length.as_slice(), about, sealed].concat()
+/// The MAC's input. The length prefix keeps the boundary between context and message unambiguous.
+fn message(context: &[u8], sealed: &[u8]) -> Vec<u8> {
+    let length = (context.len() as u64).to_le_bytes();
+    [length.as_slice(), context, sealed].concat()
 }
 
 #[cfg(test)]
@@ -106,14 +106,14 @@ mod tests {
 
     const NOW: Millis = Millis(1_700_000_000_000);
 
-    fn sealed(secret: &Secret, about: &[u8]) -> Vec<u8> {
+    fn sealed(secret: &Secret, context: &[u8]) -> Vec<u8> {
         let mut bytes = b"hello".to_vec();
-        secret.seal(about, &mut bytes, NOW);
+        secret.seal(context, &mut bytes, NOW);
         bytes
     }
 
     #[test]
-    fn only_the_same_secret_about_the_same_and_not_long_ago_proves_anything() {
+    fn verification_needs_the_same_secret_and_context_and_a_recent_time() {
         let ours = Secret::new("0123456789abcdef", false);
         let bytes = sealed(&ours, b"a");
         assert_eq!(bytes.len(), 5 + SEAL);
@@ -135,11 +135,14 @@ mod tests {
     }
 
     #[test]
-    fn a_fleet_gets_a_secret_one_gateway_after_the_other() {
+    fn a_secret_can_be_rolled_out_gradually() {
         let (without, first) = (Secret::none(), Secret::new("0123456789abcdef", true));
         let then = Secret::new("0123456789abcdef", false);
-        assert_eq!([&without, &first, &then].map(Secret::admits_unproven), [true, true, false]);
-        // To be a member is one thing, to prove it another.
+        assert_eq!(
+            [&without, &first, &then].map(Secret::admits_unauthenticated),
+            [true, true, false]
+        );
+        // Being admitted does not make a peer authenticated.
         assert_eq!(without.verify(b"a", &sealed(&first, b"a"), NOW), Err(SealError::Code));
         assert_eq!(first.verify(b"a", &sealed(&without, b"a"), NOW), Err(SealError::Code));
         assert_eq!(then.verify(b"a", &sealed(&first, b"a"), NOW), Ok(()));

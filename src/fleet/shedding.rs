@@ -1,21 +1,21 @@
-//! How many connections to let go, because others of the fleet have fewer.
+//! Connection shedding: how many clients to disconnect when other gateways have fewer.
 //!
-//! gRPC connections live for days, so a gateway that joins gets none. Who has more than the others tells
-//! some of its clients to connect again; wherever they come out, on average that is elsewhere.
+//! gRPC connections last for days, so a gateway that joins would get none. A gateway above the
+//! fleet's mean asks some clients to reconnect, and on average they land elsewhere.
 //!
-//! Invariants: nobody is sent away from a fleet of one, from a gateway that has no more than the mean, or
-//! on the word of a gateway that was silent for long; never more at once than a tenth; and who began
-//! goes on only until half of the margin is left, so that gateways do not pass clients to and fro.
+//! Invariants: a gateway sheds nothing if it is alone or at or below the mean, and it ignores stale
+//! loads; it sheds at most a tenth at a time; once started it stops at half the margin, so that
+//! clients do not bounce between gateways.
 
 use super::view::FleetView;
 use beegate_model::Millis;
 
-/// Most of its connections that a gateway lets go at once.
+/// Maximum share of its connections that a gateway sheds at once.
 const SHARE: f64 = 0.1;
-/// What a gateway may always have above the mean: between few connections one is much.
+/// Connections that are always tolerated above the mean; this matters when there are few.
 const SLACK: f64 = 1.0;
 
-/// Decides for one gateway, once per interval.
+/// Makes one gateway's shedding decision, once per interval.
 #[derive(Debug)]
 pub struct Shedding {
     margin: f64,
@@ -27,53 +27,55 @@ pub struct Shedding {
 }
 
 impl Shedding {
-    /// Lets go what is over the mean by more than this share of it, with this pause in between.
+    /// Sheds when connections exceed the mean by more than the fraction `margin`.
     #[must_use]
     pub fn new(margin: f64, interval: Millis) -> Self {
         Self { margin, interval, next: Millis(0), shape: None, active: false }
     }
 
-    /// How many of our `connections` are to go now. The others' are as they told.
+    /// How many of the local `connections` to close now, given the loads that others announced.
     pub fn decide(&mut self, now: Millis, view: &FleetView, connections: u32) -> usize {
         if now < self.next {
             return 0;
         }
         self.next = now + self.interval;
-        // Who just came or went changes where everybody connects: that is waited for.
+        // A member joining or leaving redistributes connections, so wait one interval after that.
         let settled = self.shape.replace(view.shape) == Some(view.shape);
         let own = f64::from(connections);
-        let Some((mean, least)) = others(now, view, own).filter(|_| settled) else {
+        let Some((mean, lowest)) = others(now, view, own).filter(|_| settled) else {
             self.active = false;
             return 0;
         };
-        // Where somebody has far too few, all others help, though none of them has far too many.
-        let needed = least < mean * (1.0 - 1.5 * self.margin);
+        // If one gateway is far below the mean, the others shed even when they are within the
+        // margin.
+        let needed = lowest < mean * (1.0 - 1.5 * self.margin);
         let margin = if self.active || needed { self.margin / 2.0 } else { self.margin };
         let slack = if needed { 0.0 } else { SLACK };
         self.active = own > mean * (1.0 + margin) + slack;
         if !self.active {
             return 0;
         }
-        // Half of it: what the others told is some seconds old, and they let go, too.
+        // Only half the excess: the others' loads are seconds old, and they shed too.
         let excess = (own - mean) / 2.0;
-        let most = (own * SHARE).max(1.0);
-        let count = excess.max(1.0).min(most).min((own - mean).floor());
-        // It is between 0 and the number of connections.
+        let max = (own * SHARE).max(1.0);
+        let count = excess.max(1.0).min(max).min((own - mean).floor());
+        // `count` is between 0 and the number of connections.
         count as usize
     }
 }
 
-/// The mean of all who can take clients, and the least that another has; none where there is no other.
+/// The mean load of all usable gateways and the lowest load among the others; `None` without
+/// others.
 fn others(now: Millis, view: &FleetView, own: f64) -> Option<(f64, f64)> {
-    let we = view.own()?;
+    let local = view.own()?;
     let others = view.members.iter().filter(|one| !one.own);
     let known: Vec<f64> = others
         .filter(|one| one.is_usable() && !one.is_stale(now))
         .map(|one| f64::from(one.announcement.load.connections))
         .collect();
-    let least = known.iter().copied().reduce(f64::min)?;
+    let lowest = known.iter().copied().reduce(f64::min)?;
     let mean = (known.iter().sum::<f64>() + own) / (known.len() as f64 + 1.0);
-    we.is_usable().then_some((mean, least))
+    local.is_usable().then_some((mean, lowest))
 }
 
 #[cfg(test)]
@@ -89,10 +91,11 @@ mod tests {
 
     fn member(name: usize, own: bool, connections: u32) -> FleetMember {
         let load = Load { connections, ..Load::default() };
-        let told = Announcement { member_id: format!("g{name}"), load, ..Announcement::default() };
+        let announcement =
+            Announcement { member_id: format!("g{name}"), load, ..Announcement::default() };
         let gossip_id = MemberId::new(format!("g{name}"));
         FleetMember {
-            announcement: told,
+            announcement,
             gossip_id,
             own,
             suspect: false,
@@ -108,7 +111,7 @@ mod tests {
         FleetView { shape: 1, members, ..FleetView::default() }
     }
 
-    /// The second decision: the first one only sees the fleet.
+    /// Returns the second decision; the first only records the fleet's shape.
     fn decided(view: &FleetView, connections: u32) -> usize {
         let mut shedding = Shedding::new(0.1, Millis(10_000));
         assert_eq!(shedding.decide(Millis(0), view, connections), 0);
@@ -117,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_more_than_the_others_lets_a_tenth_go_at_most() {
+    fn an_overloaded_gateway_sheds_at_most_a_tenth() {
         assert_eq!(decided(&fleet(&[500, 500, 0, 0]), 500), 50);
         assert_eq!(decided(&fleet(&[120, 80]), 120), 10);
         assert_eq!(decided(&fleet(&[115, 100]), 115), 0, "within the margin");
@@ -125,17 +128,17 @@ mod tests {
     }
 
     #[test]
-    fn few_connections_stay_and_the_mean_is_not_gone_below() {
+    fn shedding_never_goes_below_the_mean() {
         assert_eq!(decided(&fleet(&[1, 0]), 1), 0);
         assert_eq!(decided(&fleet(&[2, 1]), 2), 0);
         assert_eq!(decided(&fleet(&[2, 0]), 2), 1);
         assert_eq!(decided(&fleet(&[4, 3, 3]), 4), 0);
         assert_eq!(decided(&fleet(&[4, 4, 4, 1]), 4), 0);
-        assert_eq!(decided(&fleet(&[27, 28, 26, 19]), 27), 1, "somebody has too few");
+        assert_eq!(decided(&fleet(&[27, 28, 26, 19]), 27), 1, "one gateway has too few");
     }
 
     #[test]
-    fn nobody_leaves_a_gateway_that_is_alone_or_does_not_know_better() {
+    fn nothing_is_shed_without_a_usable_peer_with_a_fresh_load() {
         assert_eq!(decided(&fleet(&[500]), 500), 0);
         let change = |change: fn(&mut FleetMember)| {
             let mut view = fleet(&[500, 0]);
@@ -162,15 +165,15 @@ mod tests {
         assert_eq!([at(0, 1), at(10, 2), at(20, 2), at(30, 3), at(40, 3)], [0, 0, 50, 0, 50]);
     }
 
-    /// Gateways that announce by the rules of [`Pace`], and clients that connect again at random, after
-    /// up to two seconds, whenever they are told to go.
+    /// Simulates gateways that announce by [`Pace`], and clients that reconnect to a random gateway
+    /// within two seconds of being shed.
     struct World {
         rng: StdRng,
         connections: Vec<u32>,
-        /// When clients that were told to go connect again.
-        coming: Vec<i64>,
+        /// Times at which shed clients reconnect.
+        reconnects: Vec<i64>,
         paces: Vec<Pace>,
-        told: Vec<(u32, Millis)>,
+        announced: Vec<(u32, Millis)>,
         deciders: Vec<Shedding>,
         shed: usize,
     }
@@ -182,32 +185,32 @@ mod tests {
             Self {
                 rng: StdRng::seed_from_u64(seed),
                 connections: all,
-                coming: Vec::new(),
+                reconnects: Vec::new(),
                 paces: (0..gateways).map(|_| Pace::new(Millis(5_000))).collect(),
-                told: vec![(0, Millis(0)); gateways],
+                announced: vec![(0, Millis(0)); gateways],
                 deciders: (0..gateways).map(|_| Shedding::new(0.1, Millis(10_000))).collect(),
                 shed: 0,
             }
         }
 
-        /// One second. Each gateway sees of the others what they told a second ago.
+        /// Advances one second. Each gateway sees the others' announcements with a delay of one
+        /// second.
         fn second(&mut self, now: Millis) {
-            let arrived = self.coming.iter().filter(|at| **at <= now.0).count();
-            self.coming.retain(|at| *at > now.0);
+            let arrived = self.reconnects.iter().filter(|at| **at <= now.0).count();
+            self.reconnects.retain(|at| *at > now.0);
             for _ in 0..arrived {
                 let to = self.rng.random_range(0..self.connections.len());
                 self.connections[to] += 1;
             }
-            let seen = self.told.clone();
+            let seen = self.announced.clone();
             for own in 0..self.connections.len() {
                 let connections = self.connections[own];
-                let we = member(own, true, connections).announcement;
-                if let Some(told) = self.paces[own].announce(now, &we) {
-                    self.told[own] = (told.load.connections, now);
+                let local = member(own, true, connections).announcement;
+                if let Some(update) = self.paces[own].announce(now, &local) {
+                    self.announced[own] = (update.load.connections, now);
                 }
-                let members = seen.iter().enumerate().map(|(name, (count, heard))| FleetMember {
-                    updated_at: *heard,
-                    ..member(name, name == own, *count)
+                let members = seen.iter().enumerate().map(|(name, (count, updated_at))| {
+                    FleetMember { updated_at: *updated_at, ..member(name, name == own, *count) }
                 });
                 let view =
                     FleetView { shape: 1, members: members.collect(), ..FleetView::default() };
@@ -216,7 +219,7 @@ mod tests {
                 self.connections[own] -= count as u32;
                 self.shed += count;
                 for _ in 0..count {
-                    self.coming.push(now.0 + self.rng.random_range(0..2_000));
+                    self.reconnects.push(now.0 + self.rng.random_range(0..2_000));
                 }
             }
         }
@@ -236,7 +239,7 @@ mod tests {
                 };
                 let off = even(&world);
                 assert!(off <= 0.2, "seed {seed}: {:?} after 300 s", world.connections);
-                // Nobody passes clients to and fro: an hour later little more was moved.
+                // The balance is stable: few more clients move in the following hour.
                 let moved = world.shed;
                 (300..3_900).for_each(|second| world.second(Millis(second * 1_000)));
                 assert!(even(&world) <= 0.2, "seed {seed}: {:?}", world.connections);

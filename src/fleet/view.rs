@@ -1,32 +1,33 @@
-//! Who is in the fleet, from what gossip says of everybody.
+//! The fleet's membership, derived from gossip.
 //!
-//! Invariant: the view follows from the members' properties as they are now, and from when they were
-//! first seen so; values are read once, however often they are told.
+//! Invariant: the view depends only on the members' current properties and on when each value was
+//! first seen.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::announcement::{Announcement, AnnouncementError, PROPERTY};
+use super::announcement::{Announcement, AnnouncementError, Envelope, PROPERTY, Rejection};
 use super::pace::Pace;
 use super::seal::{SealError, Secret};
 use beegate_model::{MemberId, MemberState, Millis};
 
-/// Gateways of one fleet; more are ignored.
+/// Maximum number of gateways in a fleet; further ones are ignored.
 const MEMBERS_MAX: usize = 256;
 
-/// A member of the gossip cluster: a gateway of the fleet, of another, a broker, anything.
+/// Any member of the gossip cluster, whether a gateway or a broker.
 #[derive(Clone, Debug)]
 pub struct Peer<'a> {
     /// Its id in gossip.
     pub id: &'a MemberId,
-    /// What gossip thinks of it.
+    /// Its gossip state.
     pub state: Option<MemberState>,
     /// Its property [`PROPERTY`], if it has one.
     pub property: Option<&'a str>,
-    /// Its id and address in gossip: what its seal is about, so that nobody else can use it.
-    pub place: String,
+    /// Its gossip id and address. The MAC covers them, so another member cannot replay the
+    /// announcement.
+    pub context: String,
 }
 
 impl<'a> Peer<'a> {
@@ -38,17 +39,17 @@ impl<'a> Peer<'a> {
         properties: &'a BTreeMap<String, String>,
     ) -> Self {
         let property = properties.get(PROPERTY).map(String::as_str);
-        Self { id, state, property, place: String::new() }
+        Self { id, state, property, context: String::new() }
     }
 
-    /// The same at this address.
+    /// Sets its gossip address.
     #[must_use]
     pub fn at(self, address: &impl std::fmt::Display) -> Self {
-        Self { place: seal_context(self.id, address), ..self }
+        Self { context: seal_context(self.id, address), ..self }
     }
 }
 
-/// What a gateway's seal is about, for itself and for all others.
+/// The context that the MAC of a gateway's announcement covers.
 #[must_use]
 pub fn seal_context(id: &MemberId, address: &impl std::fmt::Display) -> String {
     format!("{}@{address}", id.as_str())
@@ -57,34 +58,34 @@ pub fn seal_context(id: &MemberId, address: &impl std::fmt::Display) -> String {
 /// A gateway of the fleet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FleetMember {
-    /// What it tells.
+    /// Its latest announcement.
     pub announcement: Announcement,
     /// Its id in gossip.
     pub gossip_id: MemberId,
     /// Whether it is this gateway.
     pub own: bool,
-    /// Whether it does not answer just now.
+    /// Whether gossip suspects that it has failed.
     pub suspect: bool,
-    /// Whether it proved that it knows `fleet.secret`. Only who did is trusted with more than clients.
+    /// Whether its announcement has a valid MAC. Only such members share idempotency keys.
     pub authenticated: bool,
-    /// When it last told something new.
+    /// When its announcement last changed.
     pub updated_at: Millis,
 }
 
 impl FleetMember {
-    /// Whether clients should go there.
+    /// Whether clients should be sent to it.
     #[must_use]
     pub fn is_usable(&self) -> bool {
         !self.suspect && !self.announcement.draining
     }
 
-    /// Whether what it told of its load is too old to decide by.
+    /// Whether its load is too old to base decisions on.
     #[must_use]
     pub fn is_stale(&self, now: Millis) -> bool {
         !self.own && now - self.updated_at > Pace::STALE_AFTER
     }
 
-    /// All but the load.
+    /// Everything except the load.
     fn shape(&self) -> (&str, &MemberId, [&str; 4], [bool; 4]) {
         let Announcement { member_id, rack, grpc, rest, version, draining, .. } =
             &self.announcement;
@@ -93,51 +94,52 @@ impl FleetMember {
     }
 }
 
-/// Members whose announcement is not used now, by reason.
+/// Numbers of members whose announcement is currently ignored, by reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Ignored {
-    /// Of another fleet.
+    /// It belongs to another fleet.
     pub foreign: u64,
-    /// In a form that is not known here.
+    /// Its format version is unsupported.
     pub version: u64,
-    /// Not readable.
+    /// It is malformed.
     pub unreadable: u64,
-    /// With the name of another gateway of the fleet.
+    /// Another gateway of the fleet has the same member id.
     pub duplicate: u64,
-    /// More than a fleet may have.
+    /// The fleet is full.
     pub surplus: u64,
-    /// Without a proof that they know `fleet.secret`: see [`FleetView::unauthenticated`].
-    pub unproven: u64,
+    /// It has no valid MAC: see [`FleetView::unauthenticated`].
+    #[serde(rename = "unproven")]
+    pub unauthenticated: u64,
 }
 
-/// Somebody who says to be of this fleet and does not prove it.
+/// A peer that claims to belong to this fleet but has no valid MAC.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct UnauthenticatedPeer {
-    /// The name that it gives itself.
+    /// The member id that it claims.
     pub member_id: String,
     /// Its id in gossip.
     pub gossip_id: MemberId,
-    /// Where it wants clients to go.
+    /// The gRPC address that it advertises.
     pub grpc: String,
-    /// Why it is not believed.
+    /// Why authentication failed.
     #[serde(rename = "because")]
     pub reason: String,
 }
 
-/// The fleet at one moment.
+/// A snapshot of the fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FleetView {
-    /// Grows with every change.
+    /// Incremented on every change.
     pub version: u64,
-    /// Grows with every change of anything but loads.
+    /// Incremented on every change other than of loads.
     pub shape: u64,
-    /// The fleet's id; empty where there is none and the gateway is alone.
+    /// The fleet's id; empty if the gateway is in no fleet.
     pub cluster_id: String,
-    /// Its gateways by name, this one included as soon as it serves.
+    /// The gateways ordered by member id, including this one once it serves.
     pub members: Vec<FleetMember>,
-    /// Who is left out.
+    /// Counts of ignored members.
     pub ignored: Ignored,
-    /// Who must not be trusted; clients are never told of them.
+    /// Peers that failed authentication. They are never recommended to clients.
     pub unauthenticated: Vec<UnauthenticatedPeer>,
 }
 
@@ -148,22 +150,30 @@ impl FleetView {
         self.members.iter().find(|member| member.own)
     }
 
-    /// The gateway of this name.
+    /// The gateway with this member id.
     #[must_use]
     pub fn member(&self, member_id: &str) -> Option<&FleetMember> {
         self.members.iter().find(|member| member.announcement.member_id == member_id)
     }
 }
 
+/// The last property value received from a peer.
 #[derive(Debug)]
 struct Known {
-    text: String,
-    /// With the bytes that the seal is over.
-    read: Result<(Announcement, Vec<u8>), AnnouncementError>,
+    value: String,
     since: Millis,
+    /// Whether it has been counted as invalid.
+    refused: bool,
 }
 
-/// Keeps the view.
+/// Why a peer is not a member.
+enum Excluded {
+    Foreign,
+    Invalid(AnnouncementError),
+    Unauthenticated(UnauthenticatedPeer),
+}
+
+/// Maintains the view.
 #[derive(Debug)]
 pub struct Fleet {
     cluster_id: String,
@@ -174,13 +184,13 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// A fleet of nobody. Without an id it will never have another member than ourselves.
+    /// An empty fleet without a secret. With an empty id it never admits another gateway.
     #[must_use]
     pub fn new(cluster_id: &str) -> Self {
         Self::guarded(cluster_id, Secret::none())
     }
 
-    /// The same, of those only who know the secret.
+    /// An empty fleet that authenticates its members with `secret`.
     #[must_use]
     pub fn guarded(cluster_id: &str, secret: Secret) -> Self {
         let view = FleetView { cluster_id: cluster_id.to_owned(), ..FleetView::default() };
@@ -194,90 +204,81 @@ impl Fleet {
         &self.view
     }
 
-    /// Values that could not be used so far, each counted when it came.
+    /// The number of distinct invalid values received so far.
     #[must_use]
     pub fn refused(&self) -> u64 {
         self.refused
     }
 
-    /// Takes what we are and all other members as they are now. True when the view changed.
+    /// Rebuilds the view from the local announcement and all gossip members. Returns whether it
+    /// changed.
     pub fn update<'a>(
         &mut self,
         now: Millis,
         own: Option<(&MemberId, &Announcement)>,
         peers: impl IntoIterator<Item = Peer<'a>>,
     ) -> bool {
-        let (mut ignored, mut strangers) = (Ignored::default(), Vec::new());
+        let (mut ignored, mut unauthenticated) = (Ignored::default(), Vec::new());
         let mut members: BTreeMap<String, FleetMember> = BTreeMap::new();
-        if let Some((id, told)) = own {
-            let (told, gossip_id) = (told.clone(), id.clone());
-            let (own, suspect, proven) = (true, false, true);
-            let we = FleetMember {
-                announcement: told,
-                gossip_id,
-                own,
-                suspect,
-                authenticated: proven,
+        if let Some((id, announcement)) = own {
+            let local = FleetMember {
+                announcement: announcement.clone(),
+                gossip_id: id.clone(),
+                own: true,
+                suspect: false,
+                authenticated: true,
                 updated_at: now,
             };
-            members.insert(we.announcement.member_id.clone(), we);
+            members.insert(announcement.member_id.clone(), local);
         }
-        let mut seen = BTreeSet::new();
+        let mut previous = std::mem::take(&mut self.known);
         for peer in peers {
-            let Some(text) = peer.property.filter(|_| !self.cluster_id.is_empty()) else {
-                continue;
-            };
-            if own.is_some_and(|(id, _)| id == peer.id) {
+            let Some(value) = peer.property else { continue };
+            if self.cluster_id.is_empty() || own.is_some_and(|(id, _)| id == peer.id) {
                 continue;
             }
-            seen.insert(peer.id.clone());
-            self.learn(now, peer.id, text);
-            let Some(known) = self.known.get(peer.id) else { continue };
-            match &known.read {
-                Err(AnnouncementError::Version(_)) => ignored.version += 1,
-                Err(_) => ignored.unreadable += 1,
-                Ok((told, _)) if told.cluster_id != self.cluster_id => ignored.foreign += 1,
-                Ok((told, sealed)) => {
-                    let proof = self.secret.verify(peer.place.as_bytes(), sealed, now);
-                    if let Err(why) = proof
-                        && !self.secret.admits_unproven()
-                    {
-                        ignored.unproven += 1;
-                        if strangers.len() < MEMBERS_MAX {
-                            strangers.push(UnauthenticatedPeer::new(told, peer.id, why));
-                        }
-                        continue;
+            let mut known = (previous.remove(peer.id).filter(|known| known.value == value))
+                .unwrap_or_else(|| Known { value: value.to_owned(), since: now, refused: false });
+            match self.admit(&peer, &known, now) {
+                Ok(member) => insert(&mut members, member, &mut ignored),
+                Err(Excluded::Foreign) => ignored.foreign += 1,
+                Err(Excluded::Invalid(error)) => {
+                    match error {
+                        AnnouncementError::Version(_) => ignored.version += 1,
+                        _ => ignored.unreadable += 1,
                     }
-                    let suspect = peer.state != Some(MemberState::Alive);
-                    let (told, gossip_id) = (told.clone(), peer.id.clone());
-                    let heard = known.since;
-                    let (own, proven) = (false, proof.is_ok());
-                    let member = FleetMember {
-                        announcement: told,
-                        gossip_id,
-                        own,
-                        suspect,
-                        authenticated: proven,
-                        updated_at: heard,
-                    };
-                    enter(&mut members, member, &mut ignored);
+                    self.refused += u64::from(!std::mem::replace(&mut known.refused, true));
+                }
+                Err(Excluded::Unauthenticated(peer)) => {
+                    ignored.unauthenticated += 1;
+                    if unauthenticated.len() < MEMBERS_MAX {
+                        unauthenticated.push(peer);
+                    }
                 }
             }
+            self.known.insert(peer.id.clone(), known);
         }
-        self.known.retain(|id, _| seen.contains(id));
-        self.replace(members.into_values().collect(), ignored, strangers)
+        self.replace(members.into_values().collect(), ignored, unauthenticated)
     }
 
-    fn learn(&mut self, now: Millis, id: &MemberId, text: &str) {
-        let read_now = |refused: &mut u64| {
-            let read = Announcement::read(text);
-            *refused += u64::from(read.is_err());
-            Known { text: text.to_owned(), read, since: now }
-        };
-        let refused = &mut self.refused;
-        let known = self.known.entry(id.clone()).or_insert_with(|| read_now(refused));
-        if known.text != text {
-            *known = read_now(refused);
+    fn admit(&self, peer: &Peer<'_>, known: &Known, now: Millis) -> Result<FleetMember, Excluded> {
+        let envelope = Envelope::open(&known.value).map_err(Excluded::Invalid)?;
+        if envelope.cluster_id != self.cluster_id {
+            return Err(Excluded::Foreign);
+        }
+        match envelope.decode(&self.secret, &peer.context, now) {
+            Ok((announcement, authenticated)) => Ok(FleetMember {
+                announcement,
+                gossip_id: peer.id.clone(),
+                own: false,
+                suspect: peer.state != Some(MemberState::Alive),
+                authenticated,
+                updated_at: known.since,
+            }),
+            Err(Rejection::Invalid(error)) => Err(Excluded::Invalid(error)),
+            Err(Rejection::Unauthenticated(error)) => {
+                Err(Excluded::Unauthenticated(UnauthenticatedPeer::new(envelope, peer.id, error)))
+            }
         }
     }
 
@@ -285,10 +286,10 @@ impl Fleet {
         &mut self,
         members: Vec<FleetMember>,
         ignored: Ignored,
-        strangers: Vec<UnauthenticatedPeer>,
+        unauthenticated: Vec<UnauthenticatedPeer>,
     ) -> bool {
         let old = &self.view;
-        // We are heard all the time; that is no news.
+        // The local gateway's `updated_at` always advances, which is not a change.
         let same = |(one, two): (&FleetMember, &FleetMember)| {
             one.shape() == two.shape()
                 && one.announcement == two.announcement
@@ -297,37 +298,39 @@ impl Fleet {
         let alike = |same: &dyn Fn((&FleetMember, &FleetMember)) -> bool| {
             old.members.len() == members.len() && old.members.iter().zip(&members).all(same)
         };
-        if alike(&same) && old.ignored == ignored && old.unauthenticated == strangers {
+        if alike(&same) && old.ignored == ignored && old.unauthenticated == unauthenticated {
             return false;
         }
-        let reshaped = !alike(&|(one, two)| one.shape() == two.shape());
+        let shape_changed = !alike(&|(one, two)| one.shape() == two.shape());
         self.view = Arc::new(FleetView {
             version: old.version + 1,
-            shape: old.shape + u64::from(reshaped),
+            shape: old.shape + u64::from(shape_changed),
             cluster_id: self.cluster_id.clone(),
             members,
             ignored,
-            unauthenticated: strangers,
+            unauthenticated,
         });
         true
     }
 }
 
 impl UnauthenticatedPeer {
-    fn new(told: &Announcement, id: &MemberId, why: SealError) -> Self {
-        // How long ago it was changes all the time, and is no news.
-        let because = match why {
-            SealError::Code => why.to_string(),
-            SealError::Time(_) => "its proof is old, or its clock differs from ours".to_owned(),
+    fn new(Envelope { member_id, grpc, .. }: Envelope, id: &MemberId, error: SealError) -> Self {
+        // The age is left out, because it would change the view on every update.
+        let reason = match error {
+            SealError::Code => error.to_string(),
+            SealError::Time(_) => {
+                "its announcement is old, or its clock differs from ours".to_owned()
+            }
         };
-        let (member_id, grpc) = (told.member_id.clone(), told.grpc.clone());
-        Self { member_id, gossip_id: id.clone(), grpc, reason: because }
+        Self { member_id, gossip_id: id.clone(), grpc, reason }
     }
 }
 
-/// Of two with one name the living one is meant, then the proven one, then the one that started last: the
-/// other is what is left of its earlier life. Nobody takes our name.
-fn enter(members: &mut BTreeMap<String, FleetMember>, new: FleetMember, ignored: &mut Ignored) {
+/// Adds a member. Of two with the same id the reachable one wins, then the authenticated one, then
+/// the one that started last, since the other is left over from before a restart. The local gateway
+/// always wins.
+fn insert(members: &mut BTreeMap<String, FleetMember>, new: FleetMember, ignored: &mut Ignored) {
     let full = members.len() >= MEMBERS_MAX;
     match members.get_mut(&new.announcement.member_id) {
         None if full => ignored.surplus += 1,
@@ -349,7 +352,7 @@ mod tests {
     use super::super::announcement::Load;
     use super::*;
 
-    fn told(member_id: &str, connections: u32) -> Announcement {
+    fn announcement(member_id: &str, connections: u32) -> Announcement {
         Announcement {
             cluster_id: "blue".to_owned(),
             member_id: member_id.to_owned(),
@@ -360,22 +363,22 @@ mod tests {
         }
     }
 
-    /// What gossip has of members: id, state, property.
+    /// Gossip state and property by member id.
     #[derive(Default)]
     struct Gossip(BTreeMap<MemberId, (MemberState, Option<String>)>);
 
     impl Gossip {
-        fn set(&mut self, id: &str, state: MemberState, told: &Announcement) {
-            let text = told.to_property().expect("plain");
-            self.0.insert(MemberId::new(id), (state, Some(text)));
+        fn set(&mut self, id: &str, state: MemberState, announcement: &Announcement) {
+            let value = announcement.to_property().expect("plain");
+            self.0.insert(MemberId::new(id), (state, Some(value)));
         }
 
         fn peers(&self) -> impl Iterator<Item = Peer<'_>> {
-            self.0.iter().map(|(id, (state, text))| Peer {
+            self.0.iter().map(|(id, (state, value))| Peer {
                 id,
                 state: Some(*state),
-                property: text.as_deref(),
-                place: seal_context(id, &"host:1"),
+                property: value.as_deref(),
+                context: seal_context(id, &"host:1"),
             })
         }
     }
@@ -385,17 +388,21 @@ mod tests {
     }
 
     #[test]
-    fn only_those_of_the_fleet_are_in_it() {
+    fn only_gateways_of_this_fleet_are_members() {
         use MemberState::{Alive, Suspect};
-        let (own_id, own) = (MemberId::new("g-0"), told("a", 0));
+        let (own_id, own) = (MemberId::new("g-0"), announcement("a", 0));
         let mut gossip = Gossip::default();
         gossip.0.insert(MemberId::new("0"), (Alive, None));
-        gossip.set("g-1", Alive, &told("b", 1));
-        gossip.set("g-2", Suspect, &told("c", 2));
-        gossip.set("g-3", Alive, &Announcement { cluster_id: "red".to_owned(), ..told("d", 3) });
+        gossip.set("g-1", Alive, &announcement("b", 1));
+        gossip.set("g-2", Suspect, &announcement("c", 2));
+        gossip.set(
+            "g-3",
+            Alive,
+            &Announcement { cluster_id: "red".to_owned(), ..announcement("d", 3) },
+        );
         gossip.0.insert(MemberId::new("g-4"), (Alive, Some("Ag==".to_owned())));
         gossip.0.insert(MemberId::new("g-5"), (Alive, Some("?".to_owned())));
-        gossip.set("g-6", Alive, &told("a", 6));
+        gossip.set("g-6", Alive, &announcement("a", 6));
         let mut fleet = Fleet::new("blue");
         assert!(fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers()));
         assert_eq!(names(&fleet), ["a", "b", "c"]);
@@ -420,21 +427,21 @@ mod tests {
             let changed = fleet.update(Millis(at), None, gossip.peers());
             (changed, fleet.view().version, fleet.view().shape)
         };
-        gossip.set("g-1", MemberState::Alive, &told("b", 1));
+        gossip.set("g-1", MemberState::Alive, &announcement("b", 1));
         assert_eq!(step(&mut fleet, &gossip, 1), (true, 1, 1));
-        gossip.set("g-1", MemberState::Alive, &told("b", 2));
+        gossip.set("g-1", MemberState::Alive, &announcement("b", 2));
         assert_eq!(step(&mut fleet, &gossip, 2), (true, 2, 1));
-        gossip.set("g-1", MemberState::Suspect, &told("b", 2));
+        gossip.set("g-1", MemberState::Suspect, &announcement("b", 2));
         assert_eq!(step(&mut fleet, &gossip, 3), (true, 3, 2));
         let member = fleet.view().member("b").expect("there").clone();
-        assert_eq!(member.updated_at, Millis(2), "suspicion is no word of its own");
+        assert_eq!(member.updated_at, Millis(2), "suspicion is not an announcement");
         assert!(!member.is_stale(Millis(90_002)) && member.is_stale(Millis(90_003)));
     }
 
     #[test]
-    fn a_gateway_that_came_back_replaces_its_ghost() {
+    fn a_restarted_gateway_replaces_its_old_entry() {
         let mut gossip = Gossip::default();
-        let at = |started| Announcement { started, ..told("b", 0) };
+        let at = |started| Announcement { started, ..announcement("b", 0) };
         gossip.set("g-1", MemberState::Suspect, &at(9));
         gossip.set("g-2", MemberState::Alive, &at(5));
         gossip.set("g-3", MemberState::Alive, &at(7));
@@ -445,20 +452,27 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_know_the_secret_is_a_stranger() {
+    fn peers_without_a_valid_mac_are_listed_as_unauthenticated() {
         let secret = Secret::new("0123456789abcdef", false);
-        let (id, ghost) = (MemberId::new("g-1"), MemberId::new("g-2"));
-        let proven =
-            told("b", 1).to_sealed_property(&secret, &seal_context(&id, &"host:1"), Millis(0));
+        let (id, replayer) = (MemberId::new("g-1"), MemberId::new("g-2"));
+        let sealed = announcement("b", 1).to_sealed_property(
+            &secret,
+            &seal_context(&id, &"host:1"),
+            Millis(0),
+        );
         let mut gossip = Gossip::default();
-        gossip.0.insert(id, (MemberState::Alive, proven.clone().ok()));
-        // Somebody repeats what another one said.
-        gossip.0.insert(ghost, (MemberState::Alive, proven.ok()));
-        gossip.set("g-3", MemberState::Alive, &told("c", 1));
+        gossip.0.insert(id, (MemberState::Alive, sealed.clone().ok()));
+        // Another member replays the announcement.
+        gossip.0.insert(replayer, (MemberState::Alive, sealed.ok()));
+        gossip.set("g-3", MemberState::Alive, &announcement("c", 1));
+        let foreign = Announcement { cluster_id: "red".to_owned(), ..announcement("d", 1) };
+        gossip.set("g-4", MemberState::Alive, &foreign);
         let mut fleet = Fleet::guarded("blue", secret);
         fleet.update(Millis(1), None, gossip.peers());
-        assert_eq!(names(&fleet), ["b"]);
-        let strangers = |fleet: &Fleet| -> Vec<String> {
+        assert_eq!((names(&fleet), fleet.view().ignored.foreign), (vec!["b"], 1));
+        let listed = &fleet.view().unauthenticated[1];
+        assert_eq!((listed.member_id.as_str(), listed.grpc.as_str()), ("c", "c:26500"));
+        let unauthenticated = |fleet: &Fleet| -> Vec<String> {
             fleet
                 .view()
                 .unauthenticated
@@ -467,24 +481,27 @@ mod tests {
                 .collect()
         };
         assert_eq!(
-            (strangers(&fleet), fleet.view().ignored.unproven),
+            (unauthenticated(&fleet), fleet.view().ignored.unauthenticated),
             (vec!["g-2".to_owned(), "g-3".to_owned()], 2)
         );
-        assert!(!fleet.update(Millis(2), None, gossip.peers()), "no news");
+        assert!(!fleet.update(Millis(2), None, gossip.peers()), "unchanged");
         fleet.update(Secret::AGE_MAX + Millis(1), None, gossip.peers());
-        assert_eq!(names(&fleet), Vec::<&str>::new(), "nothing was heard of it for long");
+        assert_eq!(names(&fleet), Vec::<&str>::new(), "its MAC has expired");
     }
 
     #[test]
-    fn who_is_let_in_without_a_proof_takes_nobodys_place() {
+    fn an_admitted_unauthenticated_peer_does_not_displace_a_member() {
         let secret = Secret::new("0123456789abcdef", true);
         let id = MemberId::new("g-1");
-        let proven =
-            told("b", 1).to_sealed_property(&secret, &seal_context(&id, &"host:1"), Millis(0));
+        let sealed = announcement("b", 1).to_sealed_property(
+            &secret,
+            &seal_context(&id, &"host:1"),
+            Millis(0),
+        );
         let mut gossip = Gossip::default();
-        gossip.0.insert(id, (MemberState::Alive, proven.ok()));
-        gossip.set("g-2", MemberState::Alive, &Announcement { started: 9, ..told("b", 1) });
-        gossip.set("g-3", MemberState::Alive, &told("c", 1));
+        gossip.0.insert(id, (MemberState::Alive, sealed.ok()));
+        gossip.set("g-2", MemberState::Alive, &Announcement { started: 9, ..announcement("b", 1) });
+        gossip.set("g-3", MemberState::Alive, &announcement("c", 1));
         let mut fleet = Fleet::guarded("blue", secret);
         fleet.update(Millis(1), None, gossip.peers());
         let members = fleet.view().members.iter().map(|m| (m.gossip_id.as_str(), m.authenticated));
@@ -495,8 +512,8 @@ mod tests {
     #[test]
     fn without_an_id_a_gateway_stays_alone() {
         let mut gossip = Gossip::default();
-        gossip.set("g-1", MemberState::Alive, &told("b", 1));
-        let (own_id, own) = (MemberId::new("g-0"), told("a", 0));
+        gossip.set("g-1", MemberState::Alive, &announcement("b", 1));
+        let (own_id, own) = (MemberId::new("g-0"), announcement("a", 0));
         let own = Announcement { cluster_id: String::new(), ..own };
         let mut fleet = Fleet::new("");
         fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers());
@@ -505,16 +522,16 @@ mod tests {
     }
 
     #[test]
-    fn a_fleet_has_an_end() {
+    fn the_fleet_size_is_bounded() {
         let mut gossip = Gossip::default();
         for number in 0..300 {
             gossip.set(
                 &format!("g-{number:03}"),
                 MemberState::Alive,
-                &told(&format!("m{number}"), 0),
+                &announcement(&format!("m{number}"), 0),
             );
         }
-        let (own_id, own) = (MemberId::new("own"), told("z", 0));
+        let (own_id, own) = (MemberId::new("own"), announcement("z", 0));
         let mut fleet = Fleet::new("blue");
         fleet.update(Millis(1), Some((&own_id, &own)), gossip.peers());
         assert_eq!((fleet.view().members.len(), fleet.view().ignored.surplus), (256, 45));

@@ -38,7 +38,7 @@ fn fleet(door: &FleetHandle, out: &mut Exposition) {
         ("duplicate", ignored.duplicate),
         ("foreign", ignored.foreign),
         ("surplus", ignored.surplus),
-        ("unproven", ignored.unproven),
+        ("unproven", ignored.unauthenticated),
         ("unreadable", ignored.unreadable),
         ("version", ignored.version),
     ] {

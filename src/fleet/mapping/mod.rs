@@ -1,36 +1,35 @@
-//! Which gateway is best for what a partition's leader does, for one client.
+//! Per-client mapping of partitions to gateways.
 //!
-//! Each gateway reaches every broker, so any choice works; a good one keeps traffic in the broker's rack
-//! and spreads the rest. Rendezvous hashing with exact quotas (ADR 0010): a client's partitions are
-//! shared out so that no gateway has two more than another that might have them, and the hash of client,
-//! partition and gateway says who has which.
+//! Every gateway reaches every broker, so any mapping works; a good one keeps traffic in the
+//! broker's rack and spreads the rest. This is rendezvous hashing with exact quotas (ADR 0010): the
+//! partition counts of eligible gateways differ by at most one, and a hash of client, partition and
+//! gateway decides the assignment.
 //!
-//! Invariants: every partition has a gateway while there is any; a gateway in the leader's rack is taken
-//! where there is one; the answer depends on the fleet's shape, the cluster's leaders, the client's name
-//! and rack alone, so that all gateways give the same.
+//! Invariants: every partition has a gateway if there is one; a gateway in the leader's rack is
+//! preferred; the result depends only on the fleet's shape, the partition leaders and the client's
+//! name and rack, so all gateways agree.
 
 use super::view::{FleetMember, FleetView};
 use beegate_model::{BrokerId, BrokerView, ClusterView, PartitionId};
 
-/// Partitions that are mapped; a cluster has at most as many (command-api §3.1).
+/// Maximum number of partitions in a cluster (command-api §3.1).
 const PARTITIONS_MAX: i32 = 8192;
 
-/// Where brokers run, if that is known.
+/// Looks up a broker's rack.
 pub type BrokerRackOf<'a> = &'a dyn Fn(&BrokerView) -> Option<&'a str>;
 
-/// What a client is told of one partition.
+/// The gateway recommended to a client for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionMapping {
     /// The partition.
     pub partition: PartitionId,
-    /// The broker that leads it, if any.
+    /// Its leader, if known.
     pub broker: Option<BrokerId>,
-    /// Where to send what concerns it: the gateway's name.
+    /// The gateway's member id.
     pub gateway: String,
 }
 
-/// The gateways that a client in this rack is to know: those of its rack, or all if there are none that
-/// are usable. Without a rack, all.
+/// The gateways to offer a client: those in its rack if any of them is usable, otherwise all.
 #[must_use]
 pub fn candidates<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<&'v FleetMember> {
     let near = |member: &&FleetMember| rack.is_some_and(|rack| member.announcement.rack == rack);
@@ -41,7 +40,7 @@ pub fn candidates<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<&'v FleetM
     view.members.iter().collect()
 }
 
-/// The gateway for each partition, in the order of their numbers. Empty where no gateway is known.
+/// The gateway for each partition, ordered by partition id. Empty if no gateway is known.
 #[must_use]
 pub fn partitions(
     view: &FleetView,
@@ -65,16 +64,16 @@ pub fn partitions(
             Item { key: u64::from(id.0), rack: broker.and_then(rack_of) }
         })
         .collect();
-    let gateways = places(view, rack);
+    let gateways = targets(view, rack);
     let chosen = assign(&gateways, &items, client);
-    let named = |(partition, place): (&PartitionId, Option<usize>)| {
-        let gateway = gateways.get(place?)?.id.to_owned();
+    let named = |(partition, target): (&PartitionId, Option<usize>)| {
+        let gateway = gateways.get(target?)?.id.to_owned();
         Some(PartitionMapping { partition: *partition, broker: leader_of(*partition), gateway })
     };
     numbers.iter().zip(chosen).filter_map(named).collect()
 }
 
-/// The gateway for each broker, for answers that name one address per broker.
+/// The gateway for each broker, for responses that have one address per broker.
 #[must_use]
 pub fn brokers(
     view: &FleetView,
@@ -84,24 +83,24 @@ pub fn brokers(
 ) -> Vec<(BrokerId, String)> {
     let mut brokers: Vec<&BrokerView> = cluster.brokers.iter().collect();
     brokers.sort_unstable_by_key(|broker| broker.id);
-    // Brokers and partitions with one number are different things.
+    // Keeps broker keys distinct from partition keys.
     let key = |broker: &BrokerView| (1 << 32) | u64::from(broker.id.0.unsigned_abs());
     let item = |broker: &&BrokerView| Item { key: key(broker), rack: rack_of(broker) };
     let items: Vec<Item<'_>> = brokers.iter().map(item).collect();
-    let gateways = places(view, None);
+    let gateways = targets(view, None);
     let chosen = assign(&gateways, &items, client);
-    let named = |(broker, place): (&&BrokerView, Option<usize>)| {
-        Some((broker.id, gateways.get(place?)?.id.to_owned()))
+    let named = |(broker, target): (&&BrokerView, Option<usize>)| {
+        Some((broker.id, gateways.get(target?)?.id.to_owned()))
     };
     brokers.iter().zip(chosen).filter_map(named).collect()
 }
 
-/// The gateways that get anything.
-fn places<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<Place<'v>> {
-    preferred(candidates(view, rack)).into_iter().map(Place::of).collect()
+/// The gateways that are eligible for assignments.
+fn targets<'v>(view: &'v FleetView, rack: Option<&str>) -> Vec<Target<'v>> {
+    preferred(candidates(view, rack)).into_iter().map(Target::of).collect()
 }
 
-/// The usable ones of these; if there are none, those that still serve; else all.
+/// Narrows to the usable gateways, failing that to the reachable ones, failing that to all.
 #[must_use]
 pub fn preferred(mut found: Vec<&FleetMember>) -> Vec<&FleetMember> {
     let tests: [fn(&FleetMember) -> bool; 2] = [FleetMember::is_usable, |one| !one.suspect];
@@ -112,12 +111,12 @@ pub fn preferred(mut found: Vec<&FleetMember>) -> Vec<&FleetMember> {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Place<'a> {
+struct Target<'a> {
     id: &'a str,
     rack: &'a str,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Target<'a> {
     fn of(member: &'a FleetMember) -> Self {
         Self { id: &member.announcement.member_id, rack: &member.announcement.rack }
     }
@@ -130,71 +129,72 @@ struct Item<'a> {
 }
 
 impl<'a> Item<'a> {
-    /// Its rack, if there is a place in it.
-    fn home(&self, places: &[Place<'_>]) -> Option<&'a str> {
-        self.rack.filter(|rack| places.iter().any(|place| place.rack == *rack))
+    /// The item's rack, if it has a gateway.
+    fn home(&self, targets: &[Target<'_>]) -> Option<&'a str> {
+        self.rack.filter(|rack| targets.iter().any(|target| target.rack == *rack))
     }
 }
 
-/// The place of each item. First those whose rack has a gateway, rack by rack; then all others, filling
-/// up those that have least.
-fn assign(places: &[Place<'_>], items: &[Item<'_>], client: &str) -> Vec<Option<usize>> {
+/// Returns the index of each item's target. Items whose rack has a gateway are assigned first, rack
+/// by rack; the rest go to the least loaded targets.
+fn assign(targets: &[Target<'_>], items: &[Item<'_>], client: &str) -> Vec<Option<usize>> {
     let mut chosen = vec![None; items.len()];
-    let mut counts = vec![0_usize; places.len()];
-    let homes: Vec<Option<&str>> = items.iter().map(|item| item.home(places)).collect();
+    let mut counts = vec![0_usize; targets.len()];
+    let homes: Vec<Option<&str>> = items.iter().map(|item| item.home(targets)).collect();
     let mut racks: Vec<&str> = homes.iter().flatten().copied().collect();
     racks.sort_unstable();
     racks.dedup();
     for rack in racks.into_iter().map(Some).chain([None]) {
-        let allowed = |place: &Place<'_>| rack.is_none_or(|rack| place.rack == rack);
+        let allowed = |target: &Target<'_>| rack.is_none_or(|rack| target.rack == rack);
         let group: Vec<usize> =
             (0..items.len()).filter(|at| homes.get(*at) == Some(&rack)).collect();
-        let among: Vec<usize> =
-            (0..places.len()).filter(|at| places.get(*at).is_some_and(allowed)).collect();
-        Group { places, items, client, group, among }.share_out(&mut chosen, &mut counts);
+        let eligible: Vec<usize> =
+            (0..targets.len()).filter(|at| targets.get(*at).is_some_and(allowed)).collect();
+        Group { targets, items, client, group, eligible }.distribute(&mut chosen, &mut counts);
     }
     chosen
 }
 
-/// Items that are shared out among the same places.
+/// Items that have the same eligible targets.
 struct Group<'a> {
-    places: &'a [Place<'a>],
+    targets: &'a [Target<'a>],
     items: &'a [Item<'a>],
     client: &'a str,
     group: Vec<usize>,
-    among: Vec<usize>,
+    eligible: Vec<usize>,
 }
 
 impl Group<'_> {
-    /// Each item, in an order of the client's own, takes the place with the highest score of those that
-    /// have room.
-    fn share_out(mut self, chosen: &mut [Option<usize>], counts: &mut [usize]) {
+    /// Assigns each item, in a client-specific order, to the highest-scoring target with capacity
+    /// left.
+    fn distribute(mut self, chosen: &mut [Option<usize>], counts: &mut [usize]) {
         let (level, mut extras) = self.level(counts);
         let order = |at: &usize| self.items.get(*at).map(|item| score(self.client, item.key, ""));
         self.group.sort_by_cached_key(order);
         for at in &self.group {
             let Some(item) = self.items.get(*at) else { continue };
-            let count = |place: usize| counts.get(place).copied().unwrap_or_default();
-            let room =
-                |place: &&usize| count(**place) < level || (extras > 0 && count(**place) == level);
-            let best = self.among.iter().filter(room).max_by_key(|place| {
-                let id = self.places.get(**place).map_or("", |place| place.id);
-                (score(self.client, item.key, id), **place)
+            let count = |target: usize| counts.get(target).copied().unwrap_or_default();
+            let has_capacity = |target: &&usize| {
+                count(**target) < level || (extras > 0 && count(**target) == level)
+            };
+            let best = self.eligible.iter().filter(has_capacity).max_by_key(|target| {
+                let id = self.targets.get(**target).map_or("", |target| target.id);
+                (score(self.client, item.key, id), **target)
             });
-            let (Some(&place), Some(slot)) = (best, chosen.get_mut(*at)) else { continue };
-            extras -= usize::from(count(place) >= level);
-            *slot = Some(place);
-            if let Some(count) = counts.get_mut(place) {
+            let (Some(&target), Some(slot)) = (best, chosen.get_mut(*at)) else { continue };
+            extras -= usize::from(count(target) >= level);
+            *slot = Some(target);
+            if let Some(count) = counts.get_mut(target) {
                 *count += 1;
             }
         }
     }
 
-    /// How many items each place may have once all are shared out as evenly as possible, and how many
-    /// places have one more.
+    /// The number of items per target after an even distribution, and how many targets get one
+    /// more.
     fn level(&self, counts: &[usize]) -> (usize, usize) {
         let mut held: Vec<usize> =
-            self.among.iter().filter_map(|place| counts.get(*place).copied()).collect();
+            self.eligible.iter().filter_map(|target| counts.get(*target).copied()).collect();
         held.sort_unstable();
         let (mut left, mut level) = (self.group.len(), held.first().copied().unwrap_or_default());
         for lowest in 1..=held.len() {
@@ -210,7 +210,7 @@ impl Group<'_> {
     }
 }
 
-/// The same everywhere and for ever: FNV-1a over the three, then a finalizer that spreads it.
+/// A hash that is stable across platforms and releases: FNV-1a followed by a mixing finalizer.
 fn score(client: &str, key: u64, gateway: &str) -> u64 {
     let parts = [client.as_bytes(), &key.to_le_bytes(), gateway.as_bytes()];
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;

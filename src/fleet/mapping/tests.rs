@@ -1,4 +1,4 @@
-//! The invariants of the mapping, and what a change of the fleet moves.
+//! Tests of the mapping's invariants and of its stability when the fleet changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ fn view(gateways: &BTreeMap<String, Gateway>) -> FleetView {
     FleetView { members: gateways.iter().map(member).collect(), ..FleetView::default() }
 }
 
-/// Gateways of racks; rack "" is none.
+/// One gateway per entry; "" means no rack.
 fn fleet(racks: &[&str]) -> BTreeMap<String, Gateway> {
     let gateway = |(number, rack): (usize, &&str)| {
         let rack = (*rack).to_owned();
@@ -123,7 +123,7 @@ proptest! {
         let numbers: Vec<usize> = mapping.iter().map(|one| usize::from(one.partition.0)).collect();
         prop_assert_eq!(numbers, (1..=leaders.len()).collect::<Vec<_>>());
         let fleet = view(&gateways);
-        let places = places(&fleet, rack);
+        let targets = targets(&fleet, rack);
         let usable = fleet.members.iter().filter(|one| one.is_usable()).count();
         let counts = counts(&mapping);
         let count = |id: &str| counts.get(id).copied().unwrap_or(0);
@@ -133,18 +133,18 @@ proptest! {
             prop_assert!(usable == 0 || (!gateway.draining && !gateway.suspect));
             let home = one.broker.map_or("", |broker| racks[broker.0 as usize]);
             let at_home: Vec<_> =
-                places.iter().filter(|p| !home.is_empty() && p.rack == home).collect();
+                targets.iter().filter(|p| !home.is_empty() && p.rack == home).collect();
             let allowed: Vec<_> =
-                if at_home.is_empty() { places.iter().collect() } else { at_home };
-            prop_assert!(allowed.iter().any(|place| place.id == one.gateway), "{one:?}");
-            // No other gateway that may have it has two less.
-            let least = allowed.iter().map(|place| count(place.id)).min().unwrap_or(0);
-            prop_assert!(count(&one.gateway) <= least + 1, "{one:?} {counts:?}");
+                if at_home.is_empty() { targets.iter().collect() } else { at_home };
+            prop_assert!(allowed.iter().any(|target| target.id == one.gateway), "{one:?}");
+            // No eligible gateway has two partitions fewer.
+            let min = allowed.iter().map(|target| count(target.id)).min().unwrap_or(0);
+            prop_assert!(count(&one.gateway) <= min + 1, "{one:?} {counts:?}");
         }
     }
 
     #[test]
-    fn a_client_gets_the_same_answer_whatever_order_things_are_told_in(
+    fn the_mapping_does_not_depend_on_input_order(
         gateways in gateways(),
         leaders in leaders(),
         racks in broker_racks(),
@@ -171,13 +171,13 @@ proptest! {
 }
 
 #[test]
-fn without_gateways_or_partitions_there_is_nothing_to_tell() {
+fn the_mapping_is_empty_without_gateways_or_partitions() {
     assert_eq!(mapped(&BTreeMap::new(), &[Some(0)], &[], "c", None), []);
     assert_eq!(mapped(&fleet(&["a"]), &[], &[], "c", None), []);
 }
 
 #[test]
-fn draining_and_silent_gateways_serve_only_where_nobody_else_does() {
+fn draining_and_suspect_gateways_are_a_last_resort() {
     let mut gateways = fleet(&["", "", ""]);
     let set = |gateways: &mut BTreeMap<String, Gateway>, id: &str, draining, suspect| {
         let rack = String::new();
@@ -192,14 +192,14 @@ fn draining_and_silent_gateways_serve_only_where_nobody_else_does() {
     set(&mut gateways, "g1", false, true);
     assert_eq!(used(&gateways), ["g2"]);
     set(&mut gateways, "g2", true, false);
-    assert_eq!(used(&gateways), ["g0", "g2"], "better leaving than silent");
+    assert_eq!(used(&gateways), ["g0", "g2"], "draining is preferred to suspect");
     set(&mut gateways, "g0", false, true);
     set(&mut gateways, "g2", false, true);
-    assert_eq!(used(&gateways).len(), 3, "better silent than nothing");
+    assert_eq!(used(&gateways).len(), 3, "suspect is preferred to none");
 }
 
 #[test]
-fn a_client_of_a_rack_stays_in_it_as_long_as_somebody_serves_there() {
+fn a_client_stays_in_its_rack_while_it_has_a_usable_gateway() {
     let mut gateways = fleet(&["a", "a", "b"]);
     let leaders = [Some(0), Some(1), None];
     let used = |gateways: &BTreeMap<String, Gateway>| {
@@ -219,7 +219,7 @@ fn a_client_of_a_rack_stays_in_it_as_long_as_somebody_serves_there() {
 
 /// Ten thousand clients of one partition: each gateway gets its share of them.
 #[test]
-fn clients_are_spread_by_chance() {
+fn clients_are_spread_evenly() {
     let gateways = fleet(&["", "", "", ""]);
     let mut clients = BTreeMap::new();
     for number in 0..10_000 {
@@ -230,8 +230,8 @@ fn clients_are_spread_by_chance() {
     assert!(clients.values().all(|count| (2_300..2_700).contains(count)), "{clients:?}");
 }
 
-/// What ADR 0010 states of movement: when one of `k` gateways leaves or joins, its own share of `n` has
-/// to move; on average at most as much again moves beside it, because the quotas are exact.
+/// The bound of ADR 0010: when one of `k` gateways leaves or joins, its share of the `n` partitions
+/// must move, and exact quotas move at most as many again on average.
 #[test]
 fn few_partitions_move_when_a_gateway_joins_or_leaves() {
     for (n, k) in [(3, 3), (12, 3), (12, 4), (30, 5), (48, 8)] {
@@ -268,7 +268,7 @@ fn brokers_have_one_gateway_each() {
 }
 
 #[test]
-fn the_hash_is_the_same_everywhere() {
-    assert_eq!(score("client", 7, "gateway-1"), score("client", 7, "gateway-1"));
+fn the_hash_is_stable_and_separates_its_inputs() {
+    assert_eq!(score("client", 7, "gateway-1"), 2_523_569_851_636_269_246);
     assert_ne!(score("client", 7, ""), score("clien", 7, "t"));
 }

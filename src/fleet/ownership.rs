@@ -1,14 +1,14 @@
-//! Which gateway of a fleet keeps what: rendezvous hashing of keys.
+//! Assignment of idempotency keys to gateways by rendezvous hashing.
 //!
-//! Invariants: all gateways that see the same members give the same order; when a member comes or goes,
-//! only the keys that it keeps move.
+//! Invariants: gateways that see the same members compute the same order; when a member joins or
+//! leaves, only its own keys move.
 
 use sha2::{Digest, Sha256};
 
 use super::view::{FleetMember, FleetView};
 
-/// The gateways that answer just now and proved that they are of the fleet, the one that keeps this key
-/// first. Draining ones still keep what they kept: their memory is worth having until they are gone.
+/// The reachable, authenticated gateways in order of preference for this key. Draining gateways are
+/// included, because their cached results stay useful until they exit.
 #[must_use]
 pub fn owners<'v>(view: &'v FleetView, key: &[u8]) -> Vec<&'v FleetMember> {
     let mut members: Vec<_> = view
@@ -49,31 +49,31 @@ mod tests {
         FleetView { members: names.iter().map(member).collect(), ..FleetView::default() }
     }
 
-    fn keeper(view: &FleetView, key: u32) -> Option<String> {
+    fn owner(view: &FleetView, key: u32) -> Option<String> {
         owners(view, &key.to_le_bytes()).first().map(|member| member.announcement.member_id.clone())
     }
 
     #[test]
-    fn keys_are_spread_and_only_those_of_who_leaves_move() {
+    fn keys_are_spread_and_only_those_of_a_leaving_member_move() {
         let (all, fewer) = (view(&["a", "b", "c"]), view(&["a", "c"]));
-        let mut kept = std::collections::BTreeMap::<String, u32>::new();
+        let mut owned = std::collections::BTreeMap::<String, u32>::new();
         for key in 0..3000 {
-            let keeper_of_all = keeper(&all, key).expect("there are three");
-            *kept.entry(keeper_of_all.clone()).or_default() += 1;
-            if keeper_of_all != "b" {
-                assert_eq!(keeper(&fewer, key), Some(keeper_of_all));
+            let first_owner = owner(&all, key).expect("there are three");
+            *owned.entry(first_owner.clone()).or_default() += 1;
+            if first_owner != "b" {
+                assert_eq!(owner(&fewer, key), Some(first_owner));
             }
         }
-        assert!(kept.len() == 3 && kept.values().all(|count| *count > 850), "{kept:?}");
+        assert!(owned.len() == 3 && owned.values().all(|count| *count > 850), "{owned:?}");
     }
 
     #[test]
-    fn who_does_not_answer_or_is_unproven_keeps_nothing_and_who_drains_still_does() {
+    fn suspect_and_unauthenticated_members_own_no_keys_but_draining_ones_do() {
         let mut fleet = view(&["a", "b", "c"]);
         fleet.members[0].suspect = true;
         fleet.members[1].announcement.draining = true;
         fleet.members[2].authenticated = false;
-        assert!((0..100).all(|key| keeper(&fleet, key).as_deref() == Some("b")));
-        assert_eq!(keeper(&view(&[]), 1), None);
+        assert!((0..100).all(|key| owner(&fleet, key).as_deref() == Some("b")));
+        assert_eq!(owner(&view(&[]), 1), None);
     }
 }
