@@ -66,4 +66,6 @@ pub use value::duration::parse as parse_duration;
 #[cfg(test)]
 mod manual_tests;
 #[cfg(test)]
+mod reference_tests;
+#[cfg(test)]
 mod shipped_tests;

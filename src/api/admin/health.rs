@@ -126,6 +126,9 @@ pub(super) struct Report {
     groups: Option<[&'static str; 3]>,
     /// Why a command cannot reach a partition.
     #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    /// The released name of `reason`.
+    #[serde(skip_serializing_if = "Option::is_none")]
     because: Option<String>,
 }
 
@@ -239,6 +242,7 @@ impl Health {
             status,
             components: Some(components.into_iter().map(value).collect()),
             groups: None,
+            reason: None,
             because: None,
         }
     }
@@ -279,7 +283,7 @@ impl Health {
             }
             Phase::Started => Some(format!("no broker was found: {}", facts.unanswered.join("; "))),
         };
-        Report { because, ..report }
+        Report { reason: because.clone(), because, ..report }
     }
 }
 
@@ -382,6 +386,7 @@ mod tests {
         let refused = vec!["zeebe-0:26502: connection refused".to_owned()];
         let lost = Facts { unanswered: refused, ..facts(&nobody, 0) };
         assert_eq!(because(&lost), "no broker was found: zeebe-0:26502: connection refused");
+        assert_eq!(json!(health.ready(&lost))["reason"], because(&lost));
         assert_eq!(because(&facts(&nobody, 0)), "no broker was found yet");
         assert_eq!(because(&Facts { phase: Phase::Draining, ..lost }), "the gateway leaves");
         let healthy = view(&[Some(PartitionHealth::Healthy)]);

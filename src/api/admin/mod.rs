@@ -7,6 +7,7 @@
 
 mod access;
 mod actors;
+mod aliases;
 mod answers;
 mod auth_metrics;
 mod clock;
@@ -39,7 +40,9 @@ use actix_web::web::{self, Data};
 use actix_web::{HttpRequest, HttpResponse};
 use futures::stream::BoxStream;
 use serde::Serialize;
+use serde_json::json;
 
+pub use aliases::FIELD_ALIASES;
 pub use auth_metrics::AuthMetrics;
 pub use monitoring::{serve as serve_monitoring, serve_reloadable as serve_monitoring_in_force};
 
@@ -50,6 +53,7 @@ use crate::fleet::Fleet;
 use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 pub use crate::lifecycle::{Lifecycle, Phase};
+use aliases::with_aliases;
 use answers::{json, problem};
 use beegate_actors::gateway::Gateway;
 use beegate_config::{Config, SlowLog};
@@ -212,7 +216,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
     }
     if let Some(other) = observations.iter().find(|other| other.path == path) {
         return match &other.gives {
-            Gives::State(state) => json(&state()),
+            Gives::State(state) => json(&with_aliases(path, state())),
             Gives::Lines(open) => tap::live(open()),
         };
     }
@@ -220,22 +224,23 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         "/" | "/index.json" => {
             let entry = |(path, shows): &(&'static str, &'static str)| Entry { path, shows };
             let more = observations.iter().map(|o| Entry { path: o.path, shows: o.shows });
-            json(&INDEX.iter().map(entry).chain(more).collect::<Vec<_>>())
+            let entries: Vec<_> = INDEX.iter().map(entry).chain(more).collect();
+            json(&with_aliases("/", json!(entries)))
         }
         tap::PATH => tap::tap(&request, gateway, *tap_payloads),
-        "/actors" => json(&actors::all(gateway, request.query_string())),
+        "/actors" => json(&with_aliases(path, json!(actors::all(gateway, request.query_string())))),
         "/gateway" => json(&overview.shown(gateway)),
         "/partitions" => json(&partitions::all(gateway)),
         "/sessions" => json(&sessions::all(gateway)),
         "/quotas" => json(&gateway.quotas()),
         "/requests/slow" => requests::slow(gateway, slow_log),
         "/cluster/gateways" => fleet::told(&request, &admin.fleet),
-        "/fleet" => json(&fleet::shown(gateway, &admin.fleet)),
+        "/fleet" => json(&with_aliases(path, fleet::shown(gateway, &admin.fleet))),
         "/drain" => json(&admin.drain()),
         "/cluster" => json(&cluster::Cluster::new(&gateway.view(), gateway.now())),
         _ => match path.strip_prefix("/actors/").and_then(actors::decoded) {
             Some(name) => match actors::one(gateway, &name) {
-                Some(actor) => json(&actor),
+                Some(actor) => json(&with_aliases("/actors", json!(actor))),
                 None => missing(path, format!("no actor has the name '{name}'")),
             },
             None => missing(path, "see / for what is here".to_owned()),

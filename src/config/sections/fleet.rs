@@ -23,6 +23,7 @@ const RULES_MAX: usize = 1024;
 pub struct Fleet {
     pub cluster_id: String,
     pub secret: String,
+    #[serde(rename = "admit_unproven")]
     pub admit_unproven: bool,
     pub member_id: String,
     pub rack_id: String,

@@ -17,6 +17,6 @@ pub struct Idempotency {
     pub keys: usize,
     #[serde(with = "value::size")]
     pub bytes: usize,
-    #[serde(with = "value::duration")]
+    #[serde(with = "value::duration", rename = "patience")]
     pub patience: Duration,
 }

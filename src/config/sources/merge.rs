@@ -7,6 +7,7 @@ use serde::Deserialize;
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
 
+use super::key_aliases::{self, KEY_ALIASES};
 use super::non_empty;
 use super::security::SecuritySettings;
 use crate::config::{Config, DEFAULTS};
@@ -90,7 +91,7 @@ impl Merge {
                 DeValue::Table(inner) if self.is_table(&path) => {
                     self.file_table(name, lines, inner, &path)?;
                 }
-                other => self.set(&path, owned(other), at)?,
+                other => self.set(key_aliases::resolve(&path), owned(other), at)?,
             }
         }
         Ok(())
@@ -143,6 +144,7 @@ impl Merge {
 
     /// Sets a key from text, which takes the type that the key has.
     pub(crate) fn text(&mut self, path: &str, text: &str, at: Source) -> Result<(), ConfigError> {
+        let path = key_aliases::resolve(path);
         let Some(slot) = slot(&mut self.table, path) else {
             return Err(self.unknown(path, at));
         };
@@ -173,8 +175,10 @@ impl Merge {
     ) -> Result<(), ConfigError> {
         for (name, text) in names::sorted(environment) {
             let Some(rest) = name.strip_prefix("BEEGATE_") else { continue };
-            let wanted = |key: &&String| key.replace('.', "_").eq_ignore_ascii_case(rest);
-            let Some(key) = self.keys.iter().find(wanted).cloned() else {
+            let wanted = |key: &&str| key.replace('.', "_").eq_ignore_ascii_case(rest);
+            let keys = self.keys.iter().map(String::as_str);
+            let mut keys = keys.chain(KEY_ALIASES.iter().map(|(alias, _)| *alias));
+            let Some(key) = keys.find(wanted).map(str::to_owned) else {
                 self.warnings.push(format!("{name} names no configuration key; it has no effect"));
                 continue;
             };

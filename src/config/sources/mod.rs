@@ -2,6 +2,7 @@
 
 pub(crate) mod encoding;
 mod jvm;
+pub(crate) mod key_aliases;
 pub(crate) mod layers;
 pub(crate) mod loader;
 pub(crate) mod merge;

@@ -1,0 +1,80 @@
+//! Generates `docs/configuration-reference.md` from `defaults.toml`, and fails when the page is
+//! outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use crate::sources::key_aliases::KEY_ALIASES;
+use crate::{Config, DEFAULTS, reload};
+
+const HEADER: &str = "\
+# Configuration reference
+
+<!-- Generated from src/config/defaults.toml: BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual -->
+
+Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](configuration.md) explains the sources and the syntax of values.
+The variable `BEEGATE_<SECTION>_<KEY>` sets any key: `BEEGATE_GRPC_TLS_ENABLED` sets `enabled` in `[grpc.tls]`. Keys marked ↻ change without a restart.
+";
+const TABLE: &str = "\n| key | default | description |\n|---|---|---|\n";
+
+fn reference() -> String {
+    let (mut page, mut examples) = (format!("{HEADER}{TABLE}"), String::new());
+    let (mut prefix, mut comment) = (String::new(), Vec::new());
+    let flush = |page: &mut String, examples: &mut String| {
+        if !examples.is_empty() {
+            let _ = write!(page, "\n```toml\n{}```\n", std::mem::take(examples));
+        }
+    };
+    for line in DEFAULTS.lines() {
+        if let Some(example) = line.strip_prefix("#   ") {
+            let _ = writeln!(examples, "{example}");
+        } else if let Some(sentence) = line.strip_prefix('#') {
+            comment.push(match sentence.strip_prefix(" JVM: ") {
+                Some(names) => format!("JVM: `{}`.", names.replace(", ", "`, `")),
+                None => sentence.trim().replace('|', "\\|"),
+            });
+        } else if let Some(section) = line.strip_prefix('[').and_then(|l| l.strip_suffix(']')) {
+            flush(&mut page, &mut examples);
+            prefix = format!("{section}.");
+            let intro = std::mem::take(&mut comment).join(" ");
+            let intro = if intro.is_empty() { intro } else { format!("\n{intro}\n") };
+            let _ = write!(page, "\n## {section}\n{intro}{TABLE}");
+        } else if let Some((name, default)) = line.split_once(" = ") {
+            let key = format!("{prefix}{name}");
+            let aliases = KEY_ALIASES.iter().filter(|(_, of)| *of == key);
+            let mut aliases = aliases.map(|(alias, _)| alias.trim_start_matches(&prefix));
+            let description = std::mem::take(&mut comment).join(" ");
+            assert!(aliases.all(|alias| description.contains(alias)), "{key} omits its alias");
+            let mark = if reload::is_reloadable(&key) { " ↻" } else { "" };
+            let _ = writeln!(page, "| `{name}`{mark} | `{default}` | {description} |");
+        } else {
+            comment.clear();
+        }
+    }
+    flush(&mut page, &mut examples);
+    page
+}
+
+#[test]
+fn the_manual_has_the_current_reference() {
+    let reference = reference();
+    let rows = reference.lines().filter(|line| line.starts_with("| `")).count();
+    assert_eq!(rows, reload::values(&Config::defaults()).len());
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration-reference.md");
+    if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
+        std::fs::write(&path, &reference).expect("writable");
+    }
+    assert!(
+        std::fs::read_to_string(&path).is_ok_and(|page| page == reference),
+        "docs/configuration-reference.md is outdated; run \
+         BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
+    );
+}
+
+#[test]
+fn the_manual_lists_the_aliases_of_keys() {
+    for (alias, key) in KEY_ALIASES {
+        let row = format!("| `{key}` | `{alias}` |");
+        assert!(include_str!("../../docs/aliases.md").contains(&row), "{row}");
+    }
+}
