@@ -1,14 +1,14 @@
-//! What stands before all paths of a frontend, for ingresses that lead several applications by path.
+//! The path prefix of a frontend, for ingresses that route several applications by path.
 
 use serde::{Deserialize, Serialize};
 
-/// Nothing, or one or more segments such as `/zeebe`.
+/// Empty, or one or more segments such as `/zeebe`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct BasePath(String);
 
 impl BasePath {
-    /// The rest of a path that begins so; `None` for all others.
+    /// Strips the prefix from a path; `None` if the path is outside it.
     #[must_use]
     pub fn within<'p>(&self, path: &'p str) -> Option<&'p str> {
         let rest = path.strip_prefix(self.0.as_str())?;
@@ -25,11 +25,11 @@ impl AsRef<str> for BasePath {
 impl TryFrom<String> for BasePath {
     type Error = String;
 
-    fn try_from(text: String) -> Result<Self, String> {
-        let segments = text.trim().trim_matches('/');
-        let known = |c: char| c.is_ascii_alphanumeric() || "-._~/".contains(c);
-        if !segments.chars().all(known) || segments.contains("//") {
-            return Err(format!("`{text}` is not a path like `/zeebe`"));
+    fn try_from(input: String) -> Result<Self, String> {
+        let segments = input.trim().trim_matches('/');
+        let allowed = |c: char| c.is_ascii_alphanumeric() || "-._~/".contains(c);
+        if !segments.chars().all(allowed) || segments.contains("//") {
+            return Err(format!("`{input}` is not a path like `/zeebe`"));
         }
         Ok(Self(if segments.is_empty() { String::new() } else { format!("/{segments}") }))
     }
@@ -45,8 +45,8 @@ impl From<BasePath> for String {
 mod tests {
     use super::*;
 
-    fn path(text: &str) -> BasePath {
-        text.to_owned().try_into().expect("a path")
+    fn path(input: &str) -> BasePath {
+        input.to_owned().try_into().expect("a path")
     }
 
     #[test]
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn without_one_every_path_is_whole() {
+    fn an_empty_prefix_matches_every_path() {
         for none in ["", "/", " "] {
             assert_eq!(path(none).within("/v2/topology"), Some("/v2/topology"));
         }

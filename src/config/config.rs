@@ -70,18 +70,18 @@ impl Config {
     pub fn defaults() -> Self {
         let table: toml::Table =
             toml::from_str(DEFAULTS).expect("the compiled-in defaults.toml is tested");
-        // From a table like every other, so that one reader is compiled.
+        // Deserialize from a table, as the merge does, so that only one deserializer is compiled.
         Self::deserialize(table).expect("the compiled-in defaults.toml is tested")
     }
 
-    /// Whether the embedded broker serves: it is enabled and no other cluster is named.
+    /// Whether the embedded broker runs: it is enabled and no contact points are set.
     #[must_use]
     pub fn embedded_broker(&self) -> bool {
         self.broker.enabled && self.cluster.initial_contact_points.is_empty()
     }
 
-    /// Has searches and lookups answered by the embedded broker, unless somebody else is named for them, and
-    /// lets whom nobody authenticates use all tenants.
+    /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set, and lets
+    /// unauthenticated callers use all tenants.
     pub fn use_embedded_broker(&mut self, base: &str) {
         if self.compatibility.exact {
             return;
@@ -93,7 +93,7 @@ impl Config {
         }
     }
 
-    /// The tables of the surfaces, with their names.
+    /// The TLS sections of the listeners, with their names.
     #[must_use]
     pub fn server_tls(&self) -> [(&'static str, &ServerTls); 4] {
         [

@@ -1,6 +1,6 @@
-//! `beegate convert`: a JVM gateway's YAML file as a `config.toml`.
+//! `beegate convert`: translates a JVM gateway's YAML file into a `config.toml`.
 //!
-//! What has no key here is not dropped in silence: it stands in the result as a comment that says why.
+//! No setting is dropped silently: each one without a key appears as a comment with the reason.
 
 use std::fmt::Write as _;
 
@@ -10,23 +10,24 @@ use crate::jvm::yaml::{self, Document, Placeholder, YamlError};
 use crate::live;
 use crate::sources::merge::Merge;
 
-/// A converted file.
+/// The result of a conversion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Converted {
-    /// The text of a `config.toml`.
+    /// The contents of the `config.toml`.
     pub toml: String,
-    /// Settings that beegate must not go without in silence, each with its reason.
+    /// Unsupported settings whose loss would change the gateway's behaviour, each with the reason.
     pub refused: Vec<String>,
-    /// Settings that were left out and might mean something, each with its reason.
+    /// Omitted settings that may be relevant, each with the reason.
     pub left_out: Vec<String>,
-    /// Settings that have no effect here, or had a default filled in, each with its reason.
+    /// Settings that have no effect here, or whose placeholder default was used, each with the
+    /// reason.
     pub without_effect: Vec<String>,
 }
 
-/// Converts the text of a file of Spring's, here called `name`.
+/// Converts the contents of a Spring configuration file called `name`.
 ///
 /// # Errors
-/// [`YamlError`]; what a single setting has wrong is told in the result.
+/// [`YamlError`]. Problems with individual settings are reported in the result.
 pub fn convert(name: &str, text: &str) -> Result<Converted, YamlError> {
     let mut conversion = Conversion::new(name);
     for document in yaml::documents(text)? {
@@ -56,7 +57,7 @@ impl Conversion {
 
     fn document(&mut self, document: &Document) {
         if let Some(profile) = &document.profile {
-            let note = format!("a document for the profile `{profile}`; convert it by itself");
+            let note = format!("a document for the profile `{profile}`; convert it separately");
             self.left_out.push(note);
             return;
         }
@@ -67,18 +68,18 @@ impl Conversion {
         let text = match yaml::placeholder(text) {
             Placeholder::None => text,
             Placeholder::Of(_, Some(default)) => {
-                let note = format!("{name}: of `{text}` the default was taken");
+                let note = format!("{name}: used the default of `{text}`");
                 self.without_effect.push(note);
                 default
             }
-            Placeholder::Of(_, None) | Placeholder::Open => {
-                self.refused.push(format!("{name}: beegate does not fill in `{text}`"));
+            Placeholder::Of(_, None) | Placeholder::Unsupported => {
+                self.refused.push(format!("{name}: beegate does not resolve `{text}`"));
                 return;
             }
         };
         if names::jvm(name).is_none() {
             let text = if live::is_secret(name) { "******" } else { text };
-            self.left_out.push(format!("{name} = {text}: beegate knows no such setting"));
+            self.left_out.push(format!("{name} = {text}: unknown setting"));
             return;
         }
         let at = Source::Converted(name.to_owned());
@@ -102,10 +103,8 @@ impl Conversion {
             self.refuse(&error);
         }
         if let Ok(config) = self.merge.config() {
-            for result in [
-                self.merge.profiles_are_honoured(&config),
-                self.merge.extensions_are_given_up(&config),
-            ] {
+            for result in [self.merge.check_profiles(&config), self.merge.check_extensions(&config)]
+            {
                 if let Err(error) = result {
                     self.refuse(&error);
                 }
@@ -123,11 +122,11 @@ impl Conversion {
                 let _ = writeln!(toml, "#   {}", one_line(note));
             }
         };
-        comments("NOT TAKEN OVER, and beegate would be another gateway without", &self.refused);
+        comments("NOT CONVERTED; beegate behaves differently without these", &self.refused);
         comments("Left out", &self.left_out);
         comments("Without effect", &self.without_effect);
         let mut settings: Vec<_> = self.merge.sources.iter().collect();
-        // A table stands once, whatever sorts between its keys.
+        // Group by table, so that each table header appears once.
         settings.sort_by_key(|(key, _)| key.rsplit_once('.').unwrap_or(("", key.as_str())));
         let mut table = "";
         for (key, source) in settings {
@@ -187,13 +186,13 @@ server.port: 1
         # Converted from application.yaml.
         #
         # Left out:
-        #   zeebe.gateway.cluster.contact_colour = blue: beegate knows no such setting
-        #   a document for the profile `dev`; convert it by itself
+        #   zeebe.gateway.cluster.contact_colour = blue: unknown setting
+        #   a document for the profile `dev`; convert it separately
         #
         # Without effect:
-        #   zeebe.gateway.multi-tenancy.enabled: of `${TENANTS:false}` the default was taken
+        #   zeebe.gateway.multi-tenancy.enabled: used the default of `${TENANTS:false}`
         #   camunda.rest.query.enabled has no effect: beegate has no secondary storage to query
-        #   management.endpoints.web.exposure.include has no effect: what the monitoring port serves is fixed, but for `monitoring.management`
+        #   management.endpoints.web.exposure.include has no effect: the monitoring endpoints are fixed, except for `monitoring.management`
         #   zeebe.gateway.threads.managementThreads has no effect: beegate has no JVM threads; see [threads]
 
         [cluster]
@@ -236,7 +235,7 @@ server.port: 1
     }
 
     #[test]
-    fn what_guards_the_gateway_is_never_lost_in_silence() {
+    fn security_settings_are_never_dropped_silently() {
         let text = "zeebe.gateway.interceptors: [{ className: Guard }]\n\
                     spring.profiles.active: identity-auth\n\
                     zeebe.gateway.cluster.messageCompression: GZIP\n\
@@ -252,7 +251,7 @@ server.port: 1
     }
 
     #[test]
-    fn a_bad_setting_takes_no_good_one_with_it() {
+    fn an_invalid_setting_does_not_affect_the_others() {
         let text = "zeebe.gateway.network: { maxMessageSize: abc, port: 26600 }\nserver.port: 1\n";
         let converted = convert("a.yaml", text).expect("converts");
         assert_eq!(converted.refused.len(), 1, "{:?}", converted.refused);
@@ -271,7 +270,7 @@ server.port: 1
 
     proptest! {
         #[test]
-        fn what_is_converted_has_the_same_effect(
+        fn the_converted_file_has_the_same_effect(
             chosen in proptest::sample::subsequence(options(), 0..30),
             broken in 0_usize..60,
         ) {
@@ -297,7 +296,7 @@ server.port: 1
     }
 
     #[test]
-    fn what_is_no_configuration_is_told() {
+    fn unusable_input_is_reported() {
         assert!(matches!(convert("a", "a: [1"), Err(YamlError::Syntax(_))));
         let deep = format!("{}1{}", "[".repeat(50), "]".repeat(50));
         assert_eq!(convert("a", &deep), Err(YamlError::TooDeep));

@@ -1,4 +1,4 @@
-//! Why a configuration cannot be used, and where what is wrong with it stands.
+//! Configuration errors, and the source of a value.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ pub enum Source {
     Environment(String),
     /// `--set` on the command line.
     CommandLine,
-    /// A setting of a JVM gateway's file: its name, and the file's where that is not known.
+    /// A setting in a JVM gateway's file: its name, with the file's name where that is not implied.
     Converted(String),
 }
 
@@ -42,33 +42,33 @@ pub enum ConfigError {
     Unreadable {
         /// Its name as given.
         name: String,
-        /// The system's reason.
+        /// The operating system's error.
         cause: String,
     },
-    /// The file is not TOML.
+    /// The file is not valid TOML.
     #[error("{name}:{line}: {cause}")]
     Syntax {
         /// Its name as given.
         name: String,
         /// The line, counted from 1.
         line: usize,
-        /// The parser's reason.
+        /// The parser's error.
         cause: String,
     },
     /// No such key.
     #[error("{at}: unknown key `{key}`{}", did_you_mean(.nearest))]
     UnknownKey {
-        /// Where it stands.
+        /// Where it was set.
         at: Source,
         /// The key.
         key: String,
         /// The most similar valid key.
         nearest: Option<String>,
     },
-    /// The value does not fit the key.
+    /// The value is invalid for the key.
     #[error("{at}: `{key}` {cause}")]
     BadValue {
-        /// Where it stands.
+        /// Where it was set.
         at: Source,
         /// The key.
         key: String,

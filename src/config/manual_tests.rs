@@ -1,5 +1,5 @@
-//! docs/configuration.md is made of the same tables as the code. `BEEGATE_UPDATE_DOCS=1 cargo test --lib
-//! manual` writes it anew.
+//! Generates the tables of docs/configuration.md from those of the code, and fails when they are
+//! outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites them.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -44,12 +44,12 @@ fn tables() -> String {
     for (name, key) in pairs {
         let _ = writeln!(out, "| `{name}` | `{key}` |");
     }
-    out += "\n### Names of 8.8 and later, and of gateways inside brokers\n\n\
+    out += "\n### Names of 8.8 and later, and of embedded gateways\n\n\
             | option | means |\n|---|---|\n";
-    for (newer, older) in aliases::RENAMED {
-        let _ = writeln!(out, "| `{newer}` | `{older}` |");
+    for (alias, standalone) in aliases::RENAMED {
+        let _ = writeln!(out, "| `{alias}` | `{standalone}` |");
     }
-    out += "\n### Refused, because beegate would be another gateway without\n\n\
+    out += "\n### Refused, because ignoring them would change behaviour\n\n\
             | option | unless it is | why |\n|---|---|---|\n";
     for (name, unless, why) in names::REFUSED {
         let unless: Vec<&str> = unless.iter().copied().filter(|ok| !ok.is_empty()).collect();
@@ -63,19 +63,19 @@ fn tables() -> String {
     for (name, why) in names::IGNORED {
         let _ = writeln!(out, "| `{name}` | {why} |");
     }
-    out += "\n### Refused when a variable or `--set` has them empty\n\n\
-            | key | what would be open |\n|---|---|\n";
+    out += "\n### Keys that a variable or `--set` must not leave empty\n\n\
+            | key | consequence of an empty value |\n|---|---|\n";
     for (key, open) in non_empty::OPENS {
         let _ = writeln!(out, "| `{key}` | {open} |");
     }
-    out += "\n### Keys that change while the gateway runs\n\n";
+    out += "\n### Reloadable keys\n\n";
     for key in reload::RELOADABLE {
         let _ = writeln!(out, "- `{key}`");
     }
     out += "\nAll others need a restart:\n\n| keys | why |\n|---|---|\n";
     for (start, why) in reload::FIXED {
-        let shown = if start.is_empty() { "all others" } else { start };
-        let _ = writeln!(out, "| `{shown}` | {why} |");
+        let name = if start.is_empty() { "all others" } else { start };
+        let _ = writeln!(out, "| `{name}` | {why} |");
     }
     out.push('\n');
     out
@@ -96,10 +96,10 @@ fn the_manual_has_the_tables_of_the_code() {
         std::fs::write(&path, text).expect("writes");
         return;
     }
-    let news = tables.lines().find(|line| !within.contains(line));
+    let first_missing = tables.lines().find(|line| !within.contains(line));
     panic!(
-        "docs/configuration.md is not of this code: {news:?} and maybe more; \
-         BEEGATE_UPDATE_DOCS=1 cargo test --lib manual"
+        "docs/configuration.md is outdated, starting at {first_missing:?}; run \
+         BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
     );
 }
 

@@ -1,6 +1,6 @@
-//! The valid key most like a mistyped one.
+//! Suggestions for mistyped keys.
 
-/// The candidate with the smallest edit distance, if it is close enough to be meant.
+/// The candidate with the smallest edit distance, if it is close enough to be a likely typo.
 pub(super) fn nearest<'k>(key: &str, candidates: impl Iterator<Item = &'k str>) -> Option<String> {
     candidates
         .map(|candidate| (distance(key, candidate), candidate))

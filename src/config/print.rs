@@ -1,4 +1,4 @@
-//! `--print-config`: the values in force, each with its source and its other names.
+//! `--print-config`: the effective values, each with its source and its variable.
 
 use std::fmt::Write;
 
@@ -11,8 +11,8 @@ use crate::live;
 use crate::sources::layers::Loaded;
 
 impl Loaded {
-    /// The configuration in force as TOML, a comment on each key telling where its value is from
-    /// and which environment variables set it.
+    /// The effective configuration as TOML. A comment on each key names its source and its
+    /// environment variable.
     #[must_use]
     pub fn to_commented_toml(&self) -> String {
         let table = Table::try_from(&self.config).expect("a configuration is a table");
@@ -27,7 +27,7 @@ impl Loaded {
             let source = self.sources.get(&path).unwrap_or(&Source::Default);
             let variable = Config::variable(&path);
             // Writing to a String cannot fail.
-            let value = hidden(&path, value);
+            let value = masked(&path, value);
             let _ = writeln!(out, "{key} = {value} # {source}; {variable}");
         }
         for (key, value) in table {
@@ -40,22 +40,22 @@ impl Loaded {
     }
 }
 
-/// The value as it may be printed. Of tables in a list each key is looked at by itself.
-fn hidden(path: &str, value: &Value) -> Value {
+/// Masks secrets. In a list of tables, each key is checked separately.
+fn masked(path: &str, value: &Value) -> Value {
     match value {
         Value::Array(items) if items.iter().all(Value::is_table) => {
-            items.iter().map(|item| hidden(path, item)).collect::<Vec<_>>().into()
+            items.iter().map(|item| masked(path, item)).collect::<Vec<_>>().into()
         }
         Value::Table(table) => {
-            let shown = table
+            let fields = table
                 .iter()
-                .map(|(name, value)| (name.clone(), hidden(&format!("{path}.{name}"), value)));
-            Value::Table(shown.collect())
+                .map(|(name, value)| (name.clone(), masked(&format!("{path}.{name}"), value)));
+            Value::Table(fields.collect())
         }
         value if live::is_secret(path) && value.as_str() != Some("") => "******".into(),
         Value::String(text) => live::without_user(text.clone()).into(),
         Value::Array(items) => {
-            items.iter().map(|item| hidden(path, item)).collect::<Vec<_>>().into()
+            items.iter().map(|item| masked(path, item)).collect::<Vec<_>>().into()
         }
         value => value.clone(),
     }
@@ -68,7 +68,7 @@ impl Config {
         format!("BEEGATE_{}", key.replace('.', "_").to_ascii_uppercase())
     }
 
-    /// The JVM gateway's names for a key, lower case and without separators; several, one or none.
+    /// The JVM gateway's names for a key, if any, in lower case and without separators.
     pub fn jvm_variables(key: &str) -> impl Iterator<Item = &'static str> {
         names::jvm_names_of(key)
     }
@@ -79,7 +79,7 @@ mod tests {
     use crate::Layers;
 
     #[test]
-    fn passwords_in_addresses_are_hidden_as_at_the_admin_port() {
+    fn passwords_in_urls_are_masked() {
         let pair = ("tracing.otlp_endpoint", "http://me:S3CRET@host:4318/a");
         let command_line = vec![(pair.0.to_owned(), pair.1.to_owned())];
         let loaded = Layers { command_line, ..Layers::default() }.load().expect("valid");

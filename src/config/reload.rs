@@ -1,4 +1,4 @@
-//! What changes when the configuration is read again while the gateway runs.
+//! Reloading: which keys take effect at runtime, and which need a restart.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use crate::error::Source;
 use crate::sources::layers::Loaded;
 use crate::sources::merge::slot;
 
-/// Keys whose new value takes effect at once. Whoever uses them looks them up at each use, or is told.
+/// Keys whose new value takes effect immediately. Their users read them on each use or are
+/// notified.
 pub(super) const RELOADABLE: &[&str] = &[
     "authentication.tenant_mapping",
     "authentication.users",
@@ -48,34 +49,34 @@ pub(super) const RELOADABLE: &[&str] = &[
     "quotas.tenants",
 ];
 
-/// Why all other keys need a restart: the longest name that a key begins with says it.
+/// Why the other keys need a restart, by key prefix; the longest prefix applies.
 pub(super) const FIXED: &[(&str, &str)] = &[
-    ("", "it is read once, at the start"),
-    ("admin", "the port is bound at the start"),
-    ("authentication", "callers who were let in by the old rules would stay"),
-    ("broker", "the embedded broker would have to start anew"),
-    ("cluster", "other members know this one by it"),
-    ("cluster.membership", "the membership protocol runs with it"),
-    ("compatibility", "answers to one client must not change their form in between"),
-    ("documents", "the document store is opened at the start"),
-    ("fleet", "the other gateways know this one by it"),
-    ("extensions", "it is about settings that are read at the start"),
-    ("grpc", "it is agreed with each connection when it is made"),
-    ("limits.frame_size", "it is agreed with each connection when it is made"),
-    ("limits.members", "the membership protocol runs with it"),
-    ("limits.reads", "the listeners are made with it"),
-    ("limits.sessions", "the listeners are made with it"),
-    ("access_log", "its file is opened at the start"),
-    ("audit_log", "its file is opened at the start"),
+    ("", "it is read once, at startup"),
+    ("admin", "the port is bound at startup"),
+    ("authentication", "callers admitted under the old rules would remain"),
+    ("broker", "the embedded broker would have to restart"),
+    ("cluster", "other members identify this one by it"),
+    ("cluster.membership", "the membership protocol is started with it"),
+    ("compatibility", "the format of responses must not change for a connected client"),
+    ("documents", "the document store is opened at startup"),
+    ("fleet", "other gateways identify this one by it"),
+    ("extensions", "it applies to settings that are read at startup"),
+    ("grpc", "it is fixed when a connection is established"),
+    ("limits.frame_size", "it is fixed when a connection is established"),
+    ("limits.members", "the membership protocol is started with it"),
+    ("limits.reads", "the listeners are created with it"),
+    ("limits.sessions", "the listeners are created with it"),
+    ("access_log", "its file is opened at startup"),
+    ("audit_log", "its file is opened at startup"),
     ("log.format", "readers of the log expect one format"),
-    ("slow_log", "the list of slow requests is made with it"),
-    ("long_polling.enabled", "brokers are told at the start whether to tell of jobs"),
+    ("slow_log", "the slow log is created with it"),
+    ("long_polling.enabled", "the subscription to job notifications is made at startup"),
     ("long_polling.min_empty_responses", "it has no effect"),
-    ("monitoring", "the port is bound at the start"),
-    ("multi_tenancy", "callers who were let in by the old rules would stay"),
-    ("proxies", "it is agreed with each connection when it is made"),
-    ("rest", "the port is bound at the start"),
-    ("threads", "threads are made at the start"),
+    ("monitoring", "the port is bound at startup"),
+    ("multi_tenancy", "callers admitted under the old rules would remain"),
+    ("proxies", "it is fixed when a connection is established"),
+    ("rest", "the port is bound at startup"),
+    ("threads", "threads are created at startup"),
 ];
 
 /// Whether a key's new value takes effect without a restart.
@@ -90,17 +91,17 @@ pub(super) fn restart_reason(key: &str) -> &'static str {
             .is_some_and(|rest| start.is_empty() || rest.is_empty() || rest.starts_with('.'))
     };
     let longest = FIXED.iter().filter(|(start, _)| begins(start)).max_by_key(|(s, _)| s.len());
-    longest.map_or("it is read once, at the start", |(_, why)| why)
+    longest.map_or("it is read once, at startup", |(_, why)| why)
 }
 
-/// A configuration that was read again, as far as it can take effect.
+/// The part of a reloaded configuration that can take effect.
 #[derive(Clone, Debug)]
 pub struct Adopted {
-    /// What is in force from now on.
+    /// The new effective configuration.
     pub loaded: Loaded,
     /// Keys that have a new value.
     pub changed: Vec<String>,
-    /// Keys that will have one after a restart, each with the reason.
+    /// Keys whose new value needs a restart, each with the reason.
     pub waiting: Vec<(String, &'static str)>,
 }
 
@@ -113,10 +114,10 @@ impl Config {
 }
 
 impl Loaded {
-    /// What becomes of this configuration when `new` was read.
+    /// Applies the reloadable keys of `new` to this configuration.
     ///
     /// # Errors
-    /// A line per rule between keys that is violated, by what was read or by what would be in force.
+    /// One message per rule that `new` or the resulting configuration violates.
     pub fn adopt(&self, new: &Loaded) -> Result<Adopted, Vec<String>> {
         new.config.validate()?;
         let (old_values, new_values) = (values(&self.config), values(&new.config));
@@ -132,8 +133,8 @@ impl Loaded {
                 adopted.waiting.push((key, why));
                 continue;
             }
-            if let Some(place) = slot(&mut table, &key) {
-                *place = value;
+            if let Some(current) = slot(&mut table, &key) {
+                *current = value;
             }
             match new.sources.get(&key) {
                 Some(source) => adopted.loaded.sources.insert(key.clone(), source.clone()),
@@ -199,7 +200,7 @@ mod tests {
         let new = "[limits]\nin_flight = 20\n[grpc]\nport = 2\n[cluster]\nrequest_timeout = \"3s\"";
         let adopted = old.adopt(&loaded(new)).expect("valid");
         assert_eq!(adopted.changed, ["cluster.request_timeout", "limits.in_flight"]);
-        let reason = "it is agreed with each connection when it is made";
+        let reason = "it is fixed when a connection is established";
         assert_eq!(adopted.waiting, [("grpc.port".to_owned(), reason)]);
         let Loaded { config, sources, .. } = adopted.loaded;
         assert_eq!((config.limits.in_flight, config.grpc.port), (20, 1));
@@ -217,9 +218,9 @@ mod tests {
     }
 
     #[test]
-    fn what_breaks_a_rule_changes_nothing() {
+    fn an_invalid_configuration_changes_nothing() {
         let old = loaded("");
-        let wrong = old.adopt(&loaded("[limits]\nin_flight = 0\n")).expect_err("refused");
-        assert_eq!(wrong, ["`limits.in_flight` must be greater than 0"]);
+        let errors = old.adopt(&loaded("[limits]\nin_flight = 0\n")).expect_err("refused");
+        assert_eq!(errors, ["`limits.in_flight` must be greater than 0"]);
     }
 }

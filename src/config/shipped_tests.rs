@@ -1,10 +1,10 @@
-//! What `deploy/` ships is a configuration that works, and what the threat model leans on exists.
+//! Checks the configurations that the repository ships, and the tests that the threat model cites.
 
 use super::Layers;
 
 const KUBERNETES: &str = include_str!("../../deploy/kubernetes/beegate.yaml");
 
-/// The variables that a manifest sets itself, with a value that stands in for those of the cluster.
+/// The variables that a manifest sets, with a placeholder for values that Kubernetes supplies.
 fn variables(manifest: &str) -> Vec<(String, String)> {
     let mut lines = manifest.lines().map(str::trim).peekable();
     let mut found = Vec::new();
@@ -64,7 +64,7 @@ fn the_threat_model_names_tests_that_exist() {
     }
 }
 
-/// deploy/helm/values.yaml: the chart cannot change the 30 s that Kubernetes gives.
+/// The chart (deploy/helm/values.yaml) cannot change Kubernetes' grace period of 30 s.
 #[test]
 fn defaults_leave_time_to_stop_where_the_chart_runs_them() {
     let drain = super::Config::defaults().drain;

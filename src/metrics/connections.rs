@@ -1,6 +1,6 @@
-//! Client connections that the gateway refused or ended: how many, and why.
+//! Counts of client connections that the gateway refused or closed, by reason.
 //!
-//! A reason that is somebody's fault is logged, at most once a second each.
+//! Reasons that indicate a fault are logged at most once a second each.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -8,36 +8,36 @@ use std::time::{Duration, Instant};
 
 use super::{Exposition, Kind, Source};
 
-/// Why a connection was refused or ended.
+/// Why a connection was refused or closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// There are as many as may be.
+    /// The frontend's connection limit is reached.
     Full,
-    /// Its address has as many as an address may.
+    /// The connection limit of its address is reached.
     AddressFull,
     /// The client pings too often.
     TooManyPings,
-    /// The client changes its settings, or acknowledges ours, too often.
+    /// The client sends SETTINGS frames or acknowledgements too often.
     TooManySettings,
-    /// The client gives up too many calls.
+    /// The client resets too many streams.
     TooManyResets,
-    /// The client sends headers in too many pieces.
+    /// The client sends too many CONTINUATION frames.
     TooManyContinuations,
-    /// The client moves its windows too often.
+    /// The client sends too many WINDOW_UPDATE frames.
     TooManyWindowUpdates,
-    /// The client sends too many frames without use.
+    /// The client sends too many frames that carry no request.
     TooManyFrames,
-    /// The HTTP/2 library had enough: of resets, of pieces of headers, of empty data.
+    /// The HTTP/2 library hit its own limit on resets, continuations or empty DATA frames.
     Http2Abuse,
-    /// The greeting or the head of a request did not arrive in time.
+    /// The connection preface or the request headers did not arrive in time.
     SlowHeaders,
-    /// It began without a PROXY protocol header that we believe, where one is required.
+    /// A required PROXY protocol header was missing or came from an untrusted address.
     ProxyProtocol,
-    /// It is older than connections may get.
+    /// It reached the maximum connection age.
     Age,
-    /// It had no call for long.
+    /// It reached the idle timeout.
     Idle,
-    /// Others of the fleet have fewer.
+    /// It was shed to balance the fleet.
     FleetBalance,
     /// An operator ended its session.
     Operator,
@@ -63,7 +63,7 @@ impl Reason {
         Self::Operator,
     ];
 
-    /// Its name in metrics and logs, and to clients.
+    /// The name used in metrics, logs and GOAWAY frames.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -90,42 +90,42 @@ impl Reason {
     }
 }
 
-/// How often a reason is logged at most.
-const LOG_EVERY: Duration = Duration::from_secs(1);
+/// Minimum interval between log lines for one reason.
+const LOG_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A count that is logged now and then.
+/// A counter with rate-limited logging.
 #[derive(Debug, Default)]
-pub(super) struct Row {
+pub(super) struct LoggedCounter {
     count: AtomicU64,
-    /// When it was logged last, in milliseconds since the start, plus one.
+    /// Time of the last log line in milliseconds since the start, plus one; 0 means never.
     logged_at: AtomicU64,
     /// The count at that time.
     logged: AtomicU64,
 }
 
-/// The connections of one frontend.
+/// The connection counters of one frontend.
 #[derive(Debug)]
 pub struct Connections {
     frontend: &'static str,
     began: Instant,
-    rows: [Row; Reason::ALL.len()],
+    counters: [LoggedCounter; Reason::ALL.len()],
 }
 
 impl Connections {
-    /// None yet.
+    /// Starts with all counters at zero.
     #[must_use]
     pub fn new(frontend: &'static str) -> Self {
-        Self { frontend, began: Instant::now(), rows: Default::default() }
+        Self { frontend, began: Instant::now(), counters: Default::default() }
     }
 
-    /// A connection was refused or ended.
+    /// Records a refused or closed connection.
     pub fn ended(&self, reason: Reason, peer: SocketAddr) {
-        let Some(row) = self.row(reason) else { return };
+        let Some(counter) = self.counter(reason) else { return };
         let (frontend, label) = (self.frontend, reason.label());
         if !reason.is_fault() {
-            row.count.fetch_add(1, Relaxed);
+            counter.count.fetch_add(1, Relaxed);
             log::debug!("event=connection_ended frontend={frontend} reason={label} peer={peer}");
-        } else if let Some(since) = row.count_and_log(self.began.elapsed()) {
+        } else if let Some(since) = counter.count_and_log(self.began.elapsed()) {
             log::warn!(
                 "event=connection_ended frontend={frontend} reason={label} peer={peer} \
                  suppressed={since}"
@@ -133,19 +133,23 @@ impl Connections {
         }
     }
 
-    fn row(&self, reason: Reason) -> Option<&Row> {
-        Reason::ALL.iter().zip(&self.rows).find_map(|(one, row)| (*one == reason).then_some(row))
+    fn counter(&self, reason: Reason) -> Option<&LoggedCounter> {
+        Reason::ALL
+            .iter()
+            .zip(&self.counters)
+            .find_map(|(one, counter)| (*one == reason).then_some(counter))
     }
 
-    /// How many ended for this reason.
+    /// The count for this reason.
     #[must_use]
     pub fn count(&self, reason: Reason) -> u64 {
-        self.row(reason).map_or(0, |row| row.count.load(Relaxed))
+        self.counter(reason).map_or(0, |counter| counter.count.load(Relaxed))
     }
 }
 
-impl Row {
-    /// Counts one more. When it shall be logged: how many since the last one were not.
+impl LoggedCounter {
+    /// Increments the counter. If a line is due, returns how many were suppressed since the last
+    /// one.
     pub(super) fn count_and_log(&self, now: Duration) -> Option<u64> {
         let count = self.count.fetch_add(1, Relaxed) + 1;
         let since = |before: u64| count.saturating_sub(before).saturating_sub(1);
@@ -154,8 +158,8 @@ impl Row {
 
     fn may_log(&self, now: Duration) -> bool {
         let now = u64::try_from(now.as_millis()).unwrap_or(u64::MAX).saturating_add(1);
-        let every = u64::try_from(LOG_EVERY.as_millis()).unwrap_or(u64::MAX);
-        let due = |last: u64| (last == 0 || now >= last.saturating_add(every)).then_some(now);
+        let interval = u64::try_from(LOG_INTERVAL.as_millis()).unwrap_or(u64::MAX);
+        let due = |last: u64| (last == 0 || now >= last.saturating_add(interval)).then_some(now);
         self.logged_at.fetch_update(Relaxed, Relaxed, due).is_ok()
     }
 }
@@ -163,7 +167,7 @@ impl Row {
 impl Source for Connections {
     fn expose(&self, out: &mut Exposition) {
         let name = format!("beegate_{}_connections_ended_total", self.frontend);
-        out.family(&name, Kind::Counter, "Client connections refused or ended, by reason.");
+        out.family(&name, Kind::Counter, "Client connections refused or closed, by reason.");
         for reason in Reason::ALL {
             out.sample(&name, &[("reason", reason.label())], self.count(reason));
         }
@@ -190,8 +194,8 @@ mod tests {
         );
         assert!(has(r#"beegate_grpc_connections_ended_total{reason="max_connection_age"} 1"#));
         assert!(has(r#"beegate_grpc_connections_ended_total{reason="slow_headers"} 0"#));
-        let row = Row::default();
-        let at = |ms| row.may_log(Duration::from_millis(ms));
+        let counter = LoggedCounter::default();
+        let at = |ms| counter.may_log(Duration::from_millis(ms));
         assert_eq!(
             [at(0), at(999), at(1000), at(1001), at(5000)],
             [true, false, true, false, true]

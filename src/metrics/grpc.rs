@@ -1,4 +1,4 @@
-//! gRPC calls in the families of the JVM gateway (monitoring §4): how many, how long, how they ended.
+//! gRPC call counts, latencies and status codes, in the JVM gateway's families (monitoring §4).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -7,7 +7,7 @@ use std::time::Instant;
 use super::histogram::{Bounds, Distribution, Histogram};
 use super::{Exposition, Kind, Local, PerThread, Source};
 
-/// Bounds of the latency, as text and in microseconds.
+/// Latency bucket bounds, as labels and in microseconds.
 const BOUNDS: Bounds = &[
     ("0.001", 1_000),
     ("0.005", 5_000),
@@ -23,7 +23,7 @@ const BOUNDS: Bounds = &[
     ("10.0", 10_000_000),
 ];
 
-/// Names of the status codes, by their numbers.
+/// Status code names, indexed by code.
 pub const CODES: [&str; 17] = [
     "OK",
     "CANCELLED",
@@ -44,10 +44,10 @@ pub const CODES: [&str; 17] = [
     "UNAUTHENTICATED",
 ];
 
-/// Who sends more than one message.
+/// Which side of an rpc streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Streams {
-    /// Nobody.
+    /// Neither.
     None,
     /// The server.
     Server,
@@ -72,15 +72,15 @@ pub struct Rpc {
     pub service: String,
     /// Its name.
     pub method: String,
-    /// Whether it is answered with a stream.
+    /// Which side streams.
     pub streams: Streams,
 }
 
-/// Numbers of all rpcs: one row each, and a series for each status that occurred.
+/// The metrics of all rpcs: one row each, with a series for each status that occurred.
 #[derive(Debug)]
 pub struct GrpcMetrics {
     rows: Vec<Row>,
-    /// Of each row. Few have the same length, so a search is quicker than a hash.
+    /// The path of each row. Few have the same length, so a linear search is faster than hashing.
     paths: Vec<String>,
     unknown: AtomicU64,
 }
@@ -112,8 +112,8 @@ impl Counts {
     }
 }
 
-/// A call on its way. Dropped without an end, its client went away, which the JVM gateway does not
-/// count either.
+/// A call in progress. If it is dropped before it ends, the client cancelled it; like the JVM
+/// gateway, we do not count that as handled.
 #[derive(Debug)]
 pub struct RunningCall {
     counts: Local<Counts>,
@@ -121,29 +121,29 @@ pub struct RunningCall {
 }
 
 impl RunningCall {
-    /// The call ended with this status code.
+    /// Records the call's status code and latency.
     pub fn end(self, code: u8) {
-        let place = if usize::from(code) < CODES.len() { usize::from(code) } else { 2 };
-        if let Some(count) = self.counts.handled.get(place) {
+        let index = if usize::from(code) < CODES.len() { usize::from(code) } else { 2 };
+        if let Some(count) = self.counts.handled.get(index) {
             count.fetch_add(1, Relaxed);
         }
         self.counts.latency.observe(self.began.elapsed());
     }
 
-    /// Whether its messages are counted.
+    /// Whether the rpc streams, so that its messages are counted.
     #[must_use]
     pub fn streams(&self) -> bool {
         self.counts.streams
     }
 
-    /// Messages were sent.
+    /// Counts sent messages.
     pub fn sent(&self, messages: u64) {
         self.counts.sent.fetch_add(messages, Relaxed);
     }
 }
 
 impl GrpcMetrics {
-    /// Metrics of these rpcs.
+    /// Creates the metrics of these rpcs.
     #[must_use]
     pub fn new(rpcs: Vec<Rpc>) -> Self {
         let paths = rpcs.iter().map(|rpc| format!("/{}/{}", rpc.service, rpc.method)).collect();
@@ -151,7 +151,7 @@ impl GrpcMetrics {
         Self { rows: rpcs.into_iter().map(row).collect(), paths, unknown: AtomicU64::new(0) }
     }
 
-    /// A call of this path begins; `None` where no rpc has it, so that callers cannot make series.
+    /// Starts a call. Returns `None` for an unknown path, so that clients cannot create series.
     #[must_use]
     pub fn begin(&self, path: &str) -> Option<RunningCall> {
         let Some((_, row)) = self.paths.iter().zip(&self.rows).find(|(known, _)| *known == path)
@@ -164,14 +164,14 @@ impl GrpcMetrics {
         Some(RunningCall { counts: Arc::clone(counts), began: Instant::now() })
     }
 
-    fn each(&self, out: &mut Exposition, show: impl Fn(&Row, &[(&str, &str)], &mut Exposition)) {
+    fn each(&self, out: &mut Exposition, write: impl Fn(&Row, &[(&str, &str)], &mut Exposition)) {
         for row in self.rows.iter().filter(|row| row.counts.iter().next().is_some()) {
             let labels = [
                 ("grpc_type", row.rpc.streams.label()),
                 ("grpc_service", row.rpc.service.as_str()),
                 ("grpc_method", row.rpc.method.as_str()),
             ];
-            show(row, &labels, out);
+            write(row, &labels, out);
         }
     }
 }
@@ -188,8 +188,8 @@ impl Source for GrpcMetrics {
             "Total number of RPCs completed on the server, regardless of success or failure.";
         out.family(HANDLED, Kind::Counter, help);
         self.each(out, |row, labels, out| {
-            for (place, code) in CODES.iter().enumerate() {
-                let count = row.counts.sum(|counts| &counts.handled[place]);
+            for (index, code) in CODES.iter().enumerate() {
+                let count = row.counts.sum(|counts| &counts.handled[index]);
                 if count > 0 {
                     let code = [("code", *code), ("grpc_code", *code)];
                     out.sample(HANDLED, &[labels, &code].concat(), count);
@@ -213,7 +213,7 @@ impl Source for GrpcMetrics {
             }
         });
         const UNKNOWN: &str = "beegate_grpc_unknown_calls_total";
-        out.family(UNKNOWN, Kind::Counter, "gRPC calls of a path that no rpc has.");
+        out.family(UNKNOWN, Kind::Counter, "gRPC calls of an unknown method.");
         out.sample(UNKNOWN, &[], self.unknown.load(Relaxed));
     }
 }
@@ -257,6 +257,6 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");
         }
-        assert!(!text.contains("\"C\""), "what never happened has no series");
+        assert!(!text.contains("\"C\""), "an rpc that was never called has no series");
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Exposition;
 
-/// Upper bounds, as text and in microseconds.
+/// Upper bucket bounds, as labels and in microseconds.
 pub type Bounds = &'static [(&'static str, u64)];
 
 /// The JVM client library's default bounds (monitoring §4).
@@ -26,10 +26,10 @@ const BOUNDS: Bounds = &[
     ("10.0", 10_000_000),
 ];
 
-/// One for each bound, and one for what is above all.
+/// One bucket per bound, plus `+Inf`.
 const BUCKETS_MAX: usize = BOUNDS.len() + 1;
 
-/// Counts durations by size. Observing is two relaxed additions.
+/// A histogram of durations. An observation is two relaxed additions.
 #[derive(Debug)]
 pub struct Histogram {
     bounds: Bounds,
@@ -44,7 +44,7 @@ impl Default for Histogram {
 }
 
 impl Histogram {
-    /// Nothing observed yet.
+    /// An empty histogram.
     ///
     /// # Panics
     /// With more bounds than the default ones.
@@ -54,7 +54,7 @@ impl Histogram {
         Self { bounds, buckets: Default::default(), sum_ns: AtomicU64::new(0) }
     }
 
-    /// Counts one duration.
+    /// Records a duration.
     pub fn observe(&self, duration: Duration) {
         let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         let index = self.bounds.partition_point(|(_, bound)| *bound < micros);
@@ -65,13 +65,13 @@ impl Histogram {
         self.sum_ns.fetch_add(nanos, Ordering::Relaxed);
     }
 
-    /// Counts a value in thousandths of the unit in which the bounds are: bytes, where these are
-    /// thousands of bytes. The bounds are given in millionths, as microseconds are of seconds.
+    /// Records a value in thousandths of the bounds' unit: bytes, if the bounds are in kilobytes.
+    /// Bounds are stored in millionths of their unit, like microseconds.
     pub fn observe_thousandths(&self, value: u64) {
         self.observe(Duration::from_millis(value));
     }
 
-    /// What was observed so far.
+    /// A snapshot of the observations so far.
     #[must_use]
     pub fn distribution(&self) -> Distribution {
         let used = &self.buckets[..=self.bounds.len()];
@@ -80,7 +80,7 @@ impl Histogram {
     }
 }
 
-/// What a histogram held at one moment.
+/// A snapshot of a histogram.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Distribution {
     bounds: Bounds,
@@ -95,7 +95,7 @@ impl Default for Distribution {
 }
 
 impl Distribution {
-    /// What these histograms with the same bounds hold together; nothing if there are none.
+    /// The sum of histograms with the same bounds; `None` if there are none.
     pub fn of<'a>(histograms: impl Iterator<Item = &'a Histogram>) -> Option<Self> {
         histograms.map(Histogram::distribution).reduce(|mut all, one| {
             all.add(&one);
@@ -118,12 +118,12 @@ impl Distribution {
         out.sample(&format!("{name}_sum"), labels, Duration::from_nanos(self.sum_ns).as_secs_f64());
     }
 
-    /// Adds what another histogram with the same bounds held.
+    /// Adds a snapshot with the same bounds.
     pub fn add(&mut self, other: &Self) {
         for (count, more) in self.counts.iter_mut().zip(&other.counts) {
             *count += more;
         }
-        // As the counter of a histogram does.
+        // Wraps like the histogram's own counter.
         self.sum_ns = self.sum_ns.wrapping_add(other.sum_ns);
     }
 
@@ -133,8 +133,8 @@ impl Distribution {
         self.counts.iter().sum()
     }
 
-    /// Each upper bound in milliseconds, with the number of observations below it and above the one
-    /// before; without a bound for the last.
+    /// Each bucket's upper bound in milliseconds (`None` for the last) and its non-cumulative
+    /// count.
     pub fn buckets(&self) -> impl Iterator<Item = (Option<f64>, u64)> {
         let bounds = self.bounds.iter().map(|(_, micros)| Some(*micros as f64 / 1000.0));
         bounds.chain([None]).zip(self.counts.iter().copied())
@@ -147,8 +147,8 @@ impl Distribution {
         (count > 0).then(|| self.sum_ns as f64 / 1e6 / count as f64)
     }
 
-    /// The bound in milliseconds that this share of the observations does not exceed: the truth is
-    /// below it. Nothing without observations, or above the highest bound.
+    /// The upper bound in milliseconds of the bucket that contains this quantile. `None` without
+    /// observations, or above the highest bound.
     #[must_use]
     pub fn quantile_ms(&self, share: f64) -> Option<f64> {
         let wanted = (self.count() as f64 * share).ceil();
@@ -160,9 +160,8 @@ impl Distribution {
         below.next().flatten()
     }
 
-    /// An estimate in milliseconds of what this share of the observations does not exceed: as if they
-    /// were spread evenly within their bucket. Nothing without observations, or above the highest
-    /// bound.
+    /// Estimates a quantile in milliseconds by linear interpolation within its bucket. `None`
+    /// without observations, or above the highest bound.
     #[must_use]
     pub fn estimate_ms(&self, share: f64) -> Option<f64> {
         let wanted = self.count() as f64 * share;
@@ -183,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_bounds_that_hold() {
+    fn quantiles_are_upper_bounds() {
         let histogram = Histogram::default();
         assert_eq!(histogram.distribution().quantile_ms(0.5), None);
         assert_eq!(histogram.distribution().mean_ms(), None);

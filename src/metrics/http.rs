@@ -1,4 +1,4 @@
-//! REST requests: how many, how long, how they ended.
+//! REST request counts, latencies and statuses.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,11 +7,12 @@ use std::time::Instant;
 use super::histogram::Distribution;
 use super::{Exposition, Histogram, Kind, PerThread, Source};
 
-/// Statuses that get a series of their own; all others share the last place.
+/// Statuses with their own series; all others share the last slot.
 const STATUSES: [u16; 19] =
     [200, 201, 204, 207, 400, 401, 404, 408, 409, 413, 415, 429, 500, 501, 502, 503, 504, 507, 0];
 
-/// Numbers of the REST frontend: one row per endpoint, one series per status that occurred.
+/// The metrics of the REST frontend: one row per endpoint, with a series for each status that
+/// occurred.
 #[derive(Debug)]
 pub struct HttpMetrics {
     rows: Vec<Row>,
@@ -19,27 +20,27 @@ pub struct HttpMetrics {
     panics: AtomicU64,
 }
 
-/// Statuses of requests that reach no endpoint.
+/// Statuses of requests that match no endpoint.
 const UNROUTED: [u16; 5] = [404, 405, 406, 415, 0];
 
 #[derive(Debug)]
 struct Row {
     method: &'static str,
     uri: &'static str,
-    /// Shown once it was asked for: there are many, and most gateways serve none of them.
+    /// Exported only after its first request: there are many such routes, and most are never used.
     rare: bool,
-    /// Made when it is first asked for.
+    /// Allocated on the first request.
     counts: OnceLock<Box<PerThread<Counts>>>,
 }
 
 #[derive(Debug, Default)]
 struct Counts {
     active: AtomicU64,
-    /// Made when the status first occurs, so that a scrape shows only what happened.
+    /// Allocated when the status first occurs, so that a scrape has no empty series.
     by_status: [OnceLock<Box<Histogram>>; STATUSES.len()],
 }
 
-/// A request on its way. Dropped without an end, its client went away.
+/// A request in progress. If it is dropped before it ends, the client disconnected.
 #[derive(Debug)]
 pub struct Running<'a> {
     counts: &'a Counts,
@@ -47,10 +48,10 @@ pub struct Running<'a> {
 }
 
 impl Running<'_> {
-    /// The request was answered with this status.
+    /// Records the response status and the latency.
     pub fn end(self, status: u16) {
-        let place = place(&STATUSES, status);
-        if let Some(cell) = self.counts.by_status.get(place) {
+        let index = index_of(&STATUSES, status);
+        if let Some(cell) = self.counts.by_status.get(index) {
             cell.get_or_init(Box::default).observe(self.started.elapsed());
         }
     }
@@ -62,12 +63,12 @@ impl Drop for Running<'_> {
     }
 }
 
-fn place(statuses: &[u16], status: u16) -> usize {
+fn index_of(statuses: &[u16], status: u16) -> usize {
     let last = statuses.len().saturating_sub(1);
     statuses.iter().position(|known| *known == status).unwrap_or(last)
 }
 
-fn status_text(status: u16) -> String {
+fn status_label(status: u16) -> String {
     if status == 0 { "other".to_owned() } else { status.to_string() }
 }
 
@@ -81,8 +82,8 @@ fn outcome(status: u16) -> &'static str {
 }
 
 impl HttpMetrics {
-    /// Metrics of these endpoints, each a method and a path; of the `rare` ones a scrape shows those that were
-    /// asked for.
+    /// Creates the metrics of these endpoints, each a method and a path template. The `rare` ones
+    /// are exported only after their first request.
     #[must_use]
     pub fn new(
         endpoints: &[(&'static str, &'static str)],
@@ -105,22 +106,22 @@ impl HttpMetrics {
         }
     }
 
-    /// A request for the endpoint at this place begins; `None` for a place that does not exist.
+    /// Starts a request for the endpoint with this index; `None` if there is no such endpoint.
     #[must_use]
-    pub fn begin(&self, place: usize) -> Option<Running<'_>> {
-        let counts = self.rows.get(place)?.counts.get_or_init(Box::default).local();
+    pub fn begin(&self, index: usize) -> Option<Running<'_>> {
+        let counts = self.rows.get(index)?.counts.get_or_init(Box::default).local();
         counts.active.fetch_add(1, Ordering::Relaxed);
         Some(Running { counts, started: Instant::now() })
     }
 
-    /// A request reached no endpoint.
+    /// Counts a request that matched no endpoint.
     pub fn unrouted(&self, status: u16) {
-        if let Some(count) = self.unrouted.get(place(&UNROUTED, status)) {
+        if let Some(count) = self.unrouted.get(index_of(&UNROUTED, status)) {
             count.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// A handler panicked.
+    /// Counts a handler panic.
     pub fn panicked(&self) {
         self.panics.fetch_add(1, Ordering::Relaxed);
     }
@@ -132,20 +133,20 @@ impl Source for HttpMetrics {
         out.family(REQUESTS, Kind::Histogram, "Duration of REST requests.");
         for row in &self.rows {
             let Some(counts) = row.counts.get() else { continue };
-            for (place, status) in STATUSES.iter().enumerate() {
-                let all = counts.iter().filter_map(|one| one.by_status[place].get());
+            for (index, status) in STATUSES.iter().enumerate() {
+                let all = counts.iter().filter_map(|one| one.by_status[index].get());
                 let Some(times) = Distribution::of(all.map(Box::as_ref)) else { continue };
                 let labels = [
                     ("method", row.method),
                     ("outcome", outcome(*status)),
-                    ("status", &status_text(*status)),
+                    ("status", &status_label(*status)),
                     ("uri", row.uri),
                 ];
                 times.expose(out, REQUESTS, &labels);
             }
         }
         const ACTIVE: &str = "http_server_requests_active";
-        out.family(ACTIVE, Kind::Gauge, "REST requests that are not answered yet.");
+        out.family(ACTIVE, Kind::Gauge, "REST requests in progress.");
         for row in &self.rows {
             let active = match row.counts.get() {
                 Some(counts) => counts.sum(|one| &one.active),
@@ -157,7 +158,7 @@ impl Source for HttpMetrics {
         const UNROUTED_TOTAL: &str = "beegate_rest_unrouted_requests_total";
         out.family(UNROUTED_TOTAL, Kind::Counter, "REST requests that matched no endpoint.");
         for (status, count) in UNROUTED.iter().zip(&self.unrouted) {
-            let labels = [("status", status_text(*status))];
+            let labels = [("status", status_label(*status))];
             let labels = labels.each_ref().map(|(name, text)| (*name, text.as_str()));
             out.sample(UNROUTED_TOTAL, &labels, count.load(Ordering::Relaxed));
         }
@@ -173,7 +174,7 @@ mod tests {
     use crate::per_thread::on_two_threads;
 
     #[test]
-    fn a_request_is_active_until_it_ends_or_is_given_up() {
+    fn a_request_is_active_until_it_ends_or_is_cancelled() {
         let metrics = HttpMetrics::new(&[("POST", "/a")], &[("GET", "/b")]);
         let first = metrics.begin(0).expect("a row");
         let second = metrics.begin(0).expect("a row");

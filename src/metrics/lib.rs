@@ -1,8 +1,8 @@
-//! What is measured, and how a scrape reads it.
+//! Metrics and their Prometheus exposition.
 //!
-//! Hot paths touch plain atomics of their own thread; sums, names and labels are only put
-//! together when somebody asks. Names are those of the JVM gateway where it has the metric, so
-//! that dashboards keep working (monitoring §4).
+//! Hot paths update plain atomics of their own thread; sums, names and labels are computed only for
+//! a scrape. Metrics that the JVM gateway has keep its names, so that dashboards keep working
+//! (monitoring §4).
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,7 +24,7 @@ pub use per_thread::{Local, PerThread};
 pub use requests::RequestMetrics;
 pub use text::{Created, Exposition, Kind, Source};
 
-/// All sources, in the order they were added. Cheap to clone.
+/// All metric sources, in registration order. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Registry {
     sources: Arc<Mutex<Vec<Arc<dyn Source>>>>,
@@ -32,7 +32,7 @@ pub struct Registry {
     tls: Arc<tls::Surfaces>,
 }
 
-/// A source of which there may be several; a label tells their series apart.
+/// One of several instances of a source, distinguished by a label.
 #[derive(Clone)]
 struct Labelled {
     label: &'static str,
@@ -52,19 +52,19 @@ impl Registry {
         self.sources.lock().unwrap_or_else(PoisonError::into_inner).push(source);
     }
 
-    /// Adds a source whose families another one has, too: its series end with this label.
+    /// Adds a source that shares its families with another; its series get this extra label.
     pub fn add_labelled(&self, label: &'static str, value: Arc<str>, source: Arc<dyn Source>) {
         let mut labelled = self.labelled.lock().unwrap_or_else(PoisonError::into_inner);
         labelled.push(Labelled { label, value, source });
     }
 
-    /// The surfaces that speak TLS.
+    /// The listeners that use TLS.
     #[must_use]
     pub fn tls(&self) -> &tls::Surfaces {
         &self.tls
     }
 
-    /// Lets every source tell its numbers.
+    /// Writes the metrics of every source.
     pub fn expose(&self, out: &mut Exposition) {
         let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner).clone();
         for source in sources {

@@ -1,8 +1,8 @@
-//! Messages to other members and questions for their names, in the families of the JVM gateway
-//! (monitoring §4): how many, how large, how long the answers took.
+//! Messages to other cluster members and DNS lookups, in the JVM gateway's families (monitoring
+//! §4).
 //!
-//! Whoever sends holds the row of its address and topic; one message is a few relaxed additions.
-//! Addresses are told by members of the cluster, so rows are bounded: those over the limit share one.
+//! A sender holds the row of its address and topic, so a message costs a few relaxed additions.
+//! Addresses come from other members, so the number of rows is bounded; the excess shares one row.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -18,14 +18,14 @@ const IN_FLIGHT: &str = "zeebe_messaging_inflight_requests";
 const SIZES: &str = "zeebe_messaging_request_size_kb";
 const LATENCY: &str = "zeebe_messaging_request_response_latency";
 
-/// Addresses and topics with a row of their own.
+/// Maximum number of address and topic pairs with their own row.
 const ROWS_MAX: usize = 1000;
-/// Topics with a histogram of their own.
+/// Maximum number of topics with their own latency histogram.
 const TOPICS_MAX: usize = 200;
-/// Address and topic of all that is over these limits.
+/// The address and topic label of everything over these limits.
 const OTHER: &str = "other";
 
-/// Sizes in thousands of bytes, as text and in millionths.
+/// Size bucket bounds in kilobytes, as labels and in millionths.
 const SIZE_BOUNDS: Bounds = &[
     ("0.01", 10_000),
     ("0.1", 100_000),
@@ -42,21 +42,21 @@ const SIZE_BOUNDS: Bounds = &[
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// With an answer.
+    /// A response arrived.
     Success,
-    /// Without one in time.
+    /// It timed out.
     Timeout,
-    /// With its connection.
+    /// The connection closed.
     Closed,
     /// The peer has no handler for the topic.
     NoHandler,
     /// The peer's handler failed.
     HandlerFailure,
-    /// The peer did not understand it.
+    /// The peer reported a protocol error.
     Protocol,
 }
 
-/// Value of the label `outcome`: a failure has the name of the JVM gateway's exception.
+/// Values of the label `outcome`: failures use the name of the JVM gateway's exception.
 const OUTCOMES: [(Outcome, &str); 6] = [
     (Outcome::Success, "SUCCESS"),
     (Outcome::Timeout, "java.util.concurrent.TimeoutException"),
@@ -69,25 +69,25 @@ const OUTCOMES: [(Outcome, &str); 6] = [
     (Outcome::Protocol, "io.atomix.cluster.messaging.MessagingException$ProtocolException"),
 ];
 
-/// What one member sends to the others.
+/// The outgoing traffic of this member.
 #[derive(Debug, Default)]
 pub struct Traffic {
     /// By address and topic.
     rows: Mutex<BTreeMap<(String, String), Arc<Series>>>,
-    /// Those with a histogram of their own.
+    /// Topics with their own latency histogram.
     topics: Mutex<BTreeSet<String>>,
     lookups: Arc<Lookups>,
 }
 
-/// Messages of all threads to one address about one topic.
+/// All threads' messages to one address and topic.
 #[derive(Debug)]
 struct Series {
-    /// The topic in the family of latencies.
-    timed_as: String,
+    /// The topic label in the latency family.
+    latency_topic: String,
     counts: PerThread<Counts>,
 }
 
-/// Where one thread counts messages to one address about one topic.
+/// One thread's counters for one address and topic.
 #[derive(Clone, Debug)]
 pub struct Row(Local<Counts>);
 
@@ -114,26 +114,26 @@ impl Default for Counts {
     }
 }
 
-/// A request that was sent and has no outcome yet. Dropped, nobody waits for it any more.
+/// A request that awaits its response. Dropping it abandons the request.
 #[derive(Debug)]
 pub struct PendingRequest {
     row: Local<Counts>,
     began: Instant,
 }
 
-/// Questions for addresses of names.
+/// DNS lookup counters.
 #[derive(Debug, Default)]
 pub struct Lookups {
-    asked: AtomicU64,
-    answered: AtomicU64,
+    total: AtomicU64,
+    succeeded: AtomicU64,
     failed: AtomicU64,
 }
 
 impl Lookups {
-    /// The system was asked for a name, and had an answer or not.
-    pub fn ended(&self, answered: bool) {
-        self.asked.fetch_add(1, Relaxed);
-        let count = if answered { &self.answered } else { &self.failed };
+    /// Records a lookup and whether it succeeded.
+    pub fn ended(&self, succeeded: bool) {
+        self.total.fetch_add(1, Relaxed);
+        let count = if succeeded { &self.succeeded } else { &self.failed };
         count.fetch_add(1, Relaxed);
     }
 }
@@ -147,12 +147,16 @@ impl Traffic {
         if rows.len() >= ROWS_MAX && !rows.contains_key(&key) {
             key = (OTHER.to_owned(), OTHER.to_owned());
         }
-        let series =
-            || Arc::new(Series { timed_as: self.timed_as(topic), counts: PerThread::default() });
+        let series = || {
+            Arc::new(Series {
+                latency_topic: self.latency_topic(topic),
+                counts: PerThread::default(),
+            })
+        };
         Row(Arc::clone(rows.entry(key).or_insert_with(series).counts.local()))
     }
 
-    fn timed_as(&self, topic: &str) -> String {
+    fn latency_topic(&self, topic: &str) -> String {
         let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
         if topics.len() < TOPICS_MAX {
             topics.insert(topic.to_owned());
@@ -160,7 +164,7 @@ impl Traffic {
         if topics.contains(topic) { topic } else { OTHER }.to_owned()
     }
 
-    /// Where questions for names are counted.
+    /// The DNS lookup counters.
     #[must_use]
     pub fn lookups(&self) -> Arc<Lookups> {
         Arc::clone(&self.lookups)
@@ -168,13 +172,13 @@ impl Traffic {
 }
 
 impl Row {
-    /// A message of this many bytes was sent that nobody answers.
+    /// Records a one-way message of this size.
     pub fn message_sent(&self, bytes: usize) {
         self.0.messages.fetch_add(1, Relaxed);
         self.0.sizes.observe_thousandths(bytes as u64);
     }
 
-    /// A request of this many bytes was sent at this moment.
+    /// Records a request of this size, sent at `now`.
     #[must_use]
     pub fn request_sent(&self, bytes: usize, now: Instant) -> PendingRequest {
         self.0.requests.fetch_add(1, Relaxed);
@@ -185,10 +189,10 @@ impl Row {
 }
 
 impl PendingRequest {
-    /// The request ended at this moment.
+    /// Records the request's outcome and latency.
     pub fn ended(self, outcome: Outcome, now: Instant) {
-        let place = OUTCOMES.iter().position(|(known, _)| *known == outcome);
-        if let Some(count) = place.and_then(|place| self.row.outcomes.get(place)) {
+        let index = OUTCOMES.iter().position(|(known, _)| *known == outcome);
+        if let Some(count) = index.and_then(|index| self.row.outcomes.get(index)) {
             count.fetch_add(1, Relaxed);
         }
         self.row.latency.observe(now.saturating_duration_since(self.began));
@@ -219,8 +223,8 @@ impl Source for Traffic {
         }
         out.family(RESPONSES, Kind::Counter, "Number of responses received, by outcome.");
         for ([address, topic], series) in rows.clone() {
-            for (place, (_, outcome)) in OUTCOMES.iter().enumerate() {
-                let count = series.counts.sum(|one| &one.outcomes[place]);
+            for (index, (_, outcome)) in OUTCOMES.iter().enumerate() {
+                let count = series.counts.sum(|one| &one.outcomes[index]);
                 if count > 0 {
                     out.sample(RESPONSES, &[address, topic, ("outcome", outcome)], count);
                 }
@@ -242,18 +246,18 @@ impl Source for Traffic {
         let mut topics = BTreeMap::<&str, Distribution>::new();
         for (_, series) in rows {
             for one in series.counts.iter() {
-                topics.entry(&series.timed_as).or_default().add(&one.latency.distribution());
+                topics.entry(&series.latency_topic).or_default().add(&one.latency.distribution());
             }
         }
-        out.family(LATENCY, Kind::Histogram, "Time that a response to a request took.");
+        out.family(LATENCY, Kind::Histogram, "Time from request to response.");
         for (topic, latency) in topics.iter().filter(|(_, latency)| latency.count() > 0) {
             latency.expose(out, LATENCY, &[("topic", topic)]);
         }
         let lookups = &self.lookups;
         for (name, help, count) in [
-            ("zeebe_dns_written_total", "Questions for addresses of a name.", &lookups.asked),
-            ("zeebe_dns_success_total", "Of those, answered with addresses.", &lookups.answered),
-            ("zeebe_dns_error_total", "Of those, without an address.", &lookups.failed),
+            ("zeebe_dns_written_total", "DNS lookups.", &lookups.total),
+            ("zeebe_dns_success_total", "Successful DNS lookups.", &lookups.succeeded),
+            ("zeebe_dns_error_total", "Failed DNS lookups.", &lookups.failed),
         ] {
             out.family(name, Kind::Counter, help);
             out.sample(name, &[], count.load(Relaxed));
@@ -274,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_count_together_and_latencies_are_of_all_addresses() {
+    fn counts_sum_over_threads_and_latencies_over_addresses() {
         let (traffic, now) = (Traffic::default(), Instant::now());
         crate::per_thread::on_two_threads(|| {
             for address in ["a:1", "b:1"] {
@@ -292,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_are_in_flight_until_they_end_or_are_given_up() {
+    fn requests_are_in_flight_until_they_end_or_are_abandoned() {
         let traffic = Traffic::default();
         let row = traffic.row("b:26501", "command-api-1");
         let now = Instant::now();
@@ -302,10 +306,10 @@ mod tests {
         assert!(text(&traffic).contains(&format!("{IN_FLIGHT}{{{at}}} 4\n")));
         let outcomes =
             [Some(Outcome::Success), Some(Outcome::Closed), Some(Outcome::Success), None];
-        for (asked, outcome) in requests.into_iter().zip(outcomes) {
+        for (request, outcome) in requests.into_iter().zip(outcomes) {
             match outcome {
-                Some(outcome) => asked.ended(outcome, now + Duration::from_millis(80)),
-                None => drop(asked),
+                Some(outcome) => request.ended(outcome, now + Duration::from_millis(80)),
+                None => drop(request),
             }
         }
         let closed = "io.atomix.cluster.messaging.MessagingException$ConnectionClosed";
@@ -327,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_counted_by_whether_they_have_an_address() {
+    fn lookups_are_counted_by_result() {
         let traffic = Traffic::default();
         [true, true, false].into_iter().for_each(|found| traffic.lookups().ended(found));
         let text = text(&traffic);
@@ -337,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_without_end_make_no_series_without_end() {
+    fn the_number_of_series_is_bounded() {
         let traffic = Traffic::default();
         for number in 0..3 * ROWS_MAX {
             traffic.row(&format!("b{number}:1"), &format!("t{}", number % 500)).message_sent(1);
@@ -346,6 +350,6 @@ mod tests {
         assert_eq!(series, ROWS_MAX + 1);
         let other = format!(r#"{REQUESTS}{{type="MESSAGE",address="other",topic="other"}} 2000"#);
         assert!(text(&traffic).contains(&other));
-        assert!(traffic.topics.lock().expect("whole").len() <= TOPICS_MAX + 1);
+        assert!(traffic.topics.lock().expect("not poisoned").len() <= TOPICS_MAX + 1);
     }
 }

@@ -1,4 +1,4 @@
-//! A value of which each thread has its own, so that no two cores write the same cache line (ADR 0014).
+//! Per-thread values, so that no two cores write to the same cache line (ADR 0014).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use crossbeam_utils::CachePadded;
 use thread_local::ThreadLocal;
 
-/// The value of one thread. Its count of references is that thread's own, too.
+/// One thread's value. Its reference count is not shared with other threads either.
 pub type Local<T> = Arc<CachePadded<T>>;
 
-/// See the module. A value outlives its thread, and a later thread takes it over.
+/// A value for each thread. A value outlives its thread, and a later thread reuses it.
 #[derive(Debug)]
 pub struct PerThread<T: Send + Sync>(ThreadLocal<Local<T>>);
 
@@ -20,7 +20,7 @@ impl<T: Send + Sync> Default for PerThread<T> {
 }
 
 impl<T: Send + Sync> PerThread<T> {
-    /// The value of this thread.
+    /// This thread's value.
     pub fn local(&self) -> &Local<T>
     where
         T: Default,
@@ -28,7 +28,7 @@ impl<T: Send + Sync> PerThread<T> {
         self.0.get_or_default()
     }
 
-    /// The same for a value that `make` gives when it is first needed.
+    /// This thread's value, created by `make` on first use.
     pub fn local_or(&self, make: impl FnOnce() -> T) -> &Local<T> {
         self.0.get_or(|| Arc::new(make().into()))
     }
@@ -44,7 +44,7 @@ impl<T: Send + Sync> PerThread<T> {
     }
 }
 
-/// Runs `work` on two threads that live at the same time, so that each has values of its own.
+/// Runs `work` on two threads that are alive at the same time, so that each gets its own values.
 #[cfg(test)]
 pub(crate) fn on_two_threads(work: impl Fn() + Sync) {
     work();
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_thread_counts_apart_and_its_count_outlives_it() {
+    fn each_thread_has_its_own_value_which_outlives_it() {
         let counts = PerThread::<AtomicU64>::default();
         on_two_threads(|| assert_eq!(counts.local().fetch_add(3, Relaxed), 0));
         assert_eq!((counts.iter().count(), counts.sum(|count| count)), (2, 6));

@@ -1,7 +1,7 @@
-//! Polls that wait, by job type: the family of the JVM gateway, but with an end to its series.
+//! Waiting polls by job type: the JVM gateway's family, with a bounded number of series.
 //!
-//! Job types are named by clients, so their number has no bound. The types with most polls have a
-//! series each, all others share one.
+//! Clients choose job types, so there can be any number. The types with the most polls get a series
+//! each, and the rest share one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,24 +9,24 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::{Exposition, Kind, Local, PerThread, Source};
 
 const QUEUED: &str = "zeebe_long_polling_queued_current";
-/// Job types with a series of their own.
+/// Maximum number of job types with their own series.
 const SERIES_MAX: usize = 100;
-/// Types that are remembered though nobody waits, so that their series does not break off.
+/// Number of types that are retained without waiting polls, so that their series have no gaps.
 const KNOWN_MAX: usize = 100;
 /// Label of the series that all other types share.
 const OTHER: &str = "other";
-/// Longest label, in characters.
+/// Maximum length of a label, in characters.
 const LABEL_MAX: usize = 128;
 
 /// Counts waiting polls.
 #[derive(Debug, Default)]
 pub struct WaitingPolls(PerThread<Types>);
 
-/// The polls that entered on one thread, by job type.
+/// The polls registered on one thread, by job type.
 #[derive(Debug, Default)]
 struct Types(Mutex<BTreeMap<String, u64>>);
 
-/// A poll that waits, until this is dropped.
+/// Counts a poll as waiting until it is dropped.
 #[derive(Debug)]
 pub struct Waits {
     types: Local<Types>,
@@ -34,7 +34,7 @@ pub struct Waits {
 }
 
 impl WaitingPolls {
-    /// A poll for jobs of this type waits.
+    /// Registers a waiting poll for this job type.
     #[must_use]
     pub fn enter(&self, job_type: &str) -> Waits {
         let types = Arc::clone(self.0.local());
@@ -45,7 +45,7 @@ impl WaitingPolls {
 
 impl Types {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
-        // The counts are whole at every moment.
+        // The counts are always consistent, so a poisoned lock is harmless.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -68,21 +68,22 @@ impl Source for WaitingPolls {
             *types.entry(job_type).or_default() += count;
         }
         let mut sorted: Vec<(&String, &u64)> = types.iter().collect();
-        // Most first; among equals the order of their names, so that series do not flicker.
+        // Highest count first. The sort is stable, so ties stay in name order and series do not
+        // flicker.
         sorted.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
         let rest = sorted.split_off(sorted.len().min(SERIES_MAX));
         out.family(QUEUED, Kind::Gauge, "Number of polls that wait for jobs, by job type.");
         let mut other: u64 = rest.iter().map(|(_, count)| **count).sum();
-        let mut shown = BTreeMap::new();
+        let mut exported = BTreeMap::new();
         for (job_type, count) in sorted {
             let label: String = job_type.chars().take(LABEL_MAX).collect();
             if label == OTHER {
                 other += count;
             } else {
-                *shown.entry(label).or_insert(0) += count;
+                *exported.entry(label).or_insert(0) += count;
             }
         }
-        for (label, count) in shown {
+        for (label, count) in exported {
             out.sample(QUEUED, &[("type", &label)], count);
         }
         out.sample(QUEUED, &[("type", OTHER)], other);
@@ -117,12 +118,12 @@ mod tests {
         let waiting: Vec<Waits> = (0..1000).map(|n| polls.enter(&format!("t{n:04}"))).collect();
         let busy: Vec<Waits> = (0..5).map(|_| polls.enter("z")).collect();
         let long = polls.enter(&"x".repeat(10_000));
-        let shown = text(&polls);
-        let samples = shown.lines().filter(|line| !line.starts_with('#'));
+        let exported = text(&polls);
+        let samples = exported.lines().filter(|line| !line.starts_with('#'));
         let counts = samples.map(|line| line.rsplit_once(' ').expect("a sample").1);
         let counts: Vec<u64> = counts.map(|count| count.parse().expect("a number")).collect();
         assert_eq!((counts.len(), counts.iter().sum()), (SERIES_MAX + 1, 1006));
-        assert!(shown.contains("{type=\"z\"} 5\n") && shown.len() < 20_000);
+        assert!(exported.contains("{type=\"z\"} 5\n") && exported.len() < 20_000);
         drop((waiting, busy, long));
         assert!(polls.0.local().lock().len() <= KNOWN_MAX);
     }

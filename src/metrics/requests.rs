@@ -1,4 +1,4 @@
-//! Commands to partitions: how many, how long, how they failed.
+//! Counts, latencies and failures of commands, by partition.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -25,12 +25,12 @@ pub struct RequestMetrics {
 #[derive(Debug, Default)]
 struct Partition {
     rows: PerThread<Rows>,
-    /// Connections that find that the leader does not answer.
+    /// The number of connections that have ejected the partition's leader.
     ejected: AtomicU64,
     ejections: AtomicU64,
 }
 
-/// One for each kind of command that occurred.
+/// One row for each kind of command that occurred.
 #[derive(Debug)]
 struct Rows([OnceLock<Box<Row>>; CommandKind::ALL.len()]);
 
@@ -41,28 +41,28 @@ struct Row {
     failures: Mutex<BTreeMap<&'static str, u64>>,
 }
 
-/// Requests of one partition, held by its connection.
+/// The counters of one partition, held by its leader connection.
 #[derive(Clone, Debug)]
 pub struct PartitionRequests {
     partition: Arc<Partition>,
     rows: Local<Rows>,
 }
 
-/// Requests of one type to one partition so far.
+/// A snapshot of the requests of one type to one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequestCounts {
-    /// What is asked for, as the label says it.
+    /// The value of the `requestType` label.
     pub request_type: String,
-    /// How many ended.
+    /// The number of finished requests.
     pub requests: u64,
-    /// How many failed, by the label of the error.
+    /// The number of failed requests, by error label.
     pub failures: BTreeMap<&'static str, u64>,
-    /// Times of those that were answered.
+    /// Latencies of the requests that got a response.
     pub latency: Distribution,
 }
 
 impl RequestCounts {
-    /// Adds others, whatever their type.
+    /// Adds other counts, regardless of their type.
     pub fn add(&mut self, other: &Self) {
         self.requests += other.requests;
         for (error, count) in &other.failures {
@@ -73,7 +73,7 @@ impl RequestCounts {
 }
 
 impl RequestMetrics {
-    /// Where this thread counts for a partition. The numbers are kept for good.
+    /// This thread's counters for a partition. They are never removed.
     #[must_use]
     pub fn partition(&self, id: PartitionId) -> PartitionRequests {
         let partition = Arc::clone(self.partitions().entry(id).or_default());
@@ -83,7 +83,7 @@ impl RequestMetrics {
         PartitionRequests { partition, rows }
     }
 
-    /// What was counted so far, by partition and type.
+    /// A snapshot by partition and request type.
     #[must_use]
     pub fn counts(&self) -> Vec<(PartitionId, Vec<RequestCounts>)> {
         let partitions = self.partitions().clone();
@@ -98,8 +98,8 @@ impl RequestMetrics {
 impl Partition {
     /// The sums over all threads, under the names of the JVM gateway.
     fn counts(&self) -> Vec<RequestCounts> {
-        let summed = |(place, kind): (usize, &CommandKind)| {
-            let rows = self.rows.iter().filter_map(|rows| rows.0[place].get());
+        let summed = |(index, kind): (usize, &CommandKind)| {
+            let rows = self.rows.iter().filter_map(|rows| rows.0[index].get());
             let mut all = None;
             for row in rows {
                 all.get_or_insert_with(RequestCounts::default).add(&row.counts());
@@ -123,17 +123,17 @@ impl Row {
 }
 
 impl PartitionRequests {
-    /// Counts the end of an attempt to have a command executed. A rejection is an answer; what was
-    /// refused as overloaded does not count at all, as with the JVM gateway.
-    pub fn ended(&self, kind: CommandKind, took: Duration, error: Option<&GatewayError>) {
-        // Kinds with one value type and intent share a series, at the place of the first of them.
+    /// Records one attempt to execute a command. A rejection counts as a response. As in the JVM
+    /// gateway, an attempt that was refused because of overload is not counted at all.
+    pub fn ended(&self, kind: CommandKind, latency: Duration, error: Option<&GatewayError>) {
+        // Kinds with the same value type and intent share the series of the first of them.
         let label = |kind: &CommandKind| (kind.value_type(), kind.intent());
         let same = |other: &CommandKind| label(other) == label(&kind);
-        let place = CommandKind::ALL.iter().position(same).unwrap_or(0);
-        let Some(row) = self.rows.0.get(place) else { return };
+        let index = CommandKind::ALL.iter().position(same).unwrap_or(0);
+        let Some(row) = self.rows.0.get(index) else { return };
         let row = row.get_or_init(Box::default);
         match error {
-            None | Some(GatewayError::Rejected { .. }) => row.latency.observe(took),
+            None | Some(GatewayError::Rejected { .. }) => row.latency.observe(latency),
             Some(error) => {
                 let Some(label) = failure_label(error) else { return };
                 let mut failures = row.failures.lock().unwrap_or_else(PoisonError::into_inner);
@@ -143,8 +143,8 @@ impl PartitionRequests {
         row.requests.fetch_add(1, Relaxed);
     }
 
-    /// Notes that over one more connection round robin passes the partition over, because its leader does
-    /// not answer, or over one less.
+    /// Records that one connection ejected the partition from round robin because its leader does
+    /// not respond, or restored it.
     pub fn set_ejected(&self, ejected: bool) {
         let Partition { ejected: connections, ejections, .. } = &*self.partition;
         if !ejected {
@@ -155,7 +155,7 @@ impl PartitionRequests {
     }
 }
 
-/// Sees each series with its labels.
+/// A visitor of each series and its labels.
 type Visit<'a> = dyn FnMut(&[(&str, &str)], &RequestCounts) + 'a;
 
 impl Source for RequestMetrics {
@@ -179,12 +179,12 @@ impl Source for RequestMetrics {
                 out.sample(FAILURES, &[labels, &[("error", *error)]].concat(), count);
             }
         });
-        out.family(EJECTED, Kind::Gauge, "Whether round robin passes over a partition.");
+        out.family(EJECTED, Kind::Gauge, "Whether round robin skips a partition.");
         for (id, requests) in &partitions {
             let ejected = u8::from(requests.ejected.load(Relaxed) > 0);
             out.sample(EJECTED, &[("partition", &id.to_string())], ejected);
         }
-        out.family(EJECTIONS, Kind::Counter, "How often a partition's leader ceased to answer.");
+        out.family(EJECTIONS, Kind::Counter, "Times that a leader stopped responding.");
         for (id, requests) in &partitions {
             let ejections = requests.ejections.load(Relaxed);
             out.sample(EJECTIONS, &[("partition", &id.to_string())], ejections);
@@ -192,7 +192,7 @@ impl Source for RequestMetrics {
     }
 }
 
-/// Value of the label `error`; nothing for what the JVM gateway does not count.
+/// The value of the label `error`; `None` for errors that the JVM gateway does not count.
 fn failure_label(error: &GatewayError) -> Option<&'static str> {
     match error {
         GatewayError::Broker { code: ErrorCode::ResourceExhausted, .. }
@@ -214,7 +214,7 @@ mod tests {
     use crate::per_thread::on_two_threads;
 
     #[test]
-    fn what_threads_count_is_one_series() {
+    fn counts_of_all_threads_form_one_series() {
         let metrics = RequestMetrics::default();
         on_two_threads(|| {
             let partition = metrics.partition(PartitionId(1));
@@ -233,14 +233,14 @@ mod tests {
     fn names_and_labels_are_those_of_the_jvm_gateway() {
         let metrics = RequestMetrics::default();
         let partition = metrics.partition(PartitionId(2));
-        let took = Duration::from_millis(7);
-        partition.ended(CommandKind::CompleteJob, took, None);
+        let latency = Duration::from_millis(7);
+        partition.ended(CommandKind::CompleteJob, latency, None);
         let timeout = GatewayError::Timeout { cause: String::new() };
-        partition.ended(CommandKind::FailJob, took, Some(&timeout));
+        partition.ended(CommandKind::FailJob, latency, Some(&timeout));
         let code = ErrorCode::ResourceExhausted;
         let exhausted = GatewayError::Broker { code, message: String::new() };
-        partition.ended(CommandKind::FailJob, took, Some(&exhausted));
-        // Two connections lose it, one after the other, both find it again, and one loses it once more.
+        partition.ended(CommandKind::FailJob, latency, Some(&exhausted));
+        // Two connections eject it in turn, both restore it, and one ejects it again.
         let changes = [true, true, false, false, true];
         changes.into_iter().for_each(|ejected| partition.set_ejected(ejected));
         let counts = metrics.counts();

@@ -13,10 +13,10 @@ const METRIC_ALIASES: [(&str, &str); 2] = [
     ("beegate_poll_questions_total", "beegate_poll_requests_total"),
 ];
 
-/// What a family's numbers mean.
+/// The type of a metric family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Only grows. The name ends in `_total`.
+    /// Only increases. The name ends in `_total`.
     Counter,
     /// Goes up and down.
     Gauge,
@@ -24,25 +24,25 @@ pub enum Kind {
     Histogram,
 }
 
-/// Since when there are the series of the JVM gateway's `…_created` gauges: counters and histograms
-/// under its own names. A series counts from the scrape that first showed it, those of the first
-/// scrape from the start of the process.
+/// Creation times for the JVM gateway's `…_created` gauges, which accompany its counters and
+/// histograms. A series counts as created at the scrape that first had it, or at process start for
+/// the first scrape.
 #[derive(Debug)]
 pub struct Created {
-    /// In seconds since 1970.
+    /// In seconds since the epoch.
     first: Mutex<BTreeMap<String, f64>>,
     started: f64,
 }
 
 impl Created {
-    /// Of a process that started then, in seconds since 1970.
+    /// `started` is the process start in seconds since the epoch.
     #[must_use]
     pub fn new(started: f64) -> Self {
         Self { first: Mutex::default(), started }
     }
 }
 
-/// The gauges that a scrape ends with.
+/// Collects the `…_created` gauges, which come last in a scrape.
 #[derive(Debug)]
 struct Gauges {
     created: Arc<Created>,
@@ -87,36 +87,35 @@ impl Gauges {
     }
 }
 
-/// A scrape's answer being written.
+/// A scrape response under construction.
 #[derive(Debug, Default)]
 pub struct Exposition {
-    /// The text of each family, in the order in which they were begun.
+    /// The text of each family, in order of first appearance.
     families: Vec<String>,
-    places: BTreeMap<String, usize>,
-    /// The family that is being written.
-    place: usize,
-    /// What all series end with just now.
+    indices: BTreeMap<String, usize>,
+    /// Index of the current family.
+    current: usize,
+    /// An extra label for all samples, while [`Exposition::labelled`] runs.
     label: Option<(&'static str, String)>,
     gauges: Option<Gauges>,
 }
 
 impl Exposition {
-    /// One that ends with the gauges that tell since when there are series; it is now so many seconds
-    /// since 1970.
+    /// An exposition that ends with the `…_created` gauges. `now` is in seconds since the epoch.
     #[must_use]
     pub fn with_created(created: Arc<Created>, now: f64) -> Self {
         let gauges = Gauges { created, now, family: None, found: Vec::new() };
         Self { gauges: Some(gauges), ..Self::default() }
     }
 
-    /// What `write` adds gets one more label.
+    /// Adds a label to every sample that `write` adds.
     pub fn labelled(&mut self, label: &'static str, value: &str, write: impl FnOnce(&mut Self)) {
         let outer = self.label.replace((label, value.to_owned()));
         write(self);
         self.label = outer;
     }
 
-    /// Begins a family, or goes on with it; its samples follow.
+    /// Starts or continues a family; its samples follow.
     pub fn family(&mut self, name: &str, kind: Kind, help: &str) {
         if let Some(gauges) = &mut self.gauges {
             gauges.begin(name, kind, help);
@@ -126,21 +125,21 @@ impl Exposition {
             Kind::Gauge => "gauge",
             Kind::Histogram => "histogram",
         };
-        if let Some(place) = self.places.get(name) {
-            self.place = *place;
+        if let Some(index) = self.indices.get(name) {
+            self.current = *index;
             return;
         }
-        self.place = self.families.len();
-        self.places.insert(name.to_owned(), self.place);
+        self.current = self.families.len();
+        self.indices.insert(name.to_owned(), self.current);
         self.families.push(format!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
     }
 
-    /// One sample: the family's name, or that with a suffix for histograms.
+    /// Adds a sample. `name` is the family's, with a suffix for histograms.
     pub fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
         if self.families.is_empty() {
             self.families.push(String::new());
         }
-        let Some(out) = self.families.get_mut(self.place) else { return };
+        let Some(out) = self.families.get_mut(self.current) else { return };
         out.push_str(name);
         let before = out.len();
         let last = self.label.as_ref().map(|(label, text)| (*label, text.as_str()));
@@ -161,12 +160,12 @@ impl Exposition {
         let _ = writeln!(out, " {value}");
     }
 
-    /// The text.
+    /// Returns the response body.
     #[must_use]
     pub fn finish(self) -> String {
         let mut out = self.families.concat();
         for (released, alias) in METRIC_ALIASES {
-            let family = self.places.get(released).and_then(|index| self.families.get(*index));
+            let family = self.indices.get(released).and_then(|index| self.families.get(*index));
             out.extend(family.map(|family| family.replace(released, alias)));
         }
         if let Some(gauges) = self.gauges {
@@ -187,7 +186,7 @@ fn escape(text: &str, out: &mut String) {
     }
 }
 
-/// Something that can tell its numbers.
+/// A source of metrics.
 pub trait Source: Send + Sync {
     /// Appends its families.
     fn expose(&self, out: &mut Exposition);
@@ -198,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn series_of_counters_tell_since_when_they_are_there() {
+    fn counters_and_histograms_get_created_gauges() {
         let created = Arc::new(Created::new(1.5));
         let scrape = |now, partitions: &[&str]| {
             let mut out = Exposition::with_created(Arc::clone(&created), now);

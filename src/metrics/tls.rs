@@ -1,6 +1,6 @@
-//! TLS of each surface: when its certificate ends, and handshakes that came to nothing.
+//! TLS metrics of each surface (listener): certificate expiry and failed handshakes.
 //!
-//! The first failure in a second of a surface is logged, with how many were not.
+//! Failures are logged at most once a second per surface, with the number of suppressed lines.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -8,19 +8,19 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use super::connections::Row;
+use super::connections::LoggedCounter;
 use super::{Exposition, Kind};
 
-/// Why a handshake came to nothing.
+/// Why a handshake failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The client's certificate is missing, unknown, expired or revoked.
     ClientCertificate,
-    /// The client said that it does not like us: mostly our certificate.
+    /// The client sent an alert, usually because it rejects our certificate.
     Alert,
-    /// The client does not speak TLS, or nothing that we do.
+    /// The client does not speak TLS, or no version or cipher that we support.
     Protocol,
-    /// It took too long.
+    /// The handshake timed out.
     Timeout,
     /// The connection broke.
     Connection,
@@ -30,7 +30,7 @@ impl Refusal {
     const ALL: [Self; 5] =
         [Self::ClientCertificate, Self::Alert, Self::Protocol, Self::Timeout, Self::Connection];
 
-    /// Its name in metrics and logs.
+    /// The name used in metrics and logs.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -43,13 +43,13 @@ impl Refusal {
     }
 }
 
-/// A surface that speaks TLS.
+/// A listener that uses TLS.
 pub struct Surface {
     name: &'static str,
     not_after: Box<dyn Fn() -> i64 + Send + Sync>,
     began: Instant,
     refused: [AtomicU64; Refusal::ALL.len()],
-    told: Row,
+    failures: LoggedCounter,
 }
 
 impl fmt::Debug for Surface {
@@ -59,14 +59,14 @@ impl fmt::Debug for Surface {
 }
 
 impl Surface {
-    /// A handshake came to nothing; `cause` is for the log.
-    pub fn refused(&self, why: Refusal, peer: Option<SocketAddr>, cause: &str) {
-        let place = Refusal::ALL.iter().position(|one| *one == why);
-        if let Some(count) = place.and_then(|place| self.refused.get(place)) {
+    /// Records a failed handshake; `cause` is for the log.
+    pub fn refused(&self, refusal: Refusal, peer: Option<SocketAddr>, cause: &str) {
+        let index = Refusal::ALL.iter().position(|one| *one == refusal);
+        if let Some(count) = index.and_then(|index| self.refused.get(index)) {
             count.fetch_add(1, Relaxed);
         }
-        if let Some(suppressed) = self.told.count_and_log(self.began.elapsed()) {
-            let (surface, reason) = (self.name, why.label());
+        if let Some(suppressed) = self.failures.count_and_log(self.began.elapsed()) {
+            let (surface, reason) = (self.name, refusal.label());
             let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
             log::warn!(
                 "event=tls_refused surface={surface} reason={reason} peer={peer} \
@@ -76,12 +76,13 @@ impl Surface {
     }
 }
 
-/// All surfaces that speak TLS.
+/// All listeners that use TLS.
 #[derive(Debug, Default)]
 pub struct Surfaces(Mutex<Vec<Arc<Surface>>>);
 
 impl Surfaces {
-    /// A surface whose certificate ends when `not_after` says, in seconds since 1970.
+    /// Registers a surface. `not_after` returns its certificate's expiry in seconds since the
+    /// epoch.
     pub fn add(
         &self,
         name: &'static str,
@@ -92,7 +93,7 @@ impl Surfaces {
             not_after: Box::new(not_after),
             began: Instant::now(),
             refused: Default::default(),
-            told: Row::default(),
+            failures: LoggedCounter::default(),
         });
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::clone(&surface));
         surface
@@ -102,18 +103,18 @@ impl Surfaces {
     pub fn expose(&self, out: &mut Exposition) {
         let surfaces = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         const EXPIRY: &str = "beegate_tls_certificate_expiry_timestamp_seconds";
-        let help = "When the certificate in force ends, in seconds since 1970, by surface.";
+        let help = "Expiry of the current certificate in seconds since the epoch, by surface.";
         out.family(EXPIRY, Kind::Gauge, help);
         for surface in &surfaces {
             out.sample(EXPIRY, &[("surface", surface.name)], (surface.not_after)());
         }
         const REFUSED: &str = "beegate_tls_handshakes_refused_total";
-        let help = "TLS handshakes of clients that came to nothing, by surface and reason.";
+        let help = "Failed TLS handshakes of clients, by surface and reason.";
         out.family(REFUSED, Kind::Counter, help);
-        // The link to the cluster counts its own.
+        // Failures on cluster connections are counted elsewhere.
         for surface in surfaces.iter().filter(|surface| surface.name != "cluster") {
-            for (why, count) in Refusal::ALL.iter().zip(&surface.refused) {
-                let labels = [("surface", surface.name), ("reason", why.label())];
+            for (refusal, count) in Refusal::ALL.iter().zip(&surface.refused) {
+                let labels = [("surface", surface.name), ("reason", refusal.label())];
                 out.sample(REFUSED, &labels, count.load(Relaxed));
             }
         }
@@ -125,12 +126,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_surface_tells_its_end_and_its_refusals() {
+    fn each_surface_exports_its_expiry_and_failures() {
         let surfaces = Surfaces::default();
         let grpc = surfaces.add("grpc", || 1_700_000_000);
         surfaces.add("cluster", || 5);
         let peer = Some(SocketAddr::from(([127, 0, 0, 1], 1)));
-        (0..3).for_each(|_| grpc.refused(Refusal::Alert, peer, "it does not know us"));
+        (0..3).for_each(|_| grpc.refused(Refusal::Alert, peer, "unknown CA"));
         grpc.refused(Refusal::Timeout, None, "slow");
         let mut out = Exposition::default();
         surfaces.expose(&mut out);

@@ -1,14 +1,14 @@
-//! What xDS clients are told, and what they do not take.
+//! Metrics of the xDS server: open streams, responses and NACKs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::{Exposition, Kind, Source};
 
-/// Types of resources.
+/// The number of resource types.
 const TYPES: usize = 4;
 
-/// Numbers of all streams.
+/// The counters of all xDS streams.
 #[derive(Debug)]
 pub struct XdsMetrics {
     types: [&'static str; TYPES],
@@ -17,7 +17,7 @@ pub struct XdsMetrics {
     nacks: [AtomicU64; TYPES],
 }
 
-/// A stream that is open, until this is dropped.
+/// Counts a stream as open until it is dropped.
 #[derive(Debug)]
 pub struct OpenStream(Arc<AtomicU64>);
 
@@ -28,33 +28,33 @@ impl Drop for OpenStream {
 }
 
 impl XdsMetrics {
-    /// For types with these labels.
+    /// Creates counters for resource types with these labels.
     #[must_use]
     pub fn new(types: [&'static str; TYPES]) -> Self {
         let (responses, nacks) = Default::default();
         Self { types, streams: Arc::default(), responses, nacks }
     }
 
-    /// A stream begins.
+    /// Registers an open stream.
     #[must_use]
     pub fn open(&self) -> OpenStream {
         self.streams.fetch_add(1, Relaxed);
         OpenStream(Arc::clone(&self.streams))
     }
 
-    /// A client was told of the type at this place.
-    pub fn responded(&self, place: usize) {
-        count(&self.responses, place);
+    /// Counts a response for the resource type with this index.
+    pub fn responded(&self, index: usize) {
+        count(&self.responses, index);
     }
 
-    /// A client did not take what it was told of the type at this place.
-    pub fn refused(&self, place: usize) {
-        count(&self.nacks, place);
+    /// Counts a NACK for the resource type with this index.
+    pub fn refused(&self, index: usize) {
+        count(&self.nacks, index);
     }
 }
 
-fn count(counts: &[AtomicU64; TYPES], place: usize) {
-    if let Some(count) = counts.get(place) {
+fn count(counts: &[AtomicU64; TYPES], index: usize) {
+    if let Some(count) = counts.get(index) {
         count.fetch_add(1, Relaxed);
     }
 }
@@ -62,7 +62,7 @@ fn count(counts: &[AtomicU64; TYPES], place: usize) {
 impl Source for XdsMetrics {
     fn expose(&self, out: &mut Exposition) {
         const STREAMS: &str = "beegate_xds_streams";
-        out.family(STREAMS, Kind::Gauge, "gRPC clients that are told the fleet by xDS.");
+        out.family(STREAMS, Kind::Gauge, "Open xDS streams of gRPC clients.");
         out.sample(STREAMS, &[], self.streams.load(Relaxed));
         let mut each = |name, help, counts: &[AtomicU64; TYPES]| {
             out.family(name, Kind::Counter, help);
@@ -71,7 +71,7 @@ impl Source for XdsMetrics {
             }
         };
         each("beegate_xds_responses_total", "Responses to xDS clients.", &self.responses);
-        each("beegate_xds_nacks_total", "Responses that xDS clients did not take.", &self.nacks);
+        each("beegate_xds_nacks_total", "Responses that xDS clients rejected.", &self.nacks);
     }
 }
 

@@ -1,10 +1,10 @@
-//! Sends the spans of calls to a collector: OTLP over HTTP, as JSON.
+//! Exports the spans of calls to a collector, using OTLP over HTTP with JSON.
 //!
-//! Journal → **otlp** → collector. A thread of its own gathers entries and sends them in batches.
-//! Invariant: no call waits for it; what does not fit into its queue, or is not taken for a minute, is
-//! counted and lost.
+//! A dedicated thread receives entries from the request log and sends them in batches. Invariant:
+//! no call waits for it. Entries that overflow its queue, or that the collector does not accept
+//! within a minute, are counted and dropped.
 
-mod answer;
+mod response;
 mod spans;
 
 use std::io;
@@ -26,34 +26,34 @@ use tokio::sync::mpsc::{self, Receiver, error::TryRecvError};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use answer::{Verdict, pause, verdict};
+use response::{Verdict, backoff, verdict};
 
 use beegate_config as config;
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_request_log::{Entry, RequestLog};
 use beegate_tls::{self as tls, TlsError};
 
-/// Entries that wait to be sent.
+/// Capacity of the queue, in entries.
 const QUEUE: usize = 4096;
-/// Entries in one request.
+/// Maximum entries per request.
 const BATCH: usize = 256;
-/// How long entries are gathered.
-const GATHER: Duration = Duration::from_secs(1);
-/// How long the collector may take to answer.
+/// How long entries accumulate before a batch is sent.
+const BATCH_DELAY: Duration = Duration::from_secs(1);
+/// Timeout of one request to the collector.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the same spans are sent again.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// Largest answer that is read, in bytes.
-const ANSWER_MAX: usize = 64 * 1024;
+/// How long a batch is retried.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+/// Maximum size of a response body, in bytes.
+const RESPONSE_MAX: usize = 64 * 1024;
 
-/// Why spans cannot be sent.
+/// Why the exporter cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The endpoint is no address.
-    #[error("`tracing.otlp_endpoint` = `{0}` is no http or https address")]
+    /// The endpoint is not a valid URL.
+    #[error("`tracing.otlp_endpoint` = `{0}` is not an http or https URL")]
     Endpoint(String),
-    /// A header cannot be sent.
-    #[error("`tracing.otlp_headers` has `{0}`, which is no header")]
+    /// A header is invalid.
+    #[error("`tracing.otlp_headers` has `{0}`, which is not a valid header")]
     Header(String),
     /// TLS cannot be set up.
     #[error("TLS: {0}")]
@@ -72,10 +72,10 @@ struct Counts {
 impl Source for Counts {
     fn expose(&self, out: &mut Exposition) {
         const SENT: &str = "beegate_traced_requests_sent_total";
-        out.family(SENT, Kind::Counter, "Requests whose spans the collector took.");
+        out.family(SENT, Kind::Counter, "Requests whose spans the collector accepted.");
         out.sample(SENT, &[], self.sent.load(Relaxed));
         const LOST: &str = "beegate_traced_requests_lost_total";
-        out.family(LOST, Kind::Counter, "Requests whose spans found no room or were not taken.");
+        out.family(LOST, Kind::Counter, "Requests whose spans were dropped or rejected.");
         out.sample(LOST, &[], self.lost.load(Relaxed));
     }
 }
@@ -89,10 +89,10 @@ pub struct Exporter {
 
 type Pool = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
 
-/// Sends spans of the request log's calls from now on.
+/// Starts exporting the request log's sampled calls.
 ///
 /// # Errors
-/// [`StartError`]; that the collector does not answer is none.
+/// [`StartError`]. An unreachable collector is not an error.
 pub fn start(
     settings: &config::Tracing,
     request_log: &Arc<RequestLog>,
@@ -106,11 +106,11 @@ pub fn start(
     let counts = Arc::new(Counts::default());
     metrics.add(Arc::<Counts>::clone(&counts));
     let (headers, resource) = (headers(settings)?, spans::resource(settings));
-    let sending = Sending { pool, uri, headers, resource, counts, stopped: stop.clone() };
-    let counts = Arc::clone(&sending.counts);
+    let worker = Worker { pool, uri, headers, resource, counts, stopped: stop.clone() };
+    let counts = Arc::clone(&worker.counts);
     let thread = std::thread::Builder::new()
         .name("otlp".to_owned())
-        .spawn(move || runtime.block_on(sending.run(entries)))?;
+        .spawn(move || runtime.block_on(worker.run(entries)))?;
     request_log.trace(settings, move |entry| {
         if queue.try_send(entry.clone()).is_err() {
             counts.lost.fetch_add(1, Relaxed);
@@ -120,7 +120,7 @@ pub fn start(
 }
 
 impl Exporter {
-    /// Sends what is queued, which takes at most the time of some requests, and ends.
+    /// Sends the queued entries without retries, then stops the thread.
     pub fn stop(mut self) {
         self.stop.cancel();
         if let Some(thread) = self.thread.take()
@@ -132,20 +132,20 @@ impl Exporter {
 }
 
 fn address(endpoint: &str) -> Result<Uri, StartError> {
-    let wrong = || StartError::Endpoint(endpoint.to_owned());
+    let invalid = || StartError::Endpoint(endpoint.to_owned());
     let uri: Uri =
-        format!("{}/v1/traces", endpoint.trim_end_matches('/')).parse().map_err(|_| wrong())?;
+        format!("{}/v1/traces", endpoint.trim_end_matches('/')).parse().map_err(|_| invalid())?;
     let usable = matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
-    if usable { Ok(uri) } else { Err(wrong()) }
+    if usable { Ok(uri) } else { Err(invalid()) }
 }
 
-/// What every request to the collector carries.
+/// The headers of every request to the collector.
 fn headers(settings: &config::Tracing) -> Result<HeaderMap, StartError> {
     let header = |(name, value): (&str, String)| {
-        let wrong = || StartError::Header(name.to_owned());
-        let mut value = HeaderValue::try_from(value).map_err(|_| wrong())?;
+        let invalid = || StartError::Header(name.to_owned());
+        let mut value = HeaderValue::try_from(value).map_err(|_| invalid())?;
         value.set_sensitive(true);
-        Ok((HeaderName::try_from(name).map_err(|_| wrong())?, value))
+        Ok((HeaderName::try_from(name).map_err(|_| invalid())?, value))
     };
     let given = config::Tracing::pairs(&settings.otlp_headers).map(header);
     let mut headers: HeaderMap = given.collect::<Result<_, StartError>>()?;
@@ -153,7 +153,7 @@ fn headers(settings: &config::Tracing) -> Result<HeaderMap, StartError> {
     Ok(headers)
 }
 
-/// Trusts the authorities of the system.
+/// An HTTP client that trusts the system's root certificates.
 fn pool() -> Result<Pool, StartError> {
     let tls = tls::client("tracing.otlp_endpoint", "")?;
     let mut tcp = HttpConnector::new();
@@ -166,7 +166,7 @@ fn pool() -> Result<Pool, StartError> {
         .build(connector.wrap_connector(tcp)))
 }
 
-struct Sending {
+struct Worker {
     pool: Pool,
     uri: Uri,
     headers: HeaderMap,
@@ -175,7 +175,7 @@ struct Sending {
     stopped: CancellationToken,
 }
 
-impl Sending {
+impl Worker {
     async fn run(self, mut entries: Receiver<Entry>) {
         while !self.stopped.is_cancelled() {
             let first = tokio::select! {
@@ -183,18 +183,18 @@ impl Sending {
                 () = self.stopped.cancelled() => break,
             };
             let Some(first) = first else { return };
-            self.wait(GATHER).await;
+            self.wait(BATCH_DELAY).await;
             self.send_queued(Some(first), &mut entries).await;
         }
         self.send_queued(None, &mut entries).await;
     }
 
-    /// Waits so long, or until all is to end.
+    /// Sleeps, but returns early on shutdown.
     async fn wait(&self, time: Duration) {
         let _sooner = tokio::time::timeout(time, self.stopped.cancelled()).await;
     }
 
-    /// Sends what is queued now.
+    /// Sends the entries that are queued now.
     async fn send_queued(&self, first: Option<Entry>, entries: &mut Receiver<Entry>) {
         let mut batch: Vec<Entry> = first.into_iter().collect();
         let mut left = QUEUE;
@@ -213,7 +213,7 @@ impl Sending {
         }
     }
 
-    /// Sends a batch, and again as long as the collector may take it later.
+    /// Sends a batch, retrying on transient failures.
     async fn send(&self, batch: &[Entry]) {
         let mut random = beegate_runtime::random::rng();
         let body = spans::export(&self.resource, batch, || random.random_range(1..=u64::MAX));
@@ -221,29 +221,29 @@ impl Sending {
         let (began, requests) = (Instant::now(), batch.len() as u64);
         let mut attempt = 0;
         let failure = loop {
-            let answer = tokio::time::timeout(TIMEOUT, self.post(body.clone())).await;
-            let late = || Verdict::Again { after: None, because: "no answer in time".to_owned() };
-            match answer.unwrap_or_else(|_elapsed| late()) {
-                Verdict::Taken { rejected, because } => {
-                    // A request has up to three spans, and is whole only with all of them.
+            let result = tokio::time::timeout(TIMEOUT, self.post(body.clone())).await;
+            let timed_out = || Verdict::Retry { after: None, reason: "timed out".to_owned() };
+            match result.unwrap_or_else(|_elapsed| timed_out()) {
+                Verdict::Accepted { rejected, reason } => {
+                    // A request has up to three spans, and counts as lost if any is rejected.
                     let lost = rejected.min(requests);
                     self.counts.sent.fetch_add(requests - lost, Relaxed);
                     self.counts.lost.fetch_add(lost, Relaxed);
                     if rejected > 0 {
-                        log::warn!("event=spans_rejected spans={rejected} cause=\"{because}\"");
+                        log::warn!("event=spans_rejected spans={rejected} cause=\"{reason}\"");
                     }
                     return;
                 }
-                Verdict::Again { after, because } => {
-                    let over = began.elapsed() >= PATIENCE || self.stopped.is_cancelled();
-                    if over {
-                        break because;
+                Verdict::Retry { after, reason } => {
+                    let expired = began.elapsed() >= RETRY_TIMEOUT || self.stopped.is_cancelled();
+                    if expired {
+                        break reason;
                     }
-                    log::debug!("event=spans_sent_again attempt={attempt} cause=\"{because}\"");
-                    self.wait(pause(attempt, after)).await;
+                    log::debug!("event=spans_sent_again attempt={attempt} cause=\"{reason}\"");
+                    self.wait(backoff(attempt, after)).await;
                     attempt += 1;
                 }
-                Verdict::Lost(because) => break because,
+                Verdict::Rejected(reason) => break reason,
             }
         };
         self.counts.lost.fetch_add(requests, Relaxed);
@@ -255,16 +255,16 @@ impl Sending {
         *request.method_mut() = http::Method::POST;
         *request.uri_mut() = self.uri.clone();
         request.headers_mut().clone_from(&self.headers);
-        let again = |error: String| Verdict::Again { after: None, because: error };
+        let retry = |error: String| Verdict::Retry { after: None, reason: error };
         let response = match self.pool.request(request).await {
             Ok(response) => response,
-            Err(error) => return again(error.to_string()),
+            Err(error) => return retry(error.to_string()),
         };
         let (head, body) = response.into_parts();
-        // Read to its end, so that the connection can be used again.
-        match Limited::new(body, ANSWER_MAX).collect().await {
+        // Read the whole body, so that the connection can be reused.
+        match Limited::new(body, RESPONSE_MAX).collect().await {
             Ok(body) => verdict(head.status, &head.headers, &body.to_bytes()),
-            Err(error) => again(error.to_string()),
+            Err(error) => retry(error.to_string()),
         }
     }
 }
@@ -274,7 +274,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_path_is_that_of_traces() {
+    fn the_traces_path_is_appended() {
         for endpoint in ["http://collector:4318", "http://collector:4318/"] {
             assert_eq!(address(endpoint).unwrap(), "http://collector:4318/v1/traces");
         }

@@ -1,8 +1,7 @@
-//! Entries of the request log as spans, in the JSON of OTLP. Pure but for the numbers of new spans,
-//! which are an input.
+//! Converts request log entries to spans in OTLP's JSON encoding. The caller supplies the span ids.
 //!
-//! A call is a server span. Within it are what its command waited for before it was written
-//! (`queue`), and the broker's part (`broker`), as far as it came.
+//! A call is a server span with up to two children: `queue`, the time until its command was
+//! written, and `broker`, the time until the reply.
 
 use std::time::Duration;
 
@@ -10,16 +9,16 @@ use serde_json::{Map, Value, json};
 
 use beegate_config::Tracing;
 use beegate_model::Frontend;
-use beegate_request_log::{Entry, SpanId, Status, Value as Member};
+use beegate_request_log::{Entry, SpanId, Status, Value as Field};
 
-/// Kinds of spans.
+/// Span kinds.
 const INTERNAL: u8 = 1;
 const SERVER: u8 = 2;
 const CLIENT: u8 = 3;
-/// The status of a span that failed.
+/// The status code of a failed span.
 const ERROR: u8 = 2;
 
-/// The request of an export: all spans of these entries. `new_id` gives numbers other than 0.
+/// The body of an export request. `new_id` must return non-zero ids.
 pub(super) fn export(
     resource: &Value,
     entries: &[Entry],
@@ -35,14 +34,14 @@ pub(super) fn export(
     }] })
 }
 
-/// What is said of this gateway.
+/// The resource that describes this gateway.
 pub(super) fn resource(settings: &Tracing) -> Value {
     let version = env!("CARGO_PKG_VERSION");
-    let own = [("service.name", settings.service_name.as_str()), ("service.version", version)];
-    let mut attributes = own.map(|(name, value)| attribute(name, text(value))).to_vec();
+    let builtin = [("service.name", settings.service_name.as_str()), ("service.version", version)];
+    let mut attributes = builtin.map(|(name, value)| attribute(name, string(value))).to_vec();
     for (name, value) in Tracing::pairs(&settings.resource_attributes) {
-        if !own.iter().any(|(known, _)| *known == name) {
-            attributes.push(attribute(name, text(&value)));
+        if !builtin.iter().any(|(known, _)| *known == name) {
+            attributes.push(attribute(name, string(&value)));
         }
     }
     json!({ "attributes": attributes })
@@ -50,7 +49,7 @@ pub(super) fn resource(settings: &Tracing) -> Value {
 
 fn append(entry: &Entry, new_id: &mut impl FnMut() -> u64, spans: &mut Vec<Value>) {
     let Some(trace) = entry.trace else { return };
-    let own = SpanId(new_id());
+    let root_id = SpanId(new_id());
     let begin = Duration::from_millis(entry.time.0.unsigned_abs());
     let trace_id = trace.id.to_string();
     let operation = &entry.note.operation;
@@ -58,7 +57,7 @@ fn append(entry: &Entry, new_id: &mut impl FnMut() -> u64, spans: &mut Vec<Value
         "" => operation.name.to_owned(),
         verb => format!("{verb} {}", operation.name),
     };
-    let mut root = span(&trace_id, own, &name, SERVER, begin, entry.total);
+    let mut root = span(&trace_id, root_id, &name, SERVER, begin, entry.total);
     if let Some(parent) = trace.parent {
         root.insert("parentSpanId".to_owned(), parent.to_string().into());
     }
@@ -67,28 +66,28 @@ fn append(entry: &Entry, new_id: &mut impl FnMut() -> u64, spans: &mut Vec<Value
     }
     root.insert("attributes".to_owned(), attributes(entry).into());
     if failed(entry.status) {
-        let status = json!({ "code": ERROR, "message": entry.status.shown() });
+        let status = json!({ "code": ERROR, "message": entry.status.label() });
         root.insert("status".to_owned(), status);
     }
     spans.push(Value::Object(root));
-    let course = entry.note.dispatch;
-    let (Some(admitted), Some(queue)) = (entry.note.admitted, course.queue) else { return };
-    let mut child = |name, kind, begin, took| {
-        let mut child = span(&trace_id, SpanId(new_id()), name, kind, begin, took);
-        child.insert("parentSpanId".to_owned(), own.to_string().into());
+    let dispatch = entry.note.dispatch;
+    let (Some(admitted), Some(queue)) = (entry.note.admitted, dispatch.queue) else { return };
+    let mut child = |name, kind, begin, duration| {
+        let mut child = span(&trace_id, SpanId(new_id()), name, kind, begin, duration);
+        child.insert("parentSpanId".to_owned(), root_id.to_string().into());
         child
     };
     spans.push(Value::Object(child("queue", INTERNAL, begin + admitted, queue)));
-    if let Some(broker_time) = course.broker_time {
+    if let Some(broker_time) = dispatch.broker_time {
         let mut broker = child("broker", CLIENT, begin + admitted + queue, broker_time);
         let mut attributes = Vec::new();
-        if let Some(partition) = course.partition {
+        if let Some(partition) = dispatch.partition {
             attributes.push(attribute("zeebe.partition", int(partition.0)));
         }
-        if let Some(broker) = course.broker {
+        if let Some(broker) = dispatch.broker {
             attributes.push(attribute("zeebe.broker", int(broker.0)));
         }
-        attributes.push(attribute("zeebe.attempts", int(course.attempts)));
+        attributes.push(attribute("zeebe.attempts", int(dispatch.attempts)));
         broker.insert("attributes".to_owned(), attributes.into());
         spans.push(Value::Object(broker));
     }
@@ -100,31 +99,31 @@ fn span(
     name: &str,
     kind: u8,
     begin: Duration,
-    took: Duration,
+    duration: Duration,
 ) -> Map<String, Value> {
     let mut span = Map::new();
     span.insert("traceId".to_owned(), trace_id.into());
     span.insert("spanId".to_owned(), id.to_string().into());
     span.insert("name".to_owned(), name.into());
     span.insert("kind".to_owned(), kind.into());
-    // 64-bit numbers are texts in the JSON of OTLP.
+    // OTLP's JSON encodes 64-bit integers as strings.
     span.insert("startTimeUnixNano".to_owned(), begin.as_nanos().to_string().into());
-    span.insert("endTimeUnixNano".to_owned(), (begin + took).as_nanos().to_string().into());
+    span.insert("endTimeUnixNano".to_owned(), (begin + duration).as_nanos().to_string().into());
     span
 }
 
-/// What semantic conventions have a name for, under that, and the other members as `zeebe.…`.
+/// Fields use their name from the semantic conventions if there is one, and `zeebe.*` otherwise.
 fn attributes(entry: &Entry) -> Vec<Value> {
     let mut attributes = Vec::new();
     let operation = &entry.note.operation;
     match entry.frontend {
         Frontend::Grpc => {
-            attributes.push(attribute("rpc.system", text("grpc")));
-            attributes.push(attribute("rpc.method", text(operation.name)));
+            attributes.push(attribute("rpc.system", string("grpc")));
+            attributes.push(attribute("rpc.method", string(operation.name)));
         }
         Frontend::Rest => {
-            attributes.push(attribute("http.request.method", text(operation.verb)));
-            attributes.push(attribute("http.route", text(operation.name)));
+            attributes.push(attribute("http.request.method", string(operation.verb)));
+            attributes.push(attribute("http.route", string(operation.name)));
         }
     }
     match entry.status {
@@ -134,7 +133,7 @@ fn attributes(entry: &Entry) -> Vec<Value> {
             attributes.push(attribute("zeebe.cancelled", json!({"boolValue": true})))
         }
     }
-    entry.members(|name, value| {
+    entry.for_each_field(|name, value| {
         let name = match name {
             "time" | "frontend" | "method" | "status" | "total_us" | "queue_us" | "broker_us"
             | "trace_id" => return,
@@ -144,16 +143,16 @@ fn attributes(entry: &Entry) -> Vec<Value> {
             other => format!("zeebe.{other}"),
         };
         let value = match value {
-            Member::Text(value) => text(value),
-            Member::Number(number) => int(number),
-            Member::Key(key) => int(key),
+            Field::String(value) => string(value),
+            Field::Number(number) => int(number),
+            Field::Key(key) => int(key),
         };
         attributes.push(attribute(&name, value));
     });
     attributes
 }
 
-/// Whether the server is at fault, as the conventions for gRPC and HTTP have it.
+/// Whether the status is a server error by the semantic conventions for gRPC and HTTP.
 fn failed(status: Status) -> bool {
     match status {
         // UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE, DATA_LOSS.
@@ -167,7 +166,7 @@ fn attribute(key: &str, value: Value) -> Value {
     json!({ "key": key, "value": value })
 }
 
-fn text(value: &str) -> Value {
+fn string(value: &str) -> Value {
     json!({ "stringValue": value })
 }
 

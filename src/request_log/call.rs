@@ -1,8 +1,7 @@
-//! A call while it runs: it becomes an entry when it ends, however that is.
+//! A call in progress, which becomes an entry when it ends.
 //!
-//! Those who serve it need not hand it around: while [`Call::during`] runs their future, [`note`]
-//! writes into the call they work for. A call that is dropped without an end was given up by its
-//! client.
+//! Handlers need not pass the call around: while [`Call::during`] polls their future, [`note`]
+//! writes to that call's entry. A call that is dropped before it ends was cancelled by its client.
 
 use std::cell::RefCell;
 use std::net::IpAddr;
@@ -20,10 +19,10 @@ use beegate_metrics::Local;
 use beegate_model::{Frontend, Millis};
 use beegate_runtime::clock::instant;
 
-/// Longest `tracestate` that is passed on, in bytes.
+/// Maximum length of a `tracestate` header that is exported, in bytes.
 const STATE_MAX: usize = 512;
 
-/// What the request log reads of a call's headers, as it came.
+/// The raw request headers that the request log uses.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Headers<'a> {
     /// `user-agent`.
@@ -32,39 +31,39 @@ pub struct Headers<'a> {
     pub traceparent: Option<&'a [u8]>,
     /// `tracestate`.
     pub tracestate: Option<&'a [u8]>,
-    /// The client that it is for, where a trusted proxy named it.
+    /// The client address that a trusted proxy reported.
     pub forwarded_for: Option<IpAddr>,
 }
 
 thread_local! {
-    /// The call that this thread serves right now.
-    static SERVED: RefCell<Option<Box<Entry>>> = const { RefCell::new(None) };
+    /// The entry of the call that this thread is currently serving.
+    static CURRENT: RefCell<Option<Box<Entry>>> = const { RefCell::new(None) };
 }
 
-/// Notes something of the call that is being served. Outside of any, it has no effect.
+/// Annotates the current call. Has no effect outside a call.
 pub fn note(write: impl FnOnce(&mut Note)) {
-    SERVED.with_borrow_mut(|served| {
-        if let Some(entry) = served {
+    CURRENT.with_borrow_mut(|current| {
+        if let Some(entry) = current {
             write(&mut entry.note);
         }
     });
 }
 
-/// Who makes the call that is being served, as far as that was noted.
+/// The current call's principal, if it has been recorded.
 #[must_use]
 pub fn principal() -> Option<Arc<str>> {
-    SERVED.with_borrow(|served| served.as_ref()?.note.principal.clone())
+    CURRENT.with_borrow(|current| current.as_ref()?.note.principal.clone())
 }
 
-/// Notes what the call that is being served is about.
-pub fn about(kind: fn(Short<63>) -> About, text: &str) {
-    if !text.is_empty() {
-        let about = kind(Short::new(text));
+/// Records the process, job type or other entity that the current call is about.
+pub fn about(kind: fn(Short<63>) -> About, name: &str) {
+    if !name.is_empty() {
+        let about = kind(Short::new(name));
         note(|note| note.about = Some(about));
     }
 }
 
-/// Notes a tenant that the call that is being served is for.
+/// Records a tenant of the current call.
 pub fn tenant(name: &str) {
     let name = Short::new(name);
     note(|note| match note.tenant {
@@ -74,18 +73,18 @@ pub fn tenant(name: &str) {
     });
 }
 
-/// What the calls of one thread hold of the request log.
+/// One thread's handle to the request log.
 #[derive(Debug)]
 pub(super) struct Writer {
     pub sinks: Arc<Sinks>,
     pub calls: AtomicU64,
 }
 
-/// See the module.
+/// A call in progress.
 #[derive(Debug)]
 pub struct Call {
     writer: Local<Writer>,
-    /// With the thread while a future of the call is polled.
+    /// Moved to the thread-local while the call's future is polled.
     entry: Option<Box<Entry>>,
     began: Instant,
     ended: bool,
@@ -101,10 +100,10 @@ impl Call {
     ) -> Self {
         let (sinks, began) = (&writer.sinks, instant());
         let agent = client.other_agent(headers.user_agent);
-        client.forwards(headers.forwarded_for);
+        client.set_forwarded_for(headers.forwarded_for);
         let trace = headers.traceparent.and_then(Trace::parse);
-        let trace = sinks.recorded(trace);
-        let traced = trace.is_some_and(|trace| trace.sampled) && sinks.records();
+        let trace = sinks.sample_trace(trace);
+        let traced = trace.is_some_and(|trace| trace.sampled) && sinks.exports_spans();
         let note = Note {
             operation,
             traced_since: traced.then_some(began),
@@ -130,26 +129,26 @@ impl Call {
         Self { writer, entry: Some(Box::new(entry)), began, ended: false }
     }
 
-    /// Runs a future that serves this call.
+    /// Wraps a future so that it runs with this call as the current one.
     pub fn during<'a, F: Future>(&'a mut self, serving: Pin<&'a mut F>) -> During<'a, F> {
         During { entry: &mut self.entry, serving }
     }
 
-    /// Notes something of it.
+    /// The call's annotations.
     pub fn note(&mut self) -> &mut Note {
         &mut self.entry().note
     }
 
     fn entry(&mut self) -> &mut Entry {
-        self.entry.as_mut().expect("whoever polls its future has borrowed the call")
+        self.entry.as_mut().expect("the entry is only lent out while the call is borrowed")
     }
 
-    /// Counts bytes of its answer.
+    /// Adds to the size of the response.
     pub fn add_response_bytes(&mut self, bytes: usize) {
         self.entry().response_bytes += bytes as u64;
     }
 
-    /// The call ended.
+    /// Finishes the call.
     pub fn end(mut self, status: Status) {
         self.finish(status);
     }
@@ -173,7 +172,7 @@ impl Drop for Call {
     }
 }
 
-/// A future that serves a call.
+/// The future returned by [`Call::during`].
 #[derive(Debug)]
 pub struct During<'a, F> {
     entry: &'a mut Option<Box<Entry>>,
@@ -190,18 +189,18 @@ impl<F: Future> Future for During<'_, F> {
     }
 }
 
-/// While it is there, the thread has the call's entry; afterwards, also after a panic, the call has it again.
+/// Lends the call's entry to the thread until dropped, including on a panic.
 struct Entered<'a>(&'a mut Option<Box<Entry>>);
 
 impl<'a> Entered<'a> {
     fn new(entry: &'a mut Option<Box<Entry>>) -> Self {
-        SERVED.with_borrow_mut(|served| std::mem::swap(served, entry));
+        CURRENT.with_borrow_mut(|current| std::mem::swap(current, entry));
         Self(entry)
     }
 }
 
 impl Drop for Entered<'_> {
     fn drop(&mut self) {
-        SERVED.with_borrow_mut(|served| std::mem::swap(served, self.0));
+        CURRENT.with_borrow_mut(|current| std::mem::swap(current, self.0));
     }
 }

@@ -1,4 +1,4 @@
-//! One entry of the request log: what is known of a call when it ended. Plain data.
+//! The request log's entry for one call.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -10,19 +10,19 @@ use super::trace::Trace;
 use beegate_metrics::grpc::CODES;
 use beegate_model::{DispatchInfo, Frontend, Key, Millis, PartitionId, Principal};
 
-/// Longest part of a user agent that is kept, in bytes.
+/// Maximum stored length of a user agent, in bytes.
 const AGENT_MAX: usize = 200;
 
-/// What a client may call: one of a fixed set, so that it can be a label and a filter.
+/// An API operation. The set is fixed, so that it can serve as a label and in filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation {
     /// The HTTP method over REST; empty over gRPC.
     pub verb: &'static str,
-    /// The rpc, or the template of the path.
+    /// The rpc name, or the path template.
     pub name: &'static str,
-    /// Whether it takes as long as the client or a process wants: polls, streams, results.
+    /// Whether its duration depends on the client or a process: polls, streams, awaited results.
     pub waits: bool,
-    /// Whether it changes something in the cluster. Polls and streams do not count.
+    /// Whether it changes the cluster's state. Polls and streams do not count.
     pub changes: bool,
 }
 
@@ -33,7 +33,7 @@ impl Default for Operation {
 }
 
 impl Operation {
-    /// What matches nothing that is served.
+    /// The operation of a request that matches no rpc or route.
     #[must_use]
     pub const fn unknown(verb: &'static str) -> Self {
         Self { verb, name: "unknown", waits: false, changes: false }
@@ -43,18 +43,18 @@ impl Operation {
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// With this status of gRPC.
+    /// With this gRPC status code.
     Grpc(u8),
-    /// With this status of HTTP.
+    /// With this HTTP status code.
     Http(u16),
-    /// Its client gave it up, or went away.
+    /// The client cancelled the call or disconnected.
     Cancelled,
 }
 
 impl Status {
-    /// As it is shown: the name over gRPC, the number over REST.
+    /// The status as it appears in entries: the name for gRPC, the number for REST.
     #[must_use]
-    pub fn shown(self) -> std::borrow::Cow<'static, str> {
+    pub fn label(self) -> std::borrow::Cow<'static, str> {
         match self {
             Self::Grpc(code) => CODES.get(usize::from(code)).copied().unwrap_or("UNKNOWN").into(),
             Self::Http(code) => code.to_string().into(),
@@ -62,7 +62,7 @@ impl Status {
         }
     }
 
-    /// Whether the client got what it asked for.
+    /// Whether the call succeeded.
     #[must_use]
     pub fn is_success(self) -> bool {
         match self {
@@ -76,22 +76,22 @@ impl Status {
 /// A client's connection.
 #[derive(Debug)]
 pub struct Client {
-    /// Its session's number; 0 where there is none.
+    /// The session id; 0 if there is no session.
     pub session: u64,
-    /// Where it comes from.
+    /// The remote address.
     pub peer: Option<SocketAddr>,
-    /// The certificate that it showed.
+    /// The identity in its client certificate.
     pub certificate: Option<Principal>,
     /// The user agent of its first call.
     agent: OnceLock<Box<str>>,
-    /// The client that a trusted proxy named with the first call for which it did.
+    /// The first client address that a trusted proxy reported on this connection.
     forwarded: OnceLock<IpAddr>,
-    /// Who made the first call of which that was proved.
+    /// The principal of the first authenticated call.
     principal: OnceLock<Arc<str>>,
 }
 
 impl Client {
-    /// A client that called nothing yet.
+    /// A connection without any calls yet.
     #[must_use]
     pub fn new(
         session: u64,
@@ -105,50 +105,50 @@ impl Client {
     /// The user agent of its first call.
     #[must_use]
     pub fn user_agent(&self) -> Option<&str> {
-        self.agent.get().map(|text| &**text)
+        self.agent.get().map(|value| &**value)
     }
 
-    /// The client of its first call that came through a proxy which named it.
+    /// The first client address that a trusted proxy reported on this connection.
     #[must_use]
     pub fn forwarded_for(&self) -> Option<IpAddr> {
         self.forwarded.get().copied()
     }
 
-    /// Keeps that, unless it is known: proxies put calls of several clients on one connection.
-    pub(super) fn forwards(&self, client: Option<IpAddr>) {
+    /// Stores only the first address: proxies multiplex several clients on one connection.
+    pub(super) fn set_forwarded_for(&self, client: Option<IpAddr>) {
         if let Some(client) = client {
             self.forwarded.get_or_init(|| client);
         }
     }
 
-    /// Who made its first call, where callers have to prove that.
+    /// The principal of the first authenticated call.
     #[must_use]
     pub fn principal(&self) -> Option<&str> {
         self.principal.get().map(|name| &**name)
     }
 
-    /// Keeps who makes the call that is being served, unless somebody called before.
+    /// Stores the principal, unless one is already stored.
     pub fn set_principal(&self, principal: Option<Arc<str>>) {
         if let Some(name) = principal {
-            // Set already: balancers put calls of several callers on one connection.
+            // Load balancers multiplex several callers on one connection; the first one stays.
             let _ = self.principal.set(name);
         }
     }
 
-    /// The user agent of a call where it differs from that of the connection's first one: balancers
-    /// put calls of several clients on one connection.
+    /// A call's user agent if it differs from the connection's first one, as it can behind a load
+    /// balancer.
     pub(super) fn other_agent(&self, given: Option<&[u8]>) -> Option<Box<str>> {
         let given = given?;
         let given = given.get(..AGENT_MAX).unwrap_or(given);
-        let text = || String::from_utf8_lossy(given).into_owned().into_boxed_str();
-        let own = self.agent.get_or_init(text);
-        (own.as_bytes() != given && **own != *text()).then(text)
+        let value = || String::from_utf8_lossy(given).into_owned().into_boxed_str();
+        let first = self.agent.get_or_init(value);
+        (first.as_bytes() != given && **first != *value()).then(value)
     }
 }
 
-/// What a call is about, beside the key.
+/// The named entity that a call is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "each names what its text is")]
+#[allow(missing_docs, reason = "the variant names are self-explanatory")]
 pub enum About {
     Process(Short<63>),
     JobType(Short<63>),
@@ -159,79 +159,79 @@ pub enum About {
 }
 
 impl About {
-    /// What the text is, as a member of JSON, and the text.
+    /// The entry's field name and its value.
     #[must_use]
     pub fn parts(&self) -> (&'static str, &Short<63>) {
         match self {
-            Self::Process(text) => ("process_id", text),
-            Self::JobType(text) => ("job_type", text),
-            Self::Decision(text) => ("decision_id", text),
-            Self::Message(text) => ("message_name", text),
-            Self::Signal(text) => ("signal_name", text),
-            Self::Resource(text) => ("resource_name", text),
+            Self::Process(value) => ("process_id", value),
+            Self::JobType(value) => ("job_type", value),
+            Self::Decision(value) => ("decision_id", value),
+            Self::Message(value) => ("message_name", value),
+            Self::Signal(value) => ("signal_name", value),
+            Self::Resource(value) => ("resource_name", value),
         }
     }
 }
 
-/// What those who serve a call note of it on the way.
+/// The annotations that handlers add to a call.
 #[derive(Clone, Debug, Default)]
 pub struct Note {
-    /// What was called.
+    /// The operation.
     pub operation: Operation,
-    /// The entity that it addresses.
+    /// The key of the entity that the call addresses.
     pub key: Option<Key>,
-    /// What it is about.
+    /// The named entity that it is about.
     pub about: Option<About>,
-    /// The physical tenant it is for, if not the default one.
+    /// The physical tenant, unless it is the default one.
     pub physical_tenant: Option<Arc<str>>,
-    /// The tenant it is for, with multi-tenancy; the first of several.
+    /// The first tenant, with multi-tenancy.
     pub tenant: Option<Short<31>>,
-    /// How many more tenants it is for.
+    /// The number of further tenants.
     pub more_tenants: u16,
-    /// Who calls, if somebody proved it.
+    /// The authenticated caller's display name.
     pub principal: Option<Arc<str>>,
-    /// The same by what a caller cannot change (`sub` of a token); the principal is for reading.
+    /// The caller's immutable identifier: the `sub` claim of its token.
     pub subject: Option<Arc<str>>,
-    /// How its command fared.
+    /// Where its command was sent, and how long each step took.
     pub dispatch: DispatchInfo,
-    /// Bytes of its message.
+    /// Size of the request message.
     pub request_bytes: u64,
-    /// Whether it waits for a process to end, which its operation alone does not tell.
+    /// Whether it awaits a process result, which the operation alone does not reveal.
     pub waits: bool,
-    /// When it began, if its spans are recorded.
+    /// The start time, if the call is sampled for tracing.
     pub traced_since: Option<Instant>,
-    /// How long after that its command was ready to be sent.
+    /// Time from the start until its command was ready to be sent.
     pub admitted: Option<Duration>,
-    /// Whether somebody wants to see what it carries.
+    /// Whether a tap wants its payload.
     pub wants_payload: bool,
-    /// What it carries, if so.
+    /// The payload, if a tap wants it.
     pub payload: Option<Box<Payload>>,
 }
 
-/// See the module.
+/// Everything that is known about a finished call.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// When it began, in milliseconds since 1970.
+    /// The start time, in milliseconds since the epoch.
     pub time: Millis,
-    /// The frontend it came to.
+    /// The frontend that received it.
     pub frontend: Frontend,
-    /// Who called, as the connection knows it.
+    /// The connection.
     pub client: Arc<Client>,
-    /// Its user agent, where that is not the connection's.
+    /// Its user agent, if it differs from the connection's.
     pub(super) agent: Option<Box<str>>,
-    /// The client it was made for, where a trusted proxy named it.
+    /// The client address that a trusted proxy reported.
     pub forwarded_for: Option<IpAddr>,
-    /// What was noted of it.
+    /// The handlers' annotations.
     pub note: Note,
-    /// Whose trace it belongs to, if that is known.
+    /// The trace that it belongs to, if known.
     pub trace: Option<Trace>,
-    /// What other tracing systems know of that trace, if its spans are recorded.
+    /// The `tracestate` header, if the call is sampled.
     pub trace_state: Option<Box<str>>,
     /// How it ended.
     pub status: Status,
-    /// How long it took, to the last byte.
+    /// The duration until the last byte of the response.
     pub total: Duration,
-    /// Bytes of its answer.
+    /// Size of the response.
     pub response_bytes: u64,
 }
 
@@ -242,7 +242,7 @@ impl Entry {
         self.agent.as_deref().or_else(|| self.client.user_agent())
     }
 
-    /// The partition it went to, or whose key it names.
+    /// The partition that the command was sent to, or else the one in its key.
     #[must_use]
     pub fn partition(&self) -> Option<PartitionId> {
         let of_key = || {
@@ -252,7 +252,7 @@ impl Entry {
         self.note.dispatch.partition.or_else(of_key)
     }
 
-    /// Whether its time says nothing of how fast anything is.
+    /// Whether the call waits by design, so that its duration says nothing about performance.
     #[must_use]
     pub fn waits(&self) -> bool {
         self.note.operation.waits || self.note.waits
@@ -264,13 +264,13 @@ pub(super) mod tests {
     use super::*;
     use beegate_model::{BrokerId, PrincipalSource};
 
-    /// An entry in which everything is known.
+    /// An entry with every field set.
     pub fn full() -> Entry {
         let source = PrincipalSource::Uri;
         let certificate = Principal { name: "spiffe://a/b".into(), source };
         let client = Client::new(7, Some(([10, 0, 0, 9], 40_001).into()), Some(certificate));
         assert_eq!(client.other_agent(Some(b"zbctl/8.6")), None);
-        let course = DispatchInfo {
+        let dispatch_info = DispatchInfo {
             partition: Some(PartitionId(2)),
             broker: Some(BrokerId(1)),
             attempts: 1,
@@ -297,7 +297,7 @@ pub(super) mod tests {
                 more_tenants: 2,
                 principal: Some("demo".into()),
                 subject: Some("f81d4fae".into()),
-                dispatch: course,
+                dispatch: dispatch_info,
                 request_bytes: 100,
                 ..Note::default()
             },
@@ -310,7 +310,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_connection_knows_the_agent_of_most_of_its_calls() {
+    fn a_connection_stores_its_first_user_agent_and_principal() {
         let client = Client::new(1, None, None);
         assert_eq!(client.other_agent(None), None);
         assert_eq!(client.other_agent(Some(b"a/1")), None);
@@ -322,8 +322,8 @@ pub(super) mod tests {
         }
         assert_eq!(client.principal(), Some("demo"));
         let strange = [0xff; 400];
-        let kept = client.other_agent(Some(&strange)).expect("another one");
-        assert_eq!(kept.chars().count(), AGENT_MAX);
+        let truncated = client.other_agent(Some(&strange)).expect("another one");
+        assert_eq!(truncated.chars().count(), AGENT_MAX);
         let odd = Client::new(2, None, None);
         assert_eq!(
             (odd.other_agent(Some(&strange)), odd.other_agent(Some(&strange))),
@@ -332,7 +332,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_partition_of_a_call_that_nobody_waited_for_is_in_its_key() {
+    fn the_partition_falls_back_to_the_key() {
         let mut entry = full();
         assert_eq!(entry.partition(), Some(PartitionId(2)));
         entry.note.dispatch = DispatchInfo::default();

@@ -1,9 +1,9 @@
-//! The request log of calls: each call, on either frontend and however it ends, becomes one entry, and
-//! whoever wants to know of it is told: the list of slow calls, the logs, those who tap.
+//! The request log. Every gRPC or REST call produces exactly one entry, however it ends, and the
+//! entry is passed to the sinks: the slow log, the access and audit logs, taps and the span
+//! exporter.
 //!
-//! Frontend → **request log** → lists, logs, admin. An entry is filled on the way, from what those who
-//! serve the call know anyway; while nobody looks, an ended call costs a few comparisons and no
-//! allocation. Invariant: one entry per call, whatever happens to it.
+//! The code that serves a call fills in the entry as it goes. When no sink wants the entry,
+//! finishing a call costs a few comparisons and no allocation.
 
 mod call;
 mod entry;
@@ -26,7 +26,7 @@ pub use entry::{About, Client, Entry, Note, Operation, Status};
 pub use payload::Payload;
 pub use render::{Value, iso_time, json_text, plain_text};
 pub use slow::SlowCalls;
-pub use tap::{Ended, Event, Filter, Tapped};
+pub use tap::{Event, Filter, Outcome, Tapped};
 pub use text::Short;
 pub use trace::{SpanId, Trace, TraceId};
 
@@ -38,7 +38,7 @@ use beegate_metrics::{Exposition, Kind, PerThread, Source};
 use beegate_model::Frontend;
 use beegate_runtime::clock::Clock;
 
-/// See the module.
+/// Creates an entry for each call and passes it to the sinks.
 #[derive(Debug)]
 pub struct RequestLog {
     sinks: Arc<Sinks>,
@@ -46,21 +46,21 @@ pub struct RequestLog {
 }
 
 impl RequestLog {
-    /// The request log of a gateway with this clock.
+    /// Creates a request log that timestamps entries with `clock`.
     #[must_use]
     pub fn new(config: &Config, clock: Clock) -> Arc<Self> {
         Arc::new(Self { sinks: Arc::new(Sinks::new(config, clock)), writers: PerThread::default() })
     }
 
-    /// Opens the logs that are configured. Only the first call has an effect.
+    /// Opens the configured log files. Only the first call has an effect.
     ///
     /// # Errors
-    /// When a file cannot be opened; which one is in the text.
+    /// When a file cannot be opened; the message names it.
     pub fn open_logs(&self, config: &Config) -> io::Result<()> {
         self.sinks.open_logs(config)
     }
 
-    /// A call begins.
+    /// Starts the entry of a call.
     #[must_use]
     pub fn begin(
         &self,
@@ -74,34 +74,34 @@ impl RequestLog {
         Call::new(writer, Arc::clone(client), frontend, operation, headers)
     }
 
-    /// Waits, within seconds, until the logs are written as far as they are queued.
+    /// Waits a few seconds at most for queued lines to be written.
     pub fn flush(&self) {
         self.sinks.logs().for_each(|(_, lines)| lines.flush());
     }
 
-    /// Has the files of the logs opened anew, after they were moved away.
+    /// Reopens the log files after rotation.
     pub fn reopen(&self) {
         self.sinks.logs().for_each(|(_, lines)| lines.reopen());
     }
 
-    /// Watches calls from now on; `None` if too many do.
+    /// Subscribes to calls as they finish; `None` if there are too many subscribers.
     #[must_use]
     pub fn tap(&self, filter: Filter) -> Option<Tapped> {
         self.sinks.taps.open(filter)
     }
 
-    /// Gives `sink` every call from now on whose spans are to be recorded. It must not block. Only
-    /// the first call has an effect.
+    /// Passes every sampled call to `sink`, which must not block. Only the first call has an
+    /// effect.
     pub fn trace(&self, settings: &Tracing, sink: impl Fn(&Entry) + Send + Sync + 'static) {
         self.sinks.trace(settings, Box::new(sink));
     }
 
-    /// Looks at the slow calls. Nothing that takes long may be done meanwhile.
+    /// Locks the slow log. Hold the guard only briefly.
     pub fn slow(&self) -> MutexGuard<'_, SlowCalls> {
         self.sinks.slow()
     }
 
-    /// The clock that entries are timed by.
+    /// The clock that timestamps entries.
     #[must_use]
     pub fn clock(&self) -> Clock {
         self.sinks.clock
@@ -114,10 +114,14 @@ impl Source for RequestLog {
         out.family(SLOW, Kind::Counter, "Requests that took slow_log.threshold or longer.");
         out.sample(SLOW, &[], self.slow().count());
         const CALLS: &str = "beegate_requests_total";
-        out.family(CALLS, Kind::Counter, "Requests of clients that ended, of either frontend.");
+        out.family(CALLS, Kind::Counter, "Finished client requests, over gRPC and REST.");
         out.sample(CALLS, &[], self.writers.sum(|writer| &writer.calls));
         const LOST: &str = "beegate_log_lines_lost_total";
-        out.family(LOST, Kind::Counter, "Lines of the access or audit log that found no room.");
+        out.family(
+            LOST,
+            Kind::Counter,
+            "Access or audit log lines dropped because the queue was full.",
+        );
         for (name, lines) in self.sinks.logs() {
             out.sample(LOST, &[("log", name)], lines.lost());
         }

@@ -1,7 +1,6 @@
-//! Lines on their way to a file or to standard output. A thread of its own writes them, so that no
-//! call waits for a disk.
+//! A log file or standard output, written by a dedicated thread so that no call waits for a disk.
 //!
-//! Invariant: what does not fit into the queue is counted, and a line says how much it was.
+//! Invariant: lines that do not fit into the queue are counted, and the count is logged.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufWriter, Write};
@@ -13,38 +12,38 @@ use std::sync::mpsc::{Receiver, Sender, SyncSender, TryRecvError, channel, sync_
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Lines that wait to be written.
+/// Capacity of the queue, in lines.
 const QUEUE: usize = 16 * 1024;
 
-/// How long a flush may take.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Timeout of a flush.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often is looked whether the file at the path is still the one that is written.
-const LOOK: Duration = Duration::from_secs(1);
+/// How often to check whether the file has been rotated.
+const ROTATION_CHECK: Duration = Duration::from_secs(1);
 
 enum Item {
     Line(String),
-    /// Open the file anew: somebody moved it away.
+    /// Reopen the file after rotation.
     Reopen,
-    /// Tell when all before it is written.
+    /// Acknowledge once all earlier lines are written.
     Flush(Sender<()>),
 }
 
-/// See the module. Dropping it writes what is queued.
+/// The writer of one log. Dropping it writes the queued lines.
 #[derive(Debug)]
 pub struct Lines {
     queue: Option<SyncSender<Item>>,
     lost: Arc<AtomicU64>,
-    /// All that were lost so far.
-    lost_in_all: AtomicU64,
+    /// Lines dropped since the start.
+    lost_total: AtomicU64,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Lines {
-    /// Appends to `file`, or to standard output if that is empty; `name` is the log's.
+    /// Appends to `file`, or to standard output if that is empty. `name` identifies the log.
     ///
     /// # Errors
-    /// When the file cannot be opened or the thread not be started.
+    /// When the file cannot be opened or the thread cannot be started.
     pub fn open(name: &'static str, file: &str) -> io::Result<Self> {
         match file {
             "" => Self::to(name, Output::Other(Box::new(io::stdout()))),
@@ -55,43 +54,43 @@ impl Lines {
     fn to(name: &'static str, out: Output) -> io::Result<Self> {
         let (queue, lines) = sync_channel(QUEUE);
         let lost = Arc::new(AtomicU64::new(0));
-        let told = Arc::clone(&lost);
-        let write = move || write(name, &lines, &told, BufWriter::new(out), Instant::now());
+        let unreported = Arc::clone(&lost);
+        let write = move || write(name, &lines, &unreported, BufWriter::new(out), Instant::now());
         let thread = std::thread::Builder::new().name(format!("{name}-log")).spawn(write)?;
-        Ok(Self { queue: Some(queue), lost, lost_in_all: AtomicU64::new(0), thread: Some(thread) })
+        Ok(Self { queue: Some(queue), lost, lost_total: AtomicU64::new(0), thread: Some(thread) })
     }
 
-    /// Queues a line; it ends with a line feed.
+    /// Queues a line, which must end with a line feed.
     pub fn push(&self, line: String) {
         let queued =
             self.queue.as_ref().is_some_and(|queue| queue.try_send(Item::Line(line)).is_ok());
         if !queued {
             self.lost.fetch_add(1, Relaxed);
-            self.lost_in_all.fetch_add(1, Relaxed);
+            self.lost_total.fetch_add(1, Relaxed);
         }
     }
 
-    /// Has the file opened anew, after it was moved away.
+    /// Reopens the file after rotation.
     pub fn reopen(&self) {
         let queued = self.queue.as_ref().is_some_and(|q| q.try_send(Item::Reopen).is_ok());
         if !queued {
-            // The queue is full of lines: before one of the next it is looked anyway.
+            // The queue is full, so the writer is active and its periodic check will notice.
             log::debug!("event=log_reopen_later");
         }
     }
 
-    /// Waits until what is queued is written, at most two seconds.
+    /// Waits up to two seconds for the queued lines to be written.
     pub fn flush(&self) {
-        let (tell, told) = channel();
-        let queued = self.queue.as_ref().is_some_and(|q| q.try_send(Item::Flush(tell)).is_ok());
-        if !queued || told.recv_timeout(PATIENCE).is_err() {
+        let (ack, acked) = channel();
+        let queued = self.queue.as_ref().is_some_and(|q| q.try_send(Item::Flush(ack)).is_ok());
+        if !queued || acked.recv_timeout(FLUSH_TIMEOUT).is_err() {
             log::warn!("event=log_not_flushed");
         }
     }
 
-    /// How many lines were lost so far.
+    /// The number of lines dropped so far.
     pub fn lost(&self) -> u64 {
-        self.lost_in_all.load(Relaxed)
+        self.lost_total.load(Relaxed)
     }
 }
 
@@ -106,7 +105,7 @@ impl Drop for Lines {
     }
 }
 
-/// What lines are written to.
+/// The destination of a log.
 enum Output {
     File { name: &'static str, path: PathBuf, file: File },
     Other(Box<dyn Write + Send>),
@@ -118,18 +117,18 @@ impl Output {
         Ok(Self::File { name, path, file })
     }
 
-    /// Whether another file, or none, is now where the one is that is written.
+    /// Whether the open file has been renamed or removed.
     fn is_moved(&self) -> bool {
         let Self::File { path, file, .. } = self else { return false };
-        let place = |about: std::fs::Metadata| (about.dev(), about.ino());
+        let identity = |metadata: std::fs::Metadata| (metadata.dev(), metadata.ino());
         match (std::fs::metadata(path), file.metadata()) {
-            (Ok(there), Ok(ours)) => place(there) != place(ours),
+            (Ok(at_path), Ok(ours)) => identity(at_path) != identity(ours),
             (Err(error), _) => error.kind() == io::ErrorKind::NotFound,
             (Ok(_), Err(_)) => false,
         }
     }
 
-    /// Goes over to the file that is at the path now. Where it cannot be opened the old one stays.
+    /// Switches to the file now at the path, or keeps the old one if that cannot be opened.
     fn reopen(&mut self) {
         let Self::File { name, path, .. } = self else { return };
         match Self::open(name, path.clone()) {
@@ -166,12 +165,12 @@ fn write(
     lines: &Receiver<Item>,
     lost: &AtomicU64,
     mut out: BufWriter<Output>,
-    mut looked: Instant,
+    mut checked: Instant,
 ) {
     while let Ok(first) = lines.recv() {
-        if looked.elapsed() >= LOOK {
-            looked = Instant::now();
-            // All before was written: the buffer is empty, unless the disk had no room for it.
+        if checked.elapsed() >= ROTATION_CHECK {
+            checked = Instant::now();
+            // The buffer was flushed after the previous batch, unless the disk was full.
             if out.get_ref().is_moved() {
                 out.get_mut().reopen();
             }
@@ -180,7 +179,7 @@ fn write(
         let mut waiting = Vec::new();
         let written = loop {
             match next {
-                Ok(Item::Flush(tell)) => waiting.push(tell),
+                Ok(Item::Flush(ack)) => waiting.push(ack),
                 Ok(Item::Line(line)) => {
                     if let Err(error) = out.write_all(line.as_bytes()) {
                         break Err(error);
@@ -199,9 +198,9 @@ fn write(
         if let Err(error) = written {
             log::error!("event=log_not_written log={name} cause=\"{error}\"");
         }
-        // Whoever gave up waiting is not there any more.
-        for tell in waiting {
-            let _gone = tell.send(());
+        // A receiver may have timed out in the meantime.
+        for ack in waiting {
+            let _gone = ack.send(());
         }
         let count = lost.swap(0, Relaxed);
         if count > 0 {
@@ -216,10 +215,10 @@ mod tests {
 
     use super::*;
 
-    /// Whether it is open, and what was written.
+    /// Whether writes are unblocked, and the bytes written.
     type State = (bool, Vec<u8>);
 
-    /// Holds writes back until it is opened.
+    /// Blocks writes until it is opened.
     #[derive(Clone, Default)]
     struct BlockingWriter(Arc<(Mutex<State>, Condvar)>);
 
@@ -248,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_stands_still_holds_nobody_up_and_costs_counted_lines() {
+    fn a_stalled_disk_blocks_no_caller_and_dropped_lines_are_counted() {
         let gate = BlockingWriter::default();
         let lines = Lines::to("test", Output::Other(Box::new(gate.clone()))).unwrap();
         let pushed = QUEUE * 2;
@@ -279,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_moved_away_is_opened_anew_when_asked() {
+    fn a_rotated_file_is_reopened_on_request() {
         let folder = tempfile::tempdir().unwrap();
         let (file, old) = (folder.path().join("access.log"), folder.path().join("access.log.1"));
         let lines = Lines::open("test", &file.display().to_string()).unwrap();
@@ -298,22 +297,22 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_moved_away_or_removed_is_noticed() {
+    fn rotation_is_detected_without_a_request() {
         let folder = tempfile::tempdir().unwrap();
         let (file, old) = (folder.path().join("audit.log"), folder.path().join("audit.log.1"));
         let out = Output::open("test", file.clone()).unwrap();
         assert!(!out.is_moved());
         std::fs::rename(&file, &old).unwrap();
-        assert!(out.is_moved(), "there is none");
+        assert!(out.is_moved(), "the path is empty");
         std::fs::write(&file, "").unwrap();
-        assert!(out.is_moved(), "there is another");
+        assert!(out.is_moved(), "the path has another file");
 
         let lines = Lines::open("test", &file.display().to_string()).unwrap();
         std::fs::rename(&file, &old).unwrap();
         let begin = Instant::now();
         let mut written = 0;
         while !file.exists() {
-            assert!(begin.elapsed() < Duration::from_secs(60), "not opened anew");
+            assert!(begin.elapsed() < Duration::from_secs(60), "not reopened");
             lines.push(format!("{written}\n"));
             lines.flush();
             written += 1;

@@ -1,5 +1,5 @@
-//! What a call carried, for those who may see it: records of commands and replies as JSON, cut to a
-//! readable length.
+//! Payloads for taps: the records of a command and its reply as JSON, truncated to a readable
+//! length.
 
 use bytes::Bytes;
 
@@ -7,12 +7,12 @@ use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::append_json;
 use beegate_wire::msgpack::{Kind, Reader};
 
-/// Longest text that is shown, in bytes.
-const SHOWN_MAX: usize = 1024;
-/// Largest record that is looked into, in bytes: of a larger one only its size is told.
+/// Maximum length of a rendered record, in bytes.
+const RENDERED_MAX: usize = 1024;
+/// Larger records are not decoded; only their size is reported.
 const RECORD_MAX: usize = 64 * 1024;
 
-/// See the module. Cheap to make; the text is made when somebody reads it.
+/// The records of a call. Cheap to create, because the JSON is rendered on demand.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Payload {
     request: Bytes,
@@ -20,13 +20,13 @@ pub struct Payload {
 }
 
 impl Payload {
-    /// Of a call whose command carries this record.
+    /// The payload of a call whose command has this record.
     #[must_use]
     pub fn new(request: Bytes) -> Self {
         Self { request, reply: None }
     }
 
-    /// The same, answered with this record.
+    /// Adds the reply's record.
     pub fn with_response(&mut self, reply: Bytes) {
         self.reply = Some(reply);
     }
@@ -34,34 +34,34 @@ impl Payload {
     /// The command's record.
     #[must_use]
     pub fn request(&self) -> String {
-        shown(&self.request)
+        render(&self.request)
     }
 
     /// The reply's record, if there is one.
     #[must_use]
     pub fn reply(&self) -> Option<String> {
-        self.reply.as_ref().map(shown)
+        self.reply.as_ref().map(render)
     }
 }
 
-fn shown(record: &Bytes) -> String {
+fn render(record: &Bytes) -> String {
     let length = record.len();
     if length > RECORD_MAX {
         return format!("({length} bytes)");
     }
-    let mut text = String::new();
-    if let Err(error) = append_record(record, &mut text) {
+    let mut json = String::new();
+    if let Err(error) = append_record(record, &mut json) {
         return format!("({length} bytes, not readable: {error})");
     }
-    if text.len() > SHOWN_MAX {
-        let end = (0..=SHOWN_MAX).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
-        text.truncate(end);
-        text.push('…');
+    if json.len() > RENDERED_MAX {
+        let end = (0..=RENDERED_MAX).rev().find(|end| json.is_char_boundary(*end)).unwrap_or(0);
+        json.truncate(end);
+        json.push('…');
     }
-    text
+    json
 }
 
-/// Variables stand in records as documents within binary values; they are shown as what they are.
+/// Records embed variables as MsgPack documents in binary values; these are rendered as JSON too.
 fn append_record(record: &Bytes, out: &mut String) -> Result<(), DecodeError> {
     let mut reader = Reader::new(record);
     if reader.kind()? != Kind::Map {
@@ -84,7 +84,7 @@ fn append_record(record: &Bytes, out: &mut String) -> Result<(), DecodeError> {
         } else {
             append_json(&reader.raw()?, out)?;
         }
-        if out.len() > 2 * SHOWN_MAX {
+        if out.len() > 2 * RENDERED_MAX {
             break;
         }
     }
@@ -97,18 +97,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variables_are_shown_as_documents() {
+    fn variables_are_rendered_as_documents() {
         // {"variables": bin {"x": 1}, "n": 2}
         let record = Bytes::from_static(b"\x82\xa9variables\xc4\x04\x81\xa1x\x01\xa1n\x02");
         assert_eq!(Payload::new(record).request(), r#"{"variables":{"x":1},"n":2}"#);
     }
 
     #[test]
-    fn long_and_broken_records_are_cut() {
+    fn long_and_malformed_records_are_summarised() {
         let mut long = b"\x81\xa1t\xda\x07\xd0".to_vec();
         long.extend_from_slice("ä".repeat(1000).as_bytes());
-        let shown = Payload::new(long.into()).request();
-        assert!(shown.len() <= SHOWN_MAX + 3 && shown.ends_with('…'), "{}", shown.len());
+        let rendered = Payload::new(long.into()).request();
+        assert!(
+            rendered.len() <= RENDERED_MAX + 3 && rendered.ends_with('…'),
+            "{}",
+            rendered.len()
+        );
         let huge = Payload::new(vec![0; RECORD_MAX + 1].into()).request();
         assert_eq!(huge, "(65537 bytes)");
         let mut broken = Payload::new(Bytes::from_static(b"\x81"));

@@ -1,22 +1,22 @@
-//! Entries as lines of text and as JSON. Both have the same members, from one list.
+//! Renders entries as text and as JSON. Both formats have the same fields.
 
 use std::fmt::Write as _;
 
 use super::entry::Entry;
 use beegate_model::{Frontend, Millis};
 
-/// The value of a member.
+/// The value of a field.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Value<'a> {
-    /// A text; over it a mark, if there was more of it.
-    Text(&'a str),
+    /// A string.
+    String(&'a str),
     /// A number.
     Number(u64),
-    /// A key, which is a text in JSON: numbers of JavaScript have only 53 bits.
+    /// A key. JSON has it as a string, because JavaScript numbers have only 53 bits.
     Key(i64),
 }
 
-/// A time as in ISO 8601, in UTC and with milliseconds.
+/// Formats a time as ISO 8601 in UTC, with milliseconds.
 #[must_use]
 pub fn iso_time(time: Millis) -> String {
     jiff::Timestamp::from_millisecond(time.0).map_or_else(
@@ -35,7 +35,7 @@ pub fn json_text(out: &mut String, text: &str) {
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
-            // Also what ends a line in JavaScript or moves a terminal's cursor.
+            // Also escape JavaScript's line terminators and terminal control characters.
             c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') => {
                 // Writing to a String cannot fail; all of these are below U+10000.
                 let _ = write!(out, "\\u{:04x}", u32::from(c));
@@ -46,7 +46,7 @@ pub fn json_text(out: &mut String, text: &str) {
     out.push('"');
 }
 
-/// Appends a text of a `key=value` line: quoted where it is not a plain word.
+/// Appends the value of a `key=value` pair, quoted unless it is a plain word.
 pub fn plain_text(out: &mut String, text: &str) {
     let plain = |c: char| !c.is_whitespace() && !c.is_control() && !matches!(c, '"' | '=' | '\\');
     if !text.is_empty() && text.chars().all(plain) {
@@ -57,88 +57,88 @@ pub fn plain_text(out: &mut String, text: &str) {
 }
 
 impl Entry {
-    /// Shows every member that is known, in order.
-    pub fn members(&self, mut show: impl FnMut(&'static str, Value<'_>)) {
+    /// Visits every field that has a value, in order.
+    pub fn for_each_field(&self, mut visit: impl FnMut(&'static str, Value<'_>)) {
         let Self { note, client, .. } = self;
         let micros = |duration: std::time::Duration| {
             Value::Number(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))
         };
-        show("time", Value::Text(&iso_time(self.time)));
-        show(
+        visit("time", Value::String(&iso_time(self.time)));
+        visit(
             "frontend",
-            Value::Text(match self.frontend {
+            Value::String(match self.frontend {
                 Frontend::Grpc => "grpc",
                 Frontend::Rest => "rest",
             }),
         );
         match note.operation.verb {
-            "" => show("method", Value::Text(note.operation.name)),
-            verb => show("method", Value::Text(&format!("{verb} {}", note.operation.name))),
+            "" => visit("method", Value::String(note.operation.name)),
+            verb => visit("method", Value::String(&format!("{verb} {}", note.operation.name))),
         }
-        show("status", Value::Text(&self.status.shown()));
-        show("total_us", micros(self.total));
-        let course = &note.dispatch;
-        if let Some(time) = course.queue {
-            show("queue_us", micros(time));
+        visit("status", Value::String(&self.status.label()));
+        visit("total_us", micros(self.total));
+        let dispatch = &note.dispatch;
+        if let Some(time) = dispatch.queue {
+            visit("queue_us", micros(time));
         }
-        if let Some(time) = course.broker_time {
-            show("broker_us", micros(time));
+        if let Some(time) = dispatch.broker_time {
+            visit("broker_us", micros(time));
         }
         if let Some(partition) = self.partition() {
-            show("partition", Value::Number(partition.0.into()));
+            visit("partition", Value::Number(partition.0.into()));
         }
-        if let Some(broker) = course.broker {
-            show("broker", Value::Number(u64::try_from(broker.0).unwrap_or_default()));
+        if let Some(broker) = dispatch.broker {
+            visit("broker", Value::Number(u64::try_from(broker.0).unwrap_or_default()));
         }
-        show("attempts", Value::Number(course.attempts.into()));
+        visit("attempts", Value::Number(dispatch.attempts.into()));
         if let Some(key) = note.key {
-            show("key", Value::Key(key.0));
+            visit("key", Value::Key(key.0));
         }
         if let Some(about) = &note.about {
             let (name, text) = about.parts();
-            if text.is_cut() {
-                show(name, Value::Text(&format!("{}…", text.as_str())));
+            if text.is_truncated() {
+                visit(name, Value::String(&format!("{}…", text.as_str())));
             } else {
-                show(name, Value::Text(text.as_str()));
+                visit(name, Value::String(text.as_str()));
             }
         }
         if let Some(name) = &note.physical_tenant {
-            show("physical_tenant", Value::Text(name));
+            visit("physical_tenant", Value::String(name));
         }
         if let Some(tenant) = &note.tenant {
-            show("tenant", Value::Text(tenant.as_str()));
+            visit("tenant", Value::String(tenant.as_str()));
         }
         if note.more_tenants > 0 {
-            show("more_tenants", Value::Number(note.more_tenants.into()));
+            visit("more_tenants", Value::Number(note.more_tenants.into()));
         }
-        show("session", Value::Number(client.session));
+        visit("session", Value::Number(client.session));
         if let Some(peer) = client.peer {
-            show("peer", Value::Text(&peer.to_string()));
+            visit("peer", Value::String(&peer.to_string()));
         }
         if let Some(client) = self.forwarded_for {
-            show("forwarded_for", Value::Text(&client.to_string()));
+            visit("forwarded_for", Value::String(&client.to_string()));
         }
         if let Some(agent) = self.user_agent() {
-            show("user_agent", Value::Text(agent));
+            visit("user_agent", Value::String(agent));
         }
         if let Some(subject) = &note.subject {
-            show("subject", Value::Text(subject));
+            visit("subject", Value::String(subject));
         }
         if let Some(principal) = &note.principal {
-            show("principal", Value::Text(principal));
+            visit("principal", Value::String(principal));
         }
         if let Some(certificate) = &client.certificate {
-            show("certificate", Value::Text(&certificate.name));
-            show("certificate_source", Value::Text(certificate.source.as_str()));
+            visit("certificate", Value::String(&certificate.name));
+            visit("certificate_source", Value::String(certificate.source.as_str()));
         }
-        show("request_bytes", Value::Number(note.request_bytes));
-        show("response_bytes", Value::Number(self.response_bytes));
+        visit("request_bytes", Value::Number(note.request_bytes));
+        visit("response_bytes", Value::Number(self.response_bytes));
         if let Some(trace) = self.trace {
-            show("trace_id", Value::Text(&trace.id.to_string()));
+            visit("trace_id", Value::String(&trace.id.to_string()));
         }
     }
 
-    /// It as a line of the log with this name.
+    /// Renders the entry as a line of the named log.
     #[must_use]
     pub fn line(&self, log: &str, json: bool) -> String {
         let mut line = String::with_capacity(384);
@@ -153,15 +153,15 @@ impl Entry {
         line
     }
 
-    /// Appends it as an object of JSON, on one line.
+    /// Appends the entry as a single-line JSON object.
     pub fn json(&self, out: &mut String) {
         let mut separator = '{';
-        self.members(|name, value| {
+        self.for_each_field(|name, value| {
             out.push(separator);
             separator = ',';
             // Writing to a String cannot fail.
             let _ = match value {
-                Value::Text(text) => {
+                Value::String(text) => {
                     let _ = write!(out, "\"{name}\":");
                     json_text(out, text);
                     Ok(())
@@ -173,10 +173,10 @@ impl Entry {
         out.push('}');
     }
 
-    /// Appends it as `name=value` pairs.
+    /// Appends the entry as `name=value` pairs.
     pub fn text(&self, out: &mut String) {
         let mut first = true;
-        self.members(|name, value| {
+        self.for_each_field(|name, value| {
             if !std::mem::take(&mut first) {
                 out.push(' ');
             }
@@ -184,7 +184,7 @@ impl Entry {
             out.push('=');
             // Writing to a String cannot fail.
             let _ = match value {
-                Value::Text(text) => {
+                Value::String(text) => {
                     plain_text(out, text);
                     Ok(())
                 }
@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_that_is_known_stands_in_both_forms() {
+    fn both_formats_have_every_field() {
         let (mut json, mut text) = (String::new(), String::new());
         full().json(&mut json);
         full().text(&mut text);
@@ -237,7 +237,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_becomes_one_line_that_reads_back(text in any::<String>()) {
+        fn any_string_becomes_one_line_and_round_trips(text in any::<String>()) {
             let mut out = String::new();
             json_text(&mut out, &text);
             prop_assert!(!out.chars().any(|c| c.is_control()));

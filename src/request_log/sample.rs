@@ -1,8 +1,8 @@
-//! Takes a share of the calls, evenly.
+//! Deterministic, evenly spaced sampling.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// See the module.
+/// Selects a fixed fraction of a sequence of calls.
 #[derive(Debug)]
 pub struct Sample {
     share: f64,
@@ -10,14 +10,14 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Takes this share of what it sees: 1.0 all, 0.0 nothing.
+    /// Selects this fraction: 1.0 is all, 0.0 none.
     #[must_use]
     pub fn new(share: f64) -> Self {
         Self { share: share.clamp(0.0, 1.0), seen: AtomicU64::new(0) }
     }
 
-    /// Whether it takes the next one.
-    pub fn takes(&self) -> bool {
+    /// Whether the next call is selected.
+    pub fn selects(&self) -> bool {
         if self.share >= 1.0 {
             return true;
         }
@@ -31,13 +31,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_kept_evenly() {
-        for (share, taken) in [(0.0, 0), (0.001, 1), (0.25, 250), (0.5, 500), (1.0, 1000)] {
+    fn the_fraction_is_selected_evenly() {
+        for (share, expected) in [(0.0, 0), (0.001, 1), (0.25, 250), (0.5, 500), (1.0, 1000)] {
             let sample = Sample::new(share);
-            assert_eq!((0..1000).filter(|_| sample.takes()).count(), taken, "{share}");
+            assert_eq!((0..1000).filter(|_| sample.selects()).count(), expected, "{share}");
         }
         let sample = Sample::new(0.5);
-        let takes: Vec<_> = (0..4).map(|_| sample.takes()).collect();
-        assert_eq!(takes, [false, true, false, true]);
+        let selected: Vec<_> = (0..4).map(|_| sample.selects()).collect();
+        assert_eq!(selected, [false, true, false, true]);
     }
 }

@@ -1,4 +1,5 @@
-//! Who is told of a call that ended: the list of slow calls, the logs, those who tap, and who collects spans.
+//! The consumers of finished calls: the slow log, the access and audit logs, taps and the span
+//! exporter.
 
 use std::fmt;
 use std::io;
@@ -17,26 +18,26 @@ use beegate_config::{Config, LogFormat, Tracing};
 use beegate_runtime::clock::Clock;
 use beegate_runtime::random;
 
-/// See the module.
+/// Distributes entries to their consumers.
 pub(super) struct Sinks {
     pub clock: Clock,
     pub taps: Arc<Taps>,
-    /// From when on a call is slow; `Duration::MAX` where the slow log is off.
-    slow_from: Duration,
+    /// The slow log's threshold; `Duration::MAX` if it is disabled.
+    slow_threshold: Duration,
     slow_is_logged: bool,
     slow: Mutex<SlowCalls>,
     logs: OnceLock<Logs>,
     spans: OnceLock<Spans>,
 }
 
-/// Who gets calls whose spans are recorded, and which those are.
+/// The span exporter and its sampling settings.
 struct Spans {
     share: f64,
     parent_based: bool,
     sink: Box<dyn Fn(&Entry) + Send + Sync>,
 }
 
-/// The logs of calls that are on.
+/// The enabled request logs.
 #[derive(Debug)]
 struct Logs {
     access: Option<(Lines, LogFormat, Sample)>,
@@ -55,7 +56,7 @@ impl Sinks {
         Self {
             clock,
             taps: Arc::default(),
-            slow_from: if slow.enabled { slow.threshold } else { Duration::MAX },
+            slow_threshold: if slow.enabled { slow.threshold } else { Duration::MAX },
             slow_is_logged: slow.log,
             slow: Mutex::new(SlowCalls::new(slow.threshold, slow.keep)),
             logs: OnceLock::new(),
@@ -89,7 +90,7 @@ impl Sinks {
         Ok(())
     }
 
-    /// The logs that are on, with their names.
+    /// The enabled logs with their names.
     pub fn logs(&self) -> impl Iterator<Item = (&'static str, &Lines)> {
         let logs = self.logs.get();
         let access =
@@ -105,39 +106,41 @@ impl Sinks {
         }
     }
 
-    /// Whether anybody collects spans.
-    pub fn records(&self) -> bool {
+    /// Whether a span exporter is attached.
+    pub fn exports_spans(&self) -> bool {
         self.spans.get().is_some()
     }
 
-    /// The trace of a call that came with this one, and whether it is recorded here.
-    pub fn recorded(&self, given: Option<Trace>) -> Option<Trace> {
-        let Some(Spans { share, parent_based, .. }) = self.spans.get() else { return given };
-        match given {
-            Some(given) if *parent_based => Some(given),
-            Some(given) => Some(Trace { sampled: Trace::is_in_share(given.id, *share), ..given }),
+    /// Decides whether a call is sampled, and starts a trace for a sampled call that has none.
+    pub fn sample_trace(&self, incoming: Option<Trace>) -> Option<Trace> {
+        let Some(Spans { share, parent_based, .. }) = self.spans.get() else { return incoming };
+        match incoming {
+            Some(incoming) if *parent_based => Some(incoming),
+            Some(incoming) => {
+                Some(Trace { sampled: Trace::is_sampled(incoming.id, *share), ..incoming })
+            }
             None => {
                 let id = TraceId(random::rng().random_range(1..=u128::MAX));
-                let sampled = Trace::is_in_share(id, *share);
+                let sampled = Trace::is_sampled(id, *share);
                 sampled.then_some(Trace { id, parent: None, sampled })
             }
         }
     }
 
     pub fn slow(&self) -> MutexGuard<'_, SlowCalls> {
-        // The lists are whole at every moment, also after a panic elsewhere.
+        // The lists are always consistent, so a poisoned lock is harmless.
         self.slow.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn ended(&self, entry: &Entry) {
-        if entry.total >= self.slow_from && !entry.waits() {
-            self.was_slow(entry);
+        if entry.total >= self.slow_threshold && !entry.waits() {
+            self.record_slow(entry);
         }
         if let Some(logs) = self.logs.get() {
             self.log(logs, entry);
         }
         if self.taps.any() {
-            self.taps.show(entry);
+            self.taps.publish(entry);
         }
         if entry.note.traced_since.is_some()
             && let Some(spans) = self.spans.get()
@@ -148,7 +151,7 @@ impl Sinks {
 
     fn log(&self, Logs { access, audit }: &Logs, entry: &Entry) {
         if let Some((lines, format, sample)) = access
-            && (sample.takes() || (entry.total >= self.slow_from && !entry.waits()))
+            && (sample.selects() || (entry.total >= self.slow_threshold && !entry.waits()))
         {
             lines.push(entry.line("access", *format == LogFormat::Json));
         }
@@ -159,7 +162,7 @@ impl Sinks {
         }
     }
 
-    fn was_slow(&self, entry: &Entry) {
+    fn record_slow(&self, entry: &Entry) {
         self.slow().add(entry.clone(), self.clock.now());
         if self.slow_is_logged {
             let mut line = String::with_capacity(256);

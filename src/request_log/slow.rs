@@ -1,6 +1,6 @@
-//! The calls that took longest, and those that were slow last. Sans-IO: time is an input.
+//! The slow log: the slowest and the most recent slow calls. The caller supplies the time.
 //!
-//! Invariant: both lists are bounded, and what is older than an hour is not among the slowest.
+//! Invariant: both lists are bounded, and the slowest are at most an hour old.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use std::time::Duration;
 use super::entry::Entry;
 use beegate_model::Millis;
 
-/// How long a slow call counts among the slowest, in milliseconds.
-const MEMORY: Millis = Millis(3_600_000);
+/// How long a call stays in the list of the slowest.
+const RETENTION: Millis = Millis(3_600_000);
 
-/// See the module.
+/// The two lists of slow calls.
 #[derive(Debug)]
 pub struct SlowCalls {
     threshold: Duration,
@@ -22,55 +22,55 @@ pub struct SlowCalls {
 }
 
 impl SlowCalls {
-    /// Remembers `keep` calls of each list that took `threshold` or longer.
+    /// Stores up to `keep` calls per list, of those that took `threshold` or longer.
     #[must_use]
     pub fn new(threshold: Duration, keep: usize) -> Self {
         Self { threshold, keep, count: 0, recent: VecDeque::new(), slowest: Vec::new() }
     }
 
-    /// From when on a call is slow.
+    /// The duration from which a call is slow.
     #[must_use]
     pub fn threshold(&self) -> Duration {
         self.threshold
     }
 
-    /// Takes a slow call that ended at `now`.
+    /// Records a slow call that ended at `now`.
     pub fn add(&mut self, entry: Entry, now: Millis) {
         self.count += 1;
         if self.keep == 0 {
             return;
         }
-        self.forget(now);
+        self.evict_expired(now);
         if self.recent.len() == self.keep {
             self.recent.pop_front();
         }
         self.recent.push_back(entry.clone());
-        let place = self.slowest.partition_point(|other| other.total >= entry.total);
-        if place < self.keep {
+        let index = self.slowest.partition_point(|other| other.total >= entry.total);
+        if index < self.keep {
             self.slowest.truncate(self.keep - 1);
-            self.slowest.insert(place.min(self.slowest.len()), entry);
+            self.slowest.insert(index.min(self.slowest.len()), entry);
         }
     }
 
-    /// How many there were.
+    /// The number of slow calls since the start.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// The last ones, the latest first.
+    /// The most recent slow calls, newest first.
     pub fn recent(&self) -> impl Iterator<Item = &Entry> {
         self.recent.iter().rev()
     }
 
-    /// The slowest of the last hour, the slowest first.
+    /// The slowest calls of the last hour, slowest first.
     pub fn slowest(&mut self, now: Millis) -> &[Entry] {
-        self.forget(now);
+        self.evict_expired(now);
         &self.slowest
     }
 
-    fn forget(&mut self, now: Millis) {
-        self.slowest.retain(|entry| entry.time > now - MEMORY);
+    fn evict_expired(&mut self, now: Millis) {
+        self.slowest.retain(|entry| entry.time > now - RETENTION);
     }
 }
 
@@ -99,18 +99,18 @@ mod tests {
     }
 
     #[test]
-    fn the_slowest_are_of_the_last_hour() {
+    fn the_slowest_expire_after_an_hour() {
         let mut slow = SlowCalls::new(Duration::from_secs(1), 2);
         slow.add(took(900, 0), Millis(0));
         slow.add(took(100, 1_000), Millis(1_000));
-        assert_eq!(times(slow.slowest(MEMORY)), [100]);
+        assert_eq!(times(slow.slowest(RETENTION)), [100]);
         slow.add(took(50, 2_000_000), Millis(2_000_000));
-        assert_eq!(times(slow.slowest(MEMORY + Millis(1_001))), [50]);
+        assert_eq!(times(slow.slowest(RETENTION + Millis(1_001))), [50]);
         assert_eq!(times(slow.recent()), [50, 100]);
     }
 
     #[test]
-    fn keeping_none_only_counts() {
+    fn a_capacity_of_zero_only_counts() {
         let mut slow = SlowCalls::new(Duration::ZERO, 0);
         slow.add(took(1, 0), Millis(0));
         assert_eq!((slow.count(), slow.recent().count()), (1, 0));

@@ -1,7 +1,6 @@
-//! Watching calls live: each tap has a filter and a bounded queue.
+//! Taps: live subscriptions to finished calls, each with a filter and a bounded queue.
 //!
-//! Invariant: a reader that is slower than the calls costs nobody anything: it loses events, and is
-//! told how many.
+//! Invariant: a slow reader never delays a call. It loses events, and receives their count.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,43 +8,43 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
-use super::entry::{Entry, Status};
+use super::entry::Entry;
 use super::render::json_text;
 use super::sample::Sample;
 
-/// Taps at the same time.
+/// Maximum number of concurrent taps.
 const TAPS_MAX: usize = 8;
-/// Events that wait for a reader.
+/// Capacity of a tap's queue.
 const QUEUE: usize = 256;
 
-/// Which calls a tap shows.
+/// Selects the calls that a tap receives.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Filter {
-    /// Only this method, as entries show it; over REST the path alone is enough.
+    /// Only this method, as it appears in entries; for REST the path template alone is enough.
     pub method: Option<String>,
-    /// Only calls that ended so.
-    pub status: Option<Ended>,
+    /// Only calls with this outcome.
+    pub status: Option<Outcome>,
     /// Only this partition.
     pub partition: Option<u16>,
     /// Only this session.
     pub session: Option<u64>,
-    /// Only calls that took so long.
+    /// Only calls that took at least this long.
     pub min: Duration,
-    /// The share of them that is shown.
+    /// The fraction of matching calls to deliver.
     pub sample: f64,
-    /// Whether with what they carried.
+    /// Whether to include payloads.
     pub payloads: bool,
 }
 
-/// Ends of calls.
+/// A filter on the outcome of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ended {
-    /// Badly.
-    InError,
-    /// Well.
-    Well,
-    /// With the status shown so.
-    With(String),
+pub enum Outcome {
+    /// Any failure.
+    Error,
+    /// Any success.
+    Success,
+    /// Exactly this status, as it appears in entries.
+    Status(String),
 }
 
 impl Default for Filter {
@@ -63,40 +62,40 @@ impl Default for Filter {
 }
 
 impl Filter {
-    /// The filter in a query: `method`, `status` (`ok`, `error` or one status), `partition`,
-    /// `session`, `min_ms`, `sample`, `payloads`.
+    /// Parses the query parameters `method`, `status` (`success`, `error` or one status),
+    /// `partition`, `session`, `min_ms`, `sample` and `payloads`.
     ///
     /// # Errors
-    /// What is wrong with the query.
+    /// A message that names the invalid parameter.
     pub fn parse<'a>(query: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, String> {
         let mut filter = Self::default();
         for (name, value) in query {
-            let wrong = || format!("'{value}' is no value for '{name}'");
+            let invalid = || format!("'{value}' is not a valid value for '{name}'");
             match name {
                 "method" => filter.method = Some(value.to_owned()),
                 "status" => {
                     filter.status = Some(match value.to_ascii_lowercase().as_str() {
-                        "error" => Ended::InError,
-                        "success" => Ended::Well,
-                        _ => Ended::With(value.to_ascii_uppercase()),
+                        "error" => Outcome::Error,
+                        "success" => Outcome::Success,
+                        _ => Outcome::Status(value.to_ascii_uppercase()),
                     });
                 }
-                "partition" => filter.partition = Some(value.parse().map_err(|_| wrong())?),
-                "session" => filter.session = Some(value.parse().map_err(|_| wrong())?),
+                "partition" => filter.partition = Some(value.parse().map_err(|_| invalid())?),
+                "session" => filter.session = Some(value.parse().map_err(|_| invalid())?),
                 "min_ms" => {
-                    filter.min = Duration::from_millis(value.parse().map_err(|_| wrong())?);
+                    filter.min = Duration::from_millis(value.parse().map_err(|_| invalid())?);
                 }
                 "sample" => {
-                    let share: f64 = value.parse().map_err(|_| wrong())?;
+                    let share: f64 = value.parse().map_err(|_| invalid())?;
                     if !(0.0..=1.0).contains(&share) {
                         return Err("'sample' must be between 0 and 1".to_owned());
                     }
                     filter.sample = share;
                 }
-                "payloads" => filter.payloads = value.parse().map_err(|_| wrong())?,
+                "payloads" => filter.payloads = value.parse().map_err(|_| invalid())?,
                 other => {
                     return Err(format!(
-                        "'{other}' is none of method, status, partition, session, min_ms, sample, \
+                        "'{other}' is not one of method, status, partition, session, min_ms, sample, \
                          payloads"
                     ));
                 }
@@ -105,37 +104,33 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Whether this is a call to show; sampling is left aside.
+    /// Whether the call matches, ignoring sampling.
     #[must_use]
     pub fn matches(&self, entry: &Entry) -> bool {
         let operation = &entry.note.operation;
-        let is_it = |wanted: &String| match wanted.split_once(' ') {
+        let has_method = |wanted: &String| match wanted.split_once(' ') {
             Some((verb, name)) => operation.verb == verb && operation.name == name,
             None => operation.name == *wanted,
         };
-        let ended = |wanted: &Ended| match wanted {
-            Ended::InError => !entry.status.is_success(),
-            Ended::Well => entry.status.is_success(),
-            Ended::With(shown) => shows(entry.status, shown),
+        let has_outcome = |wanted: &Outcome| match wanted {
+            Outcome::Error => !entry.status.is_success(),
+            Outcome::Success => entry.status.is_success(),
+            Outcome::Status(label) => entry.status.label() == *label,
         };
         entry.total >= self.min
-            && self.method.as_ref().is_none_or(is_it)
-            && self.status.as_ref().is_none_or(ended)
+            && self.method.as_ref().is_none_or(has_method)
+            && self.status.as_ref().is_none_or(has_outcome)
             && self.partition.is_none_or(|wanted| entry.partition().is_some_and(|p| p.0 == wanted))
             && self.session.is_none_or(|wanted| entry.client.session == wanted)
     }
 }
 
-fn shows(status: Status, wanted: &str) -> bool {
-    status.shown() == wanted
-}
-
 /// All taps of a request log.
 #[derive(Debug, Default)]
 pub struct Taps {
-    /// How many there are: all that a call looks at while there is none.
+    /// The number of taps, so that calls can skip the lock while there are none.
     open: AtomicUsize,
-    /// Whether one of them shows payloads.
+    /// Whether any tap wants payloads.
     payloads: AtomicBool,
     list: Mutex<Vec<Arc<Tap>>>,
 }
@@ -148,22 +143,22 @@ struct Tap {
     lost: AtomicU64,
 }
 
-/// The reading end of a tap. Dropping it ends the tap.
+/// The receiving end of a tap. Dropping it closes the tap.
 #[derive(Debug)]
 pub struct Tapped {
     taps: Arc<Taps>,
     tap: Arc<Tap>,
     events: Receiver<String>,
-    /// An event that came after others were lost.
+    /// An event that is delivered after the preceding [`Event::Lost`].
     held: Option<String>,
 }
 
-/// What a reader gets.
+/// An item of a tap's stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A call, as an object of JSON.
+    /// A call, as a JSON object.
     Call(String),
-    /// So many calls are missing here.
+    /// This many calls were dropped here.
     Lost(u64),
 }
 
@@ -183,22 +178,22 @@ impl Taps {
         Some(Tapped { taps: Arc::clone(self), tap, events, held: None })
     }
 
-    /// Whether anybody watches.
+    /// Whether any tap is open.
     pub fn any(&self) -> bool {
         self.open.load(Relaxed) > 0
     }
 
-    /// Whether anybody wants to see what calls carry.
+    /// Whether any tap wants payloads.
     pub fn want_payloads(&self) -> bool {
         self.payloads.load(Relaxed)
     }
 
-    /// Shows a call to those who watch for it.
-    pub fn show(&self, entry: &Entry) {
+    /// Sends a call to the taps that it matches.
+    pub fn publish(&self, entry: &Entry) {
         let list = self.list().clone();
         for tap in list {
-            if tap.filter.matches(entry) && tap.sample.takes() {
-                tap.show(entry);
+            if tap.filter.matches(entry) && tap.sample.selects() {
+                tap.publish(entry);
             }
         }
     }
@@ -215,15 +210,15 @@ impl Taps {
     }
 
     fn list(&self) -> MutexGuard<'_, Vec<Arc<Tap>>> {
-        // The list is whole at every moment, also after a panic elsewhere.
+        // The list is always consistent, so a poisoned lock is harmless.
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Tap {
-    fn show(&self, entry: &Entry) {
-        // A place in the queue first: writing JSON for nobody is the dearer part.
-        let Ok(place) = self.events.try_reserve() else {
+    fn publish(&self, entry: &Entry) {
+        // Reserve a slot first, to avoid rendering JSON that would be dropped.
+        let Ok(slot) = self.events.try_reserve() else {
             self.lost.fetch_add(1, Relaxed);
             return;
         };
@@ -245,17 +240,17 @@ impl Tap {
             _ => json.push_str("\"redacted\""),
         }
         json.push('}');
-        place.send(json);
+        slot.send(json);
     }
 }
 
 impl Tapped {
-    /// The next event. Never ends.
+    /// Waits for the next event. The stream never ends.
     pub async fn next(&mut self) -> Event {
         if let Some(call) = self.held.take() {
             return Event::Call(call);
         }
-        // The tap holds a sender, so the queue does not end before this does.
+        // The tap holds a sender, so the queue stays open.
         let call = self.events.recv().await.unwrap_or_default();
         match self.tap.lost.swap(0, Relaxed) {
             0 => Event::Call(call),
@@ -292,7 +287,7 @@ mod tests {
     #[test]
     fn filters_select_calls() {
         let entry = full();
-        for (query, shown) in [
+        for (query, expected) in [
             ("", true),
             ("method=CreateProcessInstance", true),
             ("method=CompleteJob", false),
@@ -305,7 +300,7 @@ mod tests {
             ("session=8", false),
             ("min_ms=1201", false),
         ] {
-            assert_eq!(filter(query).unwrap().matches(&entry), shown, "{query}");
+            assert_eq!(filter(query).unwrap().matches(&entry), expected, "{query}");
         }
         for bad in ["sample=2", "sample=x", "partition=-1", "nothing=1", "payloads=maybe"] {
             assert!(filter(bad).is_err(), "{bad}");
@@ -318,23 +313,23 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_reader_loses_events_and_is_told_how_many() {
+    fn a_slow_reader_loses_events_and_receives_their_count() {
         let taps = Arc::new(Taps::default());
         let mut tapped = taps.open(Filter::default()).unwrap();
         for _ in 0..QUEUE + 5 {
-            taps.show(&full());
+            taps.publish(&full());
         }
         assert_eq!(next(&mut tapped), Some(Event::Lost(5)));
         for _ in 0..QUEUE {
             assert!(matches!(next(&mut tapped), Some(Event::Call(_))));
         }
         assert_eq!(next(&mut tapped), None);
-        taps.show(&full());
+        taps.publish(&full());
         assert!(matches!(next(&mut tapped), Some(Event::Call(_))));
     }
 
     #[test]
-    fn taps_are_bounded_and_end_with_their_reader() {
+    fn taps_are_bounded_and_close_with_their_reader() {
         let taps = Arc::new(Taps::default());
         let open = || taps.open(Filter { payloads: true, ..Filter::default() });
         let all: Vec<_> = (0..TAPS_MAX).map(|_| open().unwrap()).collect();
@@ -346,19 +341,19 @@ mod tests {
     }
 
     #[test]
-    fn what_calls_carry_is_shown_only_to_those_who_asked() {
+    fn payloads_go_only_to_taps_that_requested_them() {
         let taps = Arc::new(Taps::default());
         let mut plain = taps.open(Filter::default()).unwrap();
-        let mut whole = taps.open(Filter { payloads: true, ..Filter::default() }).unwrap();
+        let mut with_payloads = taps.open(Filter { payloads: true, ..Filter::default() }).unwrap();
         let mut entry = full();
         // {"password": "hunter2"}
         let record = b"\x81\xa8password\xa7hunter2";
         entry.note.payload = Some(Box::new(Payload::new(bytes::Bytes::from_static(record))));
-        taps.show(&entry);
-        let Some(Event::Call(shown)) = next(&mut plain) else { panic!("an event") };
-        assert!(!shown.contains("hunter2") && shown.contains(r#""payload":"redacted""#), "{shown}");
-        let Some(Event::Call(shown)) = next(&mut whole) else { panic!("an event") };
-        let shown: serde_json::Value = serde_json::from_str(&shown).unwrap();
-        assert_eq!(shown["payload"]["request"], r#"{"password":"hunter2"}"#);
+        taps.publish(&entry);
+        let Some(Event::Call(event)) = next(&mut plain) else { panic!("an event") };
+        assert!(!event.contains("hunter2") && event.contains(r#""payload":"redacted""#), "{event}");
+        let Some(Event::Call(event)) = next(&mut with_payloads) else { panic!("an event") };
+        let event: serde_json::Value = serde_json::from_str(&event).unwrap();
+        assert_eq!(event["payload"]["request"], r#"{"password":"hunter2"}"#);
     }
 }

@@ -1,4 +1,4 @@
-//! Calls that end, are given up, or run beside each other on one thread.
+//! Tests of calls that finish, are cancelled, or interleave on one thread.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -79,7 +79,7 @@ fn notes_reach_the_call_whose_future_runs() {
 }
 
 #[test]
-fn what_was_noted_before_a_panic_or_the_end_of_interest_is_kept() {
+fn annotations_survive_a_panic() {
     let request_log = request_log(Duration::ZERO);
     let mut call = begin(&request_log);
     {
@@ -100,9 +100,9 @@ fn what_was_noted_before_a_panic_or_the_end_of_interest_is_kept() {
 
 #[test]
 fn fast_calls_and_calls_that_wait_are_not_slow() {
-    let patient = request_log(Duration::from_secs(60));
-    begin(&patient).end(Status::Grpc(0));
-    assert_eq!(patient.slow().count(), 0);
+    let lenient = request_log(Duration::from_secs(60));
+    begin(&lenient).end(Status::Grpc(0));
+    assert_eq!(lenient.slow().count(), 0);
     let strict = request_log(Duration::ZERO);
     let mut poll = begin(&strict);
     poll.note().operation.waits = true;
@@ -119,15 +119,15 @@ fn fast_calls_and_calls_that_wait_are_not_slow() {
     assert_eq!(off.slow().count(), 0);
 }
 
-/// The entries whose spans are recorded, of calls that came with these headers.
-fn traced(sampling: f64, parent_based: bool, came_with: &[Option<&str>]) -> Vec<Entry> {
+/// The sampled entries among calls with these `traceparent` headers.
+fn traced(sampling: f64, parent_based: bool, traceparents: &[Option<&str>]) -> Vec<Entry> {
     let request_log = request_log(Duration::from_secs(60));
     let mut settings = Config::defaults().tracing;
     (settings.sampling, settings.parent_based) = (sampling, parent_based);
     let (sender, entries) = std::sync::mpsc::channel();
     request_log.trace(&settings, move |entry| sender.send(entry.clone()).expect("awaited"));
     let client = Client::new(3, None, None);
-    for traceparent in came_with {
+    for traceparent in traceparents {
         let headers = headers(*traceparent);
         request_log.begin(&client, Frontend::Rest, CREATE, headers).end(Status::Http(200));
     }
@@ -135,16 +135,16 @@ fn traced(sampling: f64, parent_based: bool, came_with: &[Option<&str>]) -> Vec<
 }
 
 #[test]
-fn callers_decide_what_is_recorded_unless_told_otherwise() {
+fn sampling_follows_the_parent_unless_configured_otherwise() {
     let yes = "00-0000000000000000ffffffffffffffff-00f067aa0ba902b7-01";
     let no = "00-00000000000000000000000000000001-00f067aa0ba902b7-00";
-    let came_with = [Some(yes), Some(no), Some("nonsense"), None];
+    let traceparents = [Some(yes), Some(no), Some("nonsense"), None];
     let ids = |entries: Vec<Entry>| -> Vec<u128> {
         entries.iter().map(|entry| entry.trace.expect("a trace").id.0).collect()
     };
-    assert_eq!(ids(traced(0.0, true, &came_with)), [0xffff_ffff_ffff_ffff]);
-    assert_eq!(ids(traced(0.5, false, &came_with[..2])), [1], "the number decides");
-    let all = traced(1.0, true, &came_with);
+    assert_eq!(ids(traced(0.0, true, &traceparents)), [0xffff_ffff_ffff_ffff]);
+    assert_eq!(ids(traced(0.5, false, &traceparents[..2])), [1], "the trace id decides");
+    let all = traced(1.0, true, &traceparents);
     assert_eq!(all.len(), 3);
     assert_eq!(
         (all[0].trace_state.as_deref(), all[2].trace_state.as_deref()),
@@ -155,7 +155,7 @@ fn callers_decide_what_is_recorded_unless_told_otherwise() {
 }
 
 #[test]
-fn without_tracing_the_trace_of_the_caller_is_still_noted() {
+fn the_trace_id_is_recorded_without_an_exporter() {
     let request_log = request_log(Duration::ZERO);
     let headers = headers(Some("00-0000000000000000ffffffffffffffff-00f067aa0ba902b7-00"));
     let client = Client::new(3, None, None);
@@ -166,10 +166,10 @@ fn without_tracing_the_trace_of_the_caller_is_still_noted() {
 }
 
 #[test]
-fn while_nobody_looks_a_call_allocates_only_its_entry() {
+fn without_sinks_a_call_allocates_only_its_entry() {
     let request_log = request_log(Duration::from_secs(60));
     let client = Client::new(3, None, None);
-    // The first call of a connection leaves its user agent there.
+    // The first call of a connection allocates its user agent.
     request_log.begin(&client, Frontend::Grpc, CREATE, headers(None)).end(Status::Grpc(0));
     let traceparent = "00-0000000000000000ffffffffffffffff-00f067aa0ba902b7-01";
     let serve = || {

@@ -1,40 +1,40 @@
-//! Short texts of clients, kept without allocation: of a longer one, its beginning.
+//! An inline string that stores a prefix of client input without allocating.
 
 use std::fmt;
 
-/// At most `N` bytes of text. `N` must be below 256.
+/// A string of at most `N` bytes. `N` must be below 256.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Short<const N: usize> {
     bytes: [u8; N],
     length: u8,
-    cut: bool,
+    truncated: bool,
 }
 
 impl<const N: usize> Short<N> {
-    /// The text, or as many whole characters of it as there is room for.
+    /// Copies the string, truncated at a character boundary if it is too long.
     #[must_use]
-    pub fn new(text: &str) -> Self {
-        let end = (0..=N.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
-        let kept = end.and_then(|end| text.get(..end)).unwrap_or_default();
+    pub fn new(input: &str) -> Self {
+        let end = (0..=N.min(input.len())).rev().find(|end| input.is_char_boundary(*end));
+        let prefix = end.and_then(|end| input.get(..end)).unwrap_or_default();
         let mut bytes = [0; N];
-        if let Some(to) = bytes.get_mut(..kept.len()) {
-            to.copy_from_slice(kept.as_bytes());
+        if let Some(to) = bytes.get_mut(..prefix.len()) {
+            to.copy_from_slice(prefix.as_bytes());
         }
         // At most N, which is below 256.
-        Self { bytes, length: kept.len() as u8, cut: kept.len() < text.len() }
+        Self { bytes, length: prefix.len() as u8, truncated: prefix.len() < input.len() }
     }
 
-    /// What was kept.
+    /// The stored prefix.
     #[must_use]
     pub fn as_str(&self) -> &str {
-        let kept = self.bytes.get(..usize::from(self.length)).unwrap_or_default();
-        std::str::from_utf8(kept).unwrap_or_default()
+        let prefix = self.bytes.get(..usize::from(self.length)).unwrap_or_default();
+        std::str::from_utf8(prefix).unwrap_or_default()
     }
 
-    /// Whether there was more.
+    /// Whether the input was longer.
     #[must_use]
-    pub fn is_cut(&self) -> bool {
-        self.cut
+    pub fn is_truncated(&self) -> bool {
+        self.truncated
     }
 }
 
@@ -49,15 +49,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_cut_between_characters() {
-        for (text, kept, cut) in [
+    fn strings_are_truncated_at_character_boundaries() {
+        for (input, prefix, truncated) in [
             ("", "", false),
             ("abcd", "abcd", false),
             ("abcde", "abcd", true),
             ("abcä", "abc", true),
         ] {
-            let short = Short::<4>::new(text);
-            assert_eq!((short.as_str(), short.is_cut()), (kept, cut), "{text}");
+            let short = Short::<4>::new(input);
+            assert_eq!((short.as_str(), short.is_truncated()), (prefix, truncated), "{input}");
         }
     }
 }

@@ -1,26 +1,26 @@
-//! W3C trace context: whose trace a call belongs to. Pure.
+//! W3C Trace Context.
 //!
-//! `traceparent` is taken as the recommendation defines it: what is malformed is ignored as a whole,
-//! later versions are read as far as they are known.
+//! As the recommendation requires, a malformed `traceparent` is ignored entirely, and for later
+//! versions only the known fields are read.
 
 use std::fmt;
 
 /// The trace of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trace {
-    /// Of all spans of the trace; never 0.
+    /// The trace id; never 0.
     pub id: TraceId,
-    /// The span that the caller made it in, if it named one.
+    /// The caller's span, if it sent one.
     pub parent: Option<SpanId>,
-    /// Whether the caller, or we, record it.
+    /// Whether the trace is sampled, by the caller or by this gateway.
     pub sampled: bool,
 }
 
-/// Number of a trace.
+/// A trace id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TraceId(pub u128);
 
-/// Number of a span.
+/// A span id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SpanId(pub u64);
 
@@ -49,7 +49,7 @@ impl fmt::Debug for SpanId {
 }
 
 impl Trace {
-    /// The trace in a `traceparent` header, if that is well-formed.
+    /// Parses a `traceparent` header; `None` if it is malformed.
     #[must_use]
     pub fn parse(header: &[u8]) -> Option<Self> {
         let (first, rest) = header.split_at_checked(55)?;
@@ -68,17 +68,17 @@ impl Trace {
         })
     }
 
-    /// Whether the share of traces that is recorded has this one in it: the same at everyone who
-    /// decides by the number.
+    /// Whether a trace falls into the sampled fraction. This depends only on the id, so all
+    /// gateways agree.
     #[must_use]
-    pub fn is_in_share(id: TraceId, share: f64) -> bool {
-        // The lower half of the number is random; 53 bits of it are what a float can tell apart.
+    pub fn is_sampled(id: TraceId, share: f64) -> bool {
+        // The id's lower half is random, and a float has 53 bits of precision.
         let fraction = ((id.0 as u64) >> 11) as f64 / (1u64 << 53) as f64;
         fraction < share
     }
 }
 
-/// The four fields, which have a fixed length.
+/// Splits the header into its four fixed-length fields.
 fn fields(header: &[u8]) -> Option<[&[u8]; 4]> {
     let dash = |at: usize| header.get(at) == Some(&b'-');
     (dash(2) && dash(35) && dash(52)).then_some([
@@ -89,7 +89,7 @@ fn fields(header: &[u8]) -> Option<[&[u8]; 4]> {
     ])
 }
 
-/// A number in lower-case hexadecimal digits.
+/// Parses lower-case hexadecimal digits.
 fn hex(digits: &[u8]) -> Option<u128> {
     digits.iter().try_fold(0, |number: u128, digit| {
         let value = match digit {
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_is_ignored() {
+    fn malformed_headers_are_ignored() {
         for bad in [
             "",
             &GOOD[1..],
@@ -140,15 +140,15 @@ mod tests {
     }
 
     #[test]
-    fn shares_are_of_the_number_alone() {
-        let of = |low: u64, share| Trace::is_in_share(TraceId(u128::from(low)), share);
+    fn sampling_depends_only_on_the_id() {
+        let of = |low: u64, share| Trace::is_sampled(TraceId(u128::from(low)), share);
         assert!(!of(0, 0.0) && !of(u64::MAX, 0.0) && of(0, 1.0) && of(u64::MAX, 1.0));
         assert!(of(u64::MAX / 4, 0.5) && !of(u64::MAX / 4 * 3, 0.5));
     }
 
     proptest! {
         #[test]
-        fn numbers_survive(id in 1u128.., parent in 1u64.., flags: u8) {
+        fn ids_round_trip(id in 1u128.., parent in 1u64.., flags: u8) {
             let header = format!("00-{id:032x}-{parent:016x}-{flags:02x}");
             let trace = Trace::parse(header.as_bytes()).expect("well-formed");
             prop_assert_eq!((trace.id.0, trace.parent), (id, Some(SpanId(parent))));

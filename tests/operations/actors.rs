@@ -1,4 +1,4 @@
-//! The table of actors in the manual.
+//! Checks the manual's table of actors against a running gateway.
 
 use std::collections::BTreeSet;
 

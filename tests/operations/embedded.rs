@@ -1,4 +1,4 @@
-//! What the binary does for and with its embedded broker.
+//! The binary with its embedded broker: seeding and `beegate events`.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
@@ -12,7 +12,7 @@ use crate::process::{Process, address, beegate, run};
 
 const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/tour/order.bpmn");
 
-/// A broker with two orders.
+/// A broker seeded with two orders.
 async fn seeded() -> Process {
     let folder = tempfile::tempdir().expect("a folder");
     let list = serde_json::json!({
@@ -35,14 +35,15 @@ impl Events {
             .stdout(Stdio::piped());
         let mut child = command.spawn().expect("starts");
         let out = BufReader::new(child.stdout.take().expect("a pipe"));
-        let (told, lines) = mpsc::channel();
+        let (sender, lines) = mpsc::channel();
         std::thread::spawn(move || {
-            out.lines().map_while(Result::ok).try_for_each(|l| told.send(l))
+            out.lines().map_while(Result::ok).try_for_each(|l| sender.send(l))
         });
         Self(child, lines)
     }
 
-    /// Has something happen until there is a line, for nobody knows when it begins to listen.
+    /// Starts instances until a line arrives, since there is no signal that the command has
+    /// subscribed.
     fn first(&self, gateway: &Process) -> String {
         let began = Instant::now();
         while began.elapsed() < PATIENCE {
@@ -52,19 +53,19 @@ impl Events {
                 return line;
             }
         }
-        panic!("nothing was told");
+        panic!("no event arrived");
     }
 }
 
 impl Drop for Events {
     fn drop(&mut self) {
         self.0.kill().expect("it ran");
-        self.0.wait().expect("it ends");
+        self.0.wait().expect("exits");
     }
 }
 
 #[tokio::test]
-async fn what_happens_is_told_in_words_and_as_records() {
+async fn events_are_printed_as_text_and_as_records() {
     let gateway = seeded().await;
     let jobs = ["jobs", "charge-card", "--address", address(&gateway.grpc)];
     assert_eq!(run(beegate().args(jobs)).1.lines().count(), 2, "two were started before");

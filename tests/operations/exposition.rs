@@ -1,8 +1,8 @@
-//! A strict reader of the Prometheus text format: it accepts only what every scraper accepts.
+//! A strict parser of the Prometheus text format: it accepts only what every scraper accepts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A family as it was told.
+/// A parsed metric family.
 #[derive(Debug, Default)]
 pub struct Family {
     pub kind: String,
@@ -10,12 +10,12 @@ pub struct Family {
     pub samples: Vec<(String, BTreeMap<String, String>, f64)>,
 }
 
-/// Reads a scrape.
+/// Parses a scrape.
 ///
 /// # Panics
-/// With the line that is wrong.
+/// On invalid input, naming the line.
 pub fn read(text: &str) -> BTreeMap<String, Family> {
-    assert!(text.ends_with('\n'), "the last line has no end");
+    assert!(text.ends_with('\n'), "the last line is unterminated");
     let mut families: BTreeMap<String, Family> = BTreeMap::new();
     let mut current = String::new();
     let mut seen = BTreeSet::new();
@@ -23,8 +23,8 @@ pub fn read(text: &str) -> BTreeMap<String, Family> {
         if let Some(rest) = line.strip_prefix("# HELP ") {
             let (name, help) = rest.split_once(' ').unwrap_or_else(|| panic!("no help: {line}"));
             assert!(is_name(name, true) && !help.trim().is_empty(), "{line}");
-            let again = families.insert(name.to_owned(), Family::default());
-            assert!(again.is_none(), "told twice: {line}");
+            let previous = families.insert(name.to_owned(), Family::default());
+            assert!(previous.is_none(), "duplicate family: {line}");
             name.clone_into(&mut current);
         } else if let Some(rest) = line.strip_prefix("# TYPE ") {
             let (name, kind) = rest.split_once(' ').unwrap_or_else(|| panic!("no type: {line}"));
@@ -39,12 +39,12 @@ pub fn read(text: &str) -> BTreeMap<String, Family> {
             assert!(seen.insert((name.clone(), labels.clone())), "twice: {line}");
             let family = families.get_mut(&current).unwrap_or_else(|| panic!("no family: {line}"));
             let suffix = name.strip_prefix(current.as_str());
-            let suffix = suffix.unwrap_or_else(|| panic!("of another family: {line}"));
-            let fits = match family.kind.as_str() {
+            let suffix = suffix.unwrap_or_else(|| panic!("belongs to another family: {line}"));
+            let belongs = match family.kind.as_str() {
                 "histogram" => ["_bucket", "_sum", "_count"].contains(&suffix),
                 _ => suffix.is_empty(),
             };
-            assert!(fits, "{line}");
+            assert!(belongs, "{line}");
             assert!(family.kind != "counter" || value >= 0.0, "{line}");
             family.samples.push((name, labels, value));
         }
@@ -100,7 +100,7 @@ fn labels<'t>(mut rest: &'t str, line: &str) -> (BTreeMap<String, String>, &'t s
     }
 }
 
-/// Buckets grow, end with infinity, and agree with the count.
+/// Checks that buckets are cumulative, end with infinity, and agree with the count.
 fn histogram(name: &str, family: &Family) {
     type Series = BTreeMap<BTreeMap<String, String>, (Vec<(f64, f64)>, Option<f64>, bool)>;
     let mut series: Series = BTreeMap::new();
@@ -127,7 +127,7 @@ fn histogram(name: &str, family: &Family) {
 }
 
 #[test]
-fn the_reader_is_strict() {
+fn the_parser_is_strict() {
     let head = "# HELP a_total Things.\n# TYPE a_total counter\n";
     let good = format!("{head}a_total{{x=\"1\\n\\\"\"}} 1\na_total 2\n");
     assert_eq!(read(&good)["a_total"].samples.len(), 2);

@@ -1,4 +1,4 @@
-//! A gateway that nobody calls.
+//! An idle gateway does not wake its threads.
 #![cfg(target_os = "linux")]
 
 use std::fs;
@@ -20,15 +20,15 @@ fn sleeps(gateway: &Process) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn its_threads_sleep_after_http_requests_and_answer_the_next() {
+async fn threads_sleep_after_http_requests_and_serve_the_next() {
     let gateway = Process::start(&[]).await;
     for _ in 0..2 {
         assert!(gateway.get(&gateway.rest, "/v2/topology").await.contains("brokers"));
         assert!(gateway.get(&gateway.monitoring, "/live").await.contains("status"));
         assert!(gateway.get(&gateway.admin, "/actors").await.contains("dispatcher"));
-        let (asked, mut before) = (Instant::now(), 0);
+        let (began, mut before) = (Instant::now(), 0);
         while std::mem::replace(&mut before, sleeps(&gateway)) != before {
-            assert!(asked.elapsed() < PATIENCE, "a thread wakes up every second");
+            assert!(began.elapsed() < PATIENCE, "a thread wakes up every second");
             tokio::time::sleep(Duration::from_millis(1_100)).await;
         }
         assert!(before > 0, "no such threads");

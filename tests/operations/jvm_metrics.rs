@@ -1,4 +1,5 @@
-//! What a JVM gateway exports is exported here, too, or docs/monitoring.md says why not.
+//! Checks that every metric of the JVM gateway is exported, or that docs/monitoring.md explains why
+//! not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,14 +9,14 @@ use crate::metrics::{repository, scraped};
 /// Type of a family, and the names of its labels if it has series.
 type Shape = (String, Option<BTreeSet<String>>);
 
-/// Families of a scrape of the JVM gateway, whose lists of labels end with a comma.
+/// The families of a recorded scrape of the JVM gateway, whose label lists end with a comma.
 fn recorded() -> BTreeMap<String, Shape> {
     let text = repository("tests/vectors/monitoring/prometheus-8.6.0.txt");
     let mut families: BTreeMap<String, Shape> = BTreeMap::new();
     let mut current = String::new();
     for line in text.lines().filter(|line| !line.starts_with("# HELP ")) {
-        if let Some(told) = line.strip_prefix("# TYPE ") {
-            let (name, kind) = told.split_once(' ').expect("a type");
+        if let Some(declaration) = line.strip_prefix("# TYPE ") {
+            let (name, kind) = declaration.split_once(' ').expect("a type");
             families.insert(name.to_owned(), (kind.to_owned(), None));
             name.clone_into(&mut current);
             continue;
@@ -25,7 +26,7 @@ fn recorded() -> BTreeMap<String, Shape> {
         let labels = labels.rsplit_once('}').map_or("", |(labels, _)| labels);
         let names = labels.split("\",").filter_map(|label| Some(label.split_once("=\"")?.0));
         let names = names.filter(|name| !["le", "quantile"].contains(name)).map(str::to_owned);
-        let shape = families.get_mut(&current).expect("told before");
+        let shape = families.get_mut(&current).expect("declared before");
         shape.1.get_or_insert_default().extend(names);
     }
     families
@@ -37,7 +38,7 @@ fn shape(family: &Family) -> Shape {
     (family.kind.clone(), (!family.samples.is_empty()).then_some(names))
 }
 
-/// Names, or their beginnings, that docs/monitoring.md has in its table of what differs.
+/// The names and patterns in the table of differences in docs/monitoring.md.
 fn excused() -> Vec<String> {
     let text = repository("docs/monitoring.md");
     let (_, rest) = text.split_once("## What differs from the JVM gateway").expect("the section");
@@ -50,7 +51,7 @@ fn excused() -> Vec<String> {
     names.collect()
 }
 
-fn fits(pattern: &str, name: &str) -> bool {
+fn matches(pattern: &str, name: &str) -> bool {
     if let Some(end) = pattern.strip_prefix('*') {
         return name.ends_with(end);
     }
@@ -58,7 +59,7 @@ fn fits(pattern: &str, name: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_jvm_gateway_exports_is_exported_or_excused() {
+async fn jvm_metrics_are_exported_or_documented_as_different() {
     let (recorded, excused) = (recorded(), excused());
     assert!(recorded.len() > 100, "{recorded:?}");
     let families = scraped("[compatibility]\nexact = true\n").await;
@@ -73,15 +74,19 @@ async fn what_a_jvm_gateway_exports_is_exported_or_excused() {
         },
     };
     let mut needed = BTreeSet::new();
-    let mut wrong = Vec::new();
+    let mut undocumented = Vec::new();
     for (name, shape) in &recorded {
         let Some(difference) = differs(name, shape) else { continue };
-        match excused.iter().find(|pattern| fits(pattern, name)) {
+        match excused.iter().find(|pattern| matches(pattern, name)) {
             Some(pattern) => drop(needed.insert(pattern)),
-            None => wrong.push(format!("{name} {difference}")),
+            None => undocumented.push(format!("{name} {difference}")),
         }
     }
-    assert!(wrong.is_empty(), "neither as recorded nor excused:\n{}", wrong.join("\n"));
-    let idle: Vec<_> = excused.iter().filter(|pattern| !needed.contains(pattern)).collect();
-    assert!(idle.is_empty(), "excused for nothing: {idle:?}");
+    assert!(
+        undocumented.is_empty(),
+        "neither as recorded nor excused:\n{}",
+        undocumented.join("\n")
+    );
+    let unused: Vec<_> = excused.iter().filter(|pattern| !needed.contains(pattern)).collect();
+    assert!(unused.is_empty(), "listed without a difference: {unused:?}");
 }

@@ -1,4 +1,4 @@
-//! What an operator does with the binary: check, convert, ask for the status, reload, scrape.
+//! Tests of the binary as operators use it: commands, reloading, logs and metrics.
 
 mod actors;
 mod aliases;

@@ -1,4 +1,4 @@
-//! The metrics: what is exported, what is documented, and what the dashboard shows are the same.
+//! Checks that the exported metrics, the manual and the dashboard agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,7 +15,7 @@ pub fn repository(path: &str) -> String {
     std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }
 
-/// What a gateway of this configuration exports that has served some calls.
+/// A scrape of a gateway with this configuration, after it has served some calls.
 pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
     let gateway = Process::embedded(config).await;
     let at = gateway.grpc.clone();
@@ -55,11 +55,11 @@ fn documented() -> BTreeMap<String, String> {
 }
 
 /// Names of metrics in all expressions of the dashboard.
-fn shown() -> BTreeSet<String> {
+fn on_dashboard() -> BTreeSet<String> {
     fn expressions(value: &Value, found: &mut Vec<String>) {
         match value {
-            Value::Object(members) => {
-                for (name, value) in members {
+            Value::Object(fields) => {
+                for (name, value) in fields {
                     match value {
                         Value::String(text)
                             if name == "expr" || (name == "query" && text.contains('(')) =>
@@ -92,16 +92,16 @@ fn shown() -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_exported_is_well_formed_documented_and_on_the_dashboard() {
+async fn metrics_are_well_formed_documented_and_cover_the_dashboard() {
     let families = scraped("").await;
     let exported: BTreeMap<String, String> =
         families.iter().map(|(name, family)| (name.clone(), family.kind.clone())).collect();
     assert_eq!(exported, documented(), "docs/monitoring.md");
 
-    for name in shown() {
-        let known = families.iter().any(|(family, told)| {
+    for name in on_dashboard() {
+        let known = families.iter().any(|(family, parsed)| {
             let suffix = name.strip_prefix(family.as_str());
-            suffix.is_some_and(|suffix| match told.kind.as_str() {
+            suffix.is_some_and(|suffix| match parsed.kind.as_str() {
                 "histogram" => ["_bucket", "_sum", "_count"].contains(&suffix),
                 _ => suffix.is_empty(),
             })

@@ -1,4 +1,4 @@
-//! The configuration changes while the gateway runs.
+//! Reloading the configuration at runtime.
 
 use harness::Retry;
 use serde_json::json;
@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::process::Process;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() {
+async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     let gateway =
         Process::embedded("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 100\n").await;
     let limit = "beegate_limit{limit=\"limits.in_flight\"}";
@@ -19,7 +19,7 @@ async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() 
     gateway.rewrite("[reload]\ncheck_every = \"100ms\"\n[limits]\nin_flight = 200\nsessions = 5\n");
     gateway.logged("event=configuration_reloaded cause=file keys=\"limits.in_flight\"").await;
     let warning = gateway.logged("event=configuration_needs_restart").await;
-    assert!(warning.contains("limits.sessions (the listeners are made with it)"), "{warning}");
+    assert!(warning.contains("limits.sessions (the listeners are created with it)"), "{warning}");
     let mut retry = Retry::default();
     let wanted = format!("{limit} 200\n");
     while !gateway.get(&gateway.monitoring, "/metrics").await.contains(&wanted) {
@@ -33,9 +33,9 @@ async fn files_and_signals_change_what_can_change_and_mistakes_change_nothing() 
     gateway.rewrite("[limits]\nin_fligth = 300\n");
     let refused = gateway.logged("event=configuration_refused cause=file kept=old").await;
     assert!(refused.contains("did you mean `limits.in_flight`?"), "{refused}");
-    let kept = gateway.config().await;
-    assert_eq!(kept["keys"]["limits.in_flight"]["value"], 200);
-    assert_eq!(kept["last_reload"]["result"], "refused");
+    let unchanged = gateway.config().await;
+    assert_eq!(unchanged["keys"]["limits.in_flight"]["value"], 200);
+    assert_eq!(unchanged["last_reload"]["result"], "refused");
 
     gateway.signal("HUP");
     gateway.logged("event=configuration_refused cause=SIGHUP").await;
@@ -60,9 +60,9 @@ async fn a_file_that_is_rolled_back_right_after_a_signal_is_read_again() {
     }
 }
 
-/// As log rotation does it; without calls nothing but the signal can make the new file.
+/// Simulates log rotation. Without requests, only the signal can create the new file.
 #[tokio::test]
-async fn a_signal_opens_logs_anew_after_they_were_moved() {
+async fn sighup_reopens_rotated_logs() {
     let folder = tempfile::tempdir().expect("a folder");
     let (log, old) = (folder.path().join("access.log"), folder.path().join("access.log.1"));
     let gateway =

@@ -1,7 +1,7 @@
-//! Who may use the admin port. Everything else there comes after it.
+//! Access control of the admin port, applied before any endpoint.
 //!
-//! Against somebody on the network the port is on loopback, or `admin.token` is asked for; against pages of
-//! other sites in an operator's browser stand [`Pages`].
+//! Loopback binding or `admin.token` protects it from the network. [`Pages`] protects it from other
+//! sites' pages in an operator's browser.
 
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
@@ -12,7 +12,7 @@ use super::tap;
 use crate::pages::Pages;
 use beegate_config as config;
 
-/// What every answer says to a browser that shows it.
+/// Security headers of every response.
 const HEADERS: [(header::HeaderName, &str); 4] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::REFERRER_POLICY, "no-referrer"),
@@ -20,13 +20,13 @@ const HEADERS: [(header::HeaderName, &str); 4] = [
     (header::CACHE_CONTROL, "no-store"),
 ];
 
-/// Answers that are no page must not act as one.
-const NO_PAGE: &str = "default-src 'none'; frame-ancestors 'none'";
+/// The content security policy of responses that are not a page.
+const DEFAULT_POLICY: &str = "default-src 'none'; frame-ancestors 'none'";
 
-/// See the module.
+/// The admin port's access rules.
 #[derive(Debug)]
 pub(super) struct Access {
-    /// Checks a token in a time that does not depend on it.
+    /// The HMAC of the token, for a constant-time comparison.
     token: Option<(hmac::Key, hmac::Tag)>,
     pages: Pages,
 }
@@ -35,7 +35,7 @@ impl Access {
     /// The rules of this configuration.
     pub(super) fn new(config: &config::Admin) -> Self {
         let token = (!config.token.is_empty()).then(|| {
-            // The key is no secret: a comparison of codes reveals nothing of where they differ.
+            // The key is not secret: comparing MACs merely hides where the tokens differ.
             let key = hmac::Key::new(hmac::HMAC_SHA256, b"beegate admin.token");
             let tag = hmac::sign(&key, config.token.as_bytes());
             (key, tag)
@@ -44,12 +44,12 @@ impl Access {
         Self { token, pages }
     }
 
-    /// The refusal of a request, if it must not be answered. The page itself is for everybody: it
-    /// shows nothing until it was given the token.
+    /// The error response for a request that is not allowed. The page's files are public, since the
+    /// page shows no data until it has the token.
     pub(super) fn refusal(&self, request: &HttpRequest, is_page: bool) -> Option<HttpResponse> {
         let path = request.path();
         let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-        // A page elsewhere could read nothing of the live view, but would hold one of its few places.
+        // Another site could not read a live stream, but would occupy one of its few slots.
         if let Some(refused) =
             self.pages.refusal(request, reads && ![tap::PATH, tap::EVENTS].contains(&path))
         {
@@ -66,7 +66,7 @@ impl Access {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
             return Some(response);
         }
-        // Management operations have rules of their own, as recorded.
+        // Management operations check media types themselves, as the JVM gateway does.
         if !reads && !path.starts_with("/actuator") && is_form(request) {
             let detail = "send application/json".to_owned();
             let (status, title) = (StatusCode::UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type");
@@ -82,12 +82,12 @@ impl Access {
             let (scheme, token) = given.split_at_checked("Bearer ".len())?;
             scheme.eq_ignore_ascii_case(b"Bearer ").then_some(token.trim_ascii())
         });
-        // Compares the codes in constant time.
+        // Compares the MACs in constant time.
         token.is_some_and(|token| hmac::verify(key, token, tag.as_ref()).is_ok())
     }
 }
 
-/// Whether the body is of a kind that browsers send to anybody without asking.
+/// Whether the body has a type that browsers send cross-origin without a preflight.
 fn is_form(request: &HttpRequest) -> bool {
     let given = request.headers().get(header::CONTENT_TYPE);
     let essence = given.and_then(|given| given.to_str().ok()?.split(';').next());
@@ -95,11 +95,11 @@ fn is_form(request: &HttpRequest) -> bool {
     is("text/plain") || is("application/x-www-form-urlencoded") || is("multipart/form-data")
 }
 
-/// Adds the headers that every answer carries; what it says itself stays.
+/// Adds the security headers that the response does not set itself.
 pub(super) fn secure(response: &mut HttpResponse) {
     let headers = response.headers_mut();
-    let own = (header::CONTENT_SECURITY_POLICY, NO_PAGE);
-    for (name, value) in HEADERS.into_iter().chain([own]) {
+    let policy = (header::CONTENT_SECURITY_POLICY, DEFAULT_POLICY);
+    for (name, value) in HEADERS.into_iter().chain([policy]) {
         if !headers.contains_key(&name) {
             headers.insert(name, header::HeaderValue::from_static(value));
         }
@@ -114,10 +114,10 @@ mod tests {
     use beegate_config::Config;
 
     fn status(access: &Access, headers: &[(&str, &str)], method: Method) -> u16 {
-        asked(access, headers, method, "/actors")
+        status_at(access, headers, method, "/actors")
     }
 
-    fn asked(access: &Access, headers: &[(&str, &str)], method: Method, path: &str) -> u16 {
+    fn status_at(access: &Access, headers: &[(&str, &str)], method: Method, path: &str) -> u16 {
         let mut request = TestRequest::with_uri(path).method(method);
         for header in headers {
             request = request.insert_header(*header);
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_token_opens() {
+    fn only_the_exact_token_is_accepted() {
         let mut admin = Config::defaults().admin;
         admin.token = "0123456789abcdef".to_owned();
         let access = Access::new(&admin);
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn other_sites_change_nothing() {
+    fn cross_site_changes_are_refused() {
         let access = Access::new(&Config::defaults().admin);
         let host = ("host", "localhost:9601");
         for (header, expected) in [
@@ -163,7 +163,7 @@ mod tests {
             assert_eq!(status(&access, &[host, header], Method::POST), expected, "{header:?}");
             assert_eq!(status(&access, &[host, header], Method::GET), 200, "{header:?}");
             assert_eq!(
-                asked(&access, &[host, header], Method::GET, tap::PATH),
+                status_at(&access, &[host, header], Method::GET, tap::PATH),
                 expected,
                 "{header:?}"
             );

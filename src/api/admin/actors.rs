@@ -1,9 +1,9 @@
-//! `/actors`.
+//! `/actors`: the snapshots of all actors.
 
 use beegate_actors::gateway::Gateway;
 use beegate_model::ActorSnapshot;
 
-/// All actors, by name; with `without=KIND` in the query, all others.
+/// All actors ordered by name, except those of the kind that `without=KIND` names.
 pub(super) fn all(gateway: &Gateway, query: &str) -> Vec<ActorSnapshot> {
     let without = query.split('&').find_map(|pair| pair.strip_prefix("without="));
     let mut actors = gateway.actors_of(|kind| without != Some(kind));
@@ -30,8 +30,8 @@ mod tests {
     fn names_are_percent_decoded() {
         let name = decoded("leader-connection%5Bpartition=3%5d");
         assert_eq!(name.as_deref(), Some("leader-connection[partition=3]"));
-        for broken in ["", "%ff"] {
-            assert_eq!(decoded(broken), None, "{broken}");
+        for invalid in ["", "%ff"] {
+            assert_eq!(decoded(invalid), None, "{invalid}");
         }
     }
 }

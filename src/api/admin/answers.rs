@@ -1,4 +1,4 @@
-//! What the endpoints of both ports answer with, and how they read the path that they are asked at.
+//! Response and path helpers shared by the admin and monitoring ports.
 
 use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
@@ -10,7 +10,7 @@ use beegate_config::BasePath;
 /// Media type of Spring's own endpoints.
 pub(super) const ACTUATOR: &str = "application/vnd.spring-boot.actuator.v3+json";
 
-/// The path of a request below the port's base path, if it has one; `None` for what is elsewhere.
+/// The request's path without the port's base path; `None` if it is outside the base path.
 pub(super) fn path(request: &HttpRequest) -> Option<&str> {
     match request.app_data::<BasePath>() {
         Some(base) => base.within(request.path()),
@@ -18,7 +18,7 @@ pub(super) fn path(request: &HttpRequest) -> Option<&str> {
     }
 }
 
-/// An answer that says what is wrong.
+/// A problem response.
 pub(super) fn problem(
     path: &str,
     status: StatusCode,
@@ -28,12 +28,12 @@ pub(super) fn problem(
     Problem::new(status, title, detail).response(path)
 }
 
-/// An answer that is this value.
+/// A JSON response.
 pub(super) fn json(value: &impl Serialize) -> HttpResponse {
     HttpResponse::Ok().json(value)
 }
 
-/// An answer below `/actuator`: clients that ask for plain JSON get that.
+/// A response of an `/actuator` endpoint. Clients that accept plain JSON get that media type.
 pub(super) fn actuator(request: &HttpRequest, status: StatusCode, body: String) -> HttpResponse {
     let accept = request.headers().get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let plain = accept.is_some_and(|accept| accept.starts_with("application/json"));

@@ -1,5 +1,5 @@
-//! `/actuator/clock`: the gateway's clock, which can be read and never moved (monitoring §5.7), or that of
-//! the embedded broker, which can be moved, too.
+//! `/actuator/clock`: the gateway's clock, which is read-only (monitoring §5.7), or the embedded
+//! broker's, which can be controlled.
 
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::web::Payload;
@@ -13,14 +13,14 @@ use crate::http::Miss;
 use beegate_model::Millis;
 
 const PATH: &str = "/actuator/clock";
-/// What is taken, as the JVM gateway lists it.
-const TAKES: &str = "application/vnd.spring-boot.actuator.v3+json, \
+/// The accepted media types, as the JVM gateway lists them.
+const MEDIA_TYPES: &str = "application/vnd.spring-boot.actuator.v3+json, \
                      application/vnd.spring-boot.actuator.v2+json, application/json";
 
-/// Does something with a time and tells it; `None` if it cannot be changed.
+/// Applies an operation to the clock and returns the time; `None` if the clock is immutable.
 type Clock<'a> = &'a dyn Fn(Time) -> Option<Millis>;
 
-/// Answers a request for the clock; gives the payload back for any other path.
+/// Handles a request for the clock, or returns the payload for any other path.
 pub(super) async fn handle(
     request: &HttpRequest,
     payload: Payload,
@@ -35,10 +35,11 @@ pub(super) async fn handle(
         _ => return Err(payload),
     };
     Ok(match (operation, request.method().clone()) {
-        (None, Method::GET | Method::HEAD) => moved(time(Time::Read), ""),
-        (None, Method::DELETE) => {
-            moved(time(Time::Reset), "Expected to reset the clock, but the clock is immutable")
-        }
+        (None, Method::GET | Method::HEAD) => time_or_forbidden(time(Time::Read), ""),
+        (None, Method::DELETE) => time_or_forbidden(
+            time(Time::Reset),
+            "Expected to reset the clock, but the clock is immutable",
+        ),
         (None, _) => Miss::Method { allowed: vec![Method::DELETE, Method::GET] }.response(request),
         (Some(operation), Method::POST) => match change(request, payload, operation, time).await {
             Ok(response) => response,
@@ -48,25 +49,25 @@ pub(super) async fn handle(
     })
 }
 
-/// The time after a change; none for a clock that nobody changes.
-fn moved(now: Option<Millis>, immutable: &str) -> HttpResponse {
-    now.map_or_else(|| told(StatusCode::FORBIDDEN, immutable), shown)
+/// The time after a change, or 403 if the clock is immutable.
+fn time_or_forbidden(now: Option<Millis>, immutable: &str) -> HttpResponse {
+    now.map_or_else(|| error_response(StatusCode::FORBIDDEN, immutable), time_response)
 }
 
-fn shown(now: Millis) -> HttpResponse {
+fn time_response(now: Millis) -> HttpResponse {
     let instant =
         jiff::Timestamp::from_millisecond(now.0).map_or_else(|_| String::new(), |t| t.to_string());
-    let shown = json!({ "epochMilli": now.0, "instant": instant });
-    HttpResponse::Ok().content_type(ACTUATOR).body(shown.to_string())
+    let body = json!({ "epochMilli": now.0, "instant": instant });
+    HttpResponse::Ok().content_type(ACTUATOR).body(body.to_string())
 }
 
-/// A text in JSON, without what JSON puts around it: so the JVM gateway sends it.
-fn told(status: StatusCode, text: &str) -> HttpResponse {
+/// A bare message with a JSON media type, as the JVM gateway sends it.
+fn error_response(status: StatusCode, message: &str) -> HttpResponse {
     let mut response = HttpResponse::build(status);
     if status == StatusCode::BAD_REQUEST {
         response.insert_header((header::CONNECTION, "close"));
     }
-    response.content_type(ACTUATOR).body(text.to_owned())
+    response.content_type(ACTUATOR).body(message.to_owned())
 }
 
 async fn change(
@@ -76,43 +77,43 @@ async fn change(
     time: Clock<'_>,
 ) -> Result<HttpResponse, Refused> {
     let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok());
-    let media_type = media_type.and_then(|text| text.split(';').next()).map(str::trim);
-    if !media_type.is_some_and(|given| TAKES.split(", ").any(|takes| takes == given)) {
-        return Err(Refused::Miss(Miss::MediaType { consumes: TAKES }));
+    let media_type = media_type.and_then(|value| value.split(';').next()).map(str::trim);
+    if !media_type.is_some_and(|given| MEDIA_TYPES.split(", ").any(|accepted| accepted == given)) {
+        return Err(Refused::Miss(Miss::MediaType { consumes: MEDIA_TYPES }));
     }
-    let text = body(payload).await?;
-    let value: Value = serde_json::from_slice(&text).map_err(|e| Refused::bad(e.to_string()))?;
+    let bytes = body(payload).await?;
+    let value: Value = serde_json::from_slice(&bytes).map_err(|e| Refused::bad(e.to_string()))?;
     let number = |name: &str| match value.get(name) {
         None | Some(Value::Null) => Ok(None),
         Some(given) => match given.as_i64() {
             Some(number) => Ok(Some(number)),
-            None => Err(Refused::bad(format!("`{name}` is no number"))),
+            None => Err(Refused::bad(format!("`{name}` is not a number"))),
         },
     };
     let (epoch, offset) = (number("epochMilli")?, number("offsetMilli")?);
     Ok(match (operation, epoch, offset) {
         ("pin", None, _) => {
-            let text = "Expected pin the clock to the given `epochMilli`, but none given";
-            told(StatusCode::BAD_REQUEST, text)
+            let message = "Expected pin the clock to the given `epochMilli`, but none given";
+            error_response(StatusCode::BAD_REQUEST, message)
         }
         ("pin", Some(at), _) => {
-            let text = "Expected to pin the clock to the given time, but it is immutable";
-            moved(time(Time::Pin(Millis(at))), text)
+            let message = "Expected to pin the clock to the given time, but it is immutable";
+            time_or_forbidden(time(Time::Pin(Millis(at))), message)
         }
         ("add", _, None) => {
-            let text = "Expected to add `offsetMilli` to the clock, but none given";
-            told(StatusCode::BAD_REQUEST, text)
+            let message = "Expected to add `offsetMilli` to the clock, but none given";
+            error_response(StatusCode::BAD_REQUEST, message)
         }
         ("add", _, Some(offset)) => {
-            let text = "Expected to add time to the clock, but it is immutable";
-            moved(time(Time::Add(offset)), text)
+            let message = "Expected to add time to the clock, but it is immutable";
+            time_or_forbidden(time(Time::Add(offset)), message)
         }
         (other, ..) => {
-            let text = format!(
+            let message = format!(
                 "Expected to either `pin` or `add` to the clock, but no operation named `{other}` \
                  is known; make sure you wrote the correct path"
             );
-            told(StatusCode::BAD_REQUEST, &text)
+            error_response(StatusCode::BAD_REQUEST, &message)
         }
     })
 }

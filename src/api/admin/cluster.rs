@@ -1,13 +1,13 @@
-//! `/cluster`: what is known, how old it is and who said so.
+//! `/cluster`: the cluster view, with the age and source of each fact.
 
 use serde::Serialize;
 
 use beegate_model::{BrokerView, ClusterView, MemberView, Millis, PartitionView};
 
-/// The cluster, with ages instead of times.
+/// The cluster view, with ages instead of timestamps.
 #[derive(Debug, Serialize)]
 pub(super) struct Cluster<'a> {
-    /// Grows with every change of the view.
+    /// Incremented on every change of the view.
     version: u64,
     cluster_size: i32,
     partitions_count: i32,
@@ -29,7 +29,7 @@ struct Member<'a> {
 struct Partition<'a> {
     #[serde(flatten)]
     partition: &'a PartitionView,
-    /// Absent while the leader was never known.
+    /// `None` if no leader was ever known.
     leader_age_ms: Option<i64>,
 }
 

@@ -1,8 +1,8 @@
-//! `/actuator/configprops`: the configuration in force under the names of the JVM gateway's options
-//! (monitoring §5.8), as Spring Boot shows it: values, and where those came from that are no defaults.
+//! `/actuator/configprops`: the effective configuration under the JVM gateway's option names
+//! (monitoring §5.8), in Spring Boot's format, with the source of each non-default value.
 //!
-//! Only options that have a meaning here are shown, and no secret is among them: names of users and
-//! passwords in addresses are masked.
+//! Only options that beegate supports are listed. None is a secret, and credentials in URLs are
+//! masked.
 
 use actix_web::HttpRequest;
 use actix_web::http::header::{CONTENT_DISPOSITION, HeaderValue};
@@ -13,11 +13,11 @@ use super::answers::{actuator, path};
 use beegate_config::{Config, LiveConfig};
 use beegate_runtime::clock::iso_duration;
 
-/// An option: its name below the prefix, the key that sets it, if one does, and its value; null is
-/// not shown.
+/// An option: its name below the prefix, the key that sets it, if any, and its value. Null values
+/// are omitted.
 type Row = (&'static str, Option<&'static str>, fn(&Config) -> Value);
 
-/// Prefix and class of the options that the JVM gateway keeps together.
+/// A group of the JVM gateway's options: prefix, class and options.
 type Bean = (&'static str, &'static str, &'static [Row]);
 
 const BEANS: &[Bean] = &[
@@ -33,7 +33,9 @@ const BEANS: &[Bean] = &[
         &[
             ("address", Some("rest.host"), |c| json!(c.rest.host)),
             ("port", Some("rest.port"), |c| json!(c.rest.port)),
-            ("servlet.contextPath", Some("rest.base_path"), |c| given(c.rest.base_path.as_ref())),
+            ("servlet.contextPath", Some("rest.base_path"), |c| {
+                non_empty(c.rest.base_path.as_ref())
+            }),
         ],
     ),
     (
@@ -42,7 +44,9 @@ const BEANS: &[Bean] = &[
         &[
             ("address", Some("monitoring.host"), |c| json!(c.monitoring.host)),
             ("port", Some("monitoring.port"), |c| json!(c.monitoring.port)),
-            ("basePath", Some("monitoring.base_path"), |c| given(c.monitoring.base_path.as_ref())),
+            ("basePath", Some("monitoring.base_path"), |c| {
+                non_empty(c.monitoring.base_path.as_ref())
+            }),
             ("ssl.enabled", Some("monitoring.tls.enabled"), |c| json!(c.monitoring.tls.enabled)),
         ],
     ),
@@ -91,12 +95,12 @@ const BEANS: &[Bean] = &[
         "io.camunda.identity.autoconfigure.IdentityProperties",
         &[
             ("type", Some("authentication.provider"), provider),
-            ("issuer", Some("authentication.issuer"), |c| given(&c.authentication.issuer)),
+            ("issuer", Some("authentication.issuer"), |c| non_empty(&c.authentication.issuer)),
             ("issuerBackendUrl", Some("authentication.issuer_backend_url"), |c| {
-                given(&c.authentication.issuer_backend_url)
+                non_empty(&c.authentication.issuer_backend_url)
             }),
             ("baseUrl", Some("authentication.identity_base_url"), |c| {
-                given(&c.authentication.identity_base_url)
+                non_empty(&c.authentication.identity_base_url)
             }),
         ],
     ),
@@ -110,16 +114,16 @@ const GATEWAY: &[Row] = &[
         json!(iso_duration(c.cluster.request_timeout))
     }),
     ("cluster.clusterName", Some("cluster.name"), |c| json!(c.cluster.name)),
-    ("cluster.memberId", Some("cluster.member_id"), |c| given(&c.cluster.member_id)),
+    ("cluster.memberId", Some("cluster.member_id"), |c| non_empty(&c.cluster.member_id)),
     ("cluster.host", Some("cluster.host"), |c| json!(c.cluster.host)),
     ("cluster.advertisedHost", Some("cluster.advertised_host"), |c| {
-        let own = c.cluster.advertised_host.is_empty();
-        json!(if own { &c.cluster.host } else { &c.cluster.advertised_host })
+        let unset = c.cluster.advertised_host.is_empty();
+        json!(if unset { &c.cluster.host } else { &c.cluster.advertised_host })
     }),
     ("cluster.port", Some("cluster.port"), |c| json!(c.cluster.port)),
     ("cluster.advertisedPort", Some("cluster.advertised_port"), |c| {
-        let own = c.cluster.advertised_port == 0;
-        json!(if own { c.cluster.port } else { c.cluster.advertised_port })
+        let unset = c.cluster.advertised_port == 0;
+        json!(if unset { c.cluster.port } else { c.cluster.advertised_port })
     }),
     ("cluster.membership.broadcastUpdates", Some("cluster.membership.broadcast_updates"), |c| {
         json!(c.cluster.membership.broadcast_updates)
@@ -153,29 +157,29 @@ const GATEWAY: &[Row] = &[
     }),
     ("cluster.security.enabled", Some("cluster.tls.enabled"), |c| json!(c.cluster.tls.enabled)),
     ("cluster.security.certificateChainPath", Some("cluster.tls.certificate_chain_file"), |c| {
-        given(&c.cluster.tls.certificate_chain_file)
+        non_empty(&c.cluster.tls.certificate_chain_file)
     }),
     ("cluster.security.privateKeyPath", Some("cluster.tls.private_key_file"), |c| {
-        given(&c.cluster.tls.private_key_file)
+        non_empty(&c.cluster.tls.private_key_file)
     }),
     ("cluster.security.keyStore", None, |_| json!({})),
     ("cluster.messageCompression", None, |_| json!("NONE")),
     ("security.enabled", Some("grpc.tls.enabled"), |c| json!(c.grpc.tls.enabled)),
     ("security.certificateChainPath", Some("grpc.tls.certificate_chain_file"), |c| {
-        given(&c.grpc.tls.certificate_chain_file)
+        non_empty(&c.grpc.tls.certificate_chain_file)
     }),
     ("security.privateKeyPath", Some("grpc.tls.private_key_file"), |c| {
-        given(&c.grpc.tls.private_key_file)
+        non_empty(&c.grpc.tls.private_key_file)
     }),
     ("security.authentication.mode", Some("authentication.mode"), |c| {
         match c.authentication.mode {
             // The JVM gateway's name for the default.
             beegate_config::AuthenticationMode::Auto => json!("NONE"),
-            mode => capitals(&json!(mode)),
+            mode => upper_case(&json!(mode)),
         }
     }),
     ("security.authentication.identity.audience", Some("authentication.audience"), |c| {
-        given(&c.authentication.audience.join(","))
+        non_empty(&c.authentication.audience.join(","))
     }),
     ("security.authentication.identity.type", Some("authentication.provider"), provider),
     ("security.keyStore", None, |_| json!({})),
@@ -198,8 +202,8 @@ const GATEWAY: &[Row] = &[
     ("interceptors", None, |_| json!([])),
 ];
 
-fn given(text: &str) -> Value {
-    if text.is_empty() { Value::Null } else { json!(text) }
+fn non_empty(string: &str) -> Value {
+    if string.is_empty() { Value::Null } else { json!(string) }
 }
 
 fn bytes(size: usize) -> Value {
@@ -211,14 +215,14 @@ fn millis(duration: std::time::Duration) -> Value {
 }
 
 fn provider(config: &Config) -> Value {
-    capitals(&json!(config.authentication.provider))
+    upper_case(&json!(config.authentication.provider))
 }
 
-fn capitals(name: &Value) -> Value {
+fn upper_case(name: &Value) -> Value {
     name.as_str().map_or(Value::Null, |name| json!(name.to_ascii_uppercase()))
 }
 
-/// Puts a value below a dotted name.
+/// Inserts a value at a dotted path.
 fn put(into: &mut Map<String, Value>, name: &str, value: Value) {
     match name.split_once('.') {
         None => drop(into.insert(name.to_owned(), value)),
@@ -231,9 +235,9 @@ fn put(into: &mut Map<String, Value>, name: &str, value: Value) {
     }
 }
 
-/// Where a value is from, as Spring Boot tells it; an empty object for a default.
-fn input(key: Option<&str>, value: &Value, told: &Value) -> Value {
-    let origin = key.and_then(|key| told[key]["source"].as_str()).unwrap_or("default");
+/// A value's origin in Spring Boot's format; an empty object for a default.
+fn input(key: Option<&str>, value: &Value, snapshot: &Value) -> Value {
+    let origin = key.and_then(|key| snapshot[key]["source"].as_str()).unwrap_or("default");
     let origin = match origin.strip_prefix("environment variable ") {
         _ if origin == "default" => None,
         Some(name) => Some(format!("System Environment Property \"{name}\"")),
@@ -242,8 +246,8 @@ fn input(key: Option<&str>, value: &Value, told: &Value) -> Value {
     let one = |value: &Value| match &origin {
         None => json!({}),
         Some(origin) => {
-            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            json!({ "value": text, "origin": origin })
+            let string = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            json!({ "value": string, "origin": origin })
         }
     };
     match value {
@@ -253,46 +257,46 @@ fn input(key: Option<&str>, value: &Value, told: &Value) -> Value {
     }
 }
 
-fn bean((prefix, _, rows): &Bean, config: &Config, told: &Value) -> Value {
+fn bean((prefix, _, rows): &Bean, config: &Config, snapshot: &Value) -> Value {
     let (mut properties, mut inputs) = (Map::new(), Map::new());
     for (name, key, value) in *rows {
         let mut value = value(config);
         if value.is_null() {
             continue;
         }
-        // An address may have a password in it, which is masked where all keys are told.
-        if value.as_str().is_some_and(|text| text.contains("://")) {
-            value = key.map_or(Value::Null, |key| told[key]["value"].clone());
+        // A URL may contain a password; the snapshot has it masked.
+        if value.as_str().is_some_and(|string| string.contains("://")) {
+            value = key.map_or(Value::Null, |key| snapshot[key]["value"].clone());
         }
-        put(&mut inputs, name, input(*key, &value, told));
+        put(&mut inputs, name, input(*key, &value, snapshot));
         put(&mut properties, name, value);
     }
     json!({ "prefix": prefix, "properties": properties, "inputs": inputs })
 }
 
-/// The beans whose prefix begins so.
-fn shown(force: &LiveConfig, start: &str) -> Value {
-    let (config, told) = (force.config(), force.snapshot());
+/// The beans whose prefix starts with `start`.
+fn properties_of(live: &LiveConfig, start: &str) -> Value {
+    let (config, snapshot) = (live.config(), live.snapshot());
     let chosen = BEANS.iter().filter(|(prefix, ..)| prefix.starts_with(start));
     let beans: Map<String, Value> = chosen
-        .map(|one| (format!("{}-{}", one.0, one.1), bean(one, &config, &told["keys"])))
+        .map(|one| (format!("{}-{}", one.0, one.1), bean(one, &config, &snapshot["keys"])))
         .collect();
     json!({ "contexts": { "application": { "beans": beans } } })
 }
 
-/// Answers for `/actuator/configprops` and a prefix below it; `None` for any other path.
-pub(super) fn answer(request: &HttpRequest, force: &LiveConfig) -> Option<HttpResponse> {
+/// Handles `/actuator/configprops` and its prefix form; `None` for any other path.
+pub(super) fn respond(request: &HttpRequest, live: &LiveConfig) -> Option<HttpResponse> {
     let rest = path(request)?.strip_prefix("/actuator/configprops")?;
     let prefix = match rest {
         "" => "",
         rest => rest.strip_prefix('/').filter(|prefix| !prefix.contains('/'))?,
     };
-    let body = shown(force, prefix);
+    let body = properties_of(live, prefix);
     if body["contexts"]["application"]["beans"].as_object().is_none_or(Map::is_empty) {
         return Some(HttpResponse::NotFound().finish());
     }
     let mut response = actuator(request, StatusCode::OK, body.to_string());
-    // Spring Boot's, for paths that look as if they had the ending of a file.
+    // Spring Boot adds this header when the path seems to have a file extension.
     if prefix.contains('.') {
         let inline = HeaderValue::from_static("inline;filename=f.txt");
         response.headers_mut().insert(CONTENT_DISPOSITION, inline);
@@ -311,8 +315,8 @@ mod tests {
     }
 
     #[test]
-    fn values_are_those_in_force_and_say_where_they_are_from() {
-        let force = LiveConfig::new(
+    fn values_are_the_effective_ones_and_have_an_origin() {
+        let live = LiveConfig::new(
             loaded(&[
                 ("ZEEBE_GATEWAY_NETWORK_PORT", "27000"),
                 ("ZEEBE_GATEWAY_CLUSTER_MEMBERSHIP_PROBETIMEOUT", "250ms"),
@@ -320,7 +324,7 @@ mod tests {
             ]),
             None,
         );
-        let all = shown(&force, "");
+        let all = properties_of(&live, "");
         let beans = &all["contexts"]["application"]["beans"];
         assert_eq!(beans.as_object().map(Map::len), Some(BEANS.len()));
         let of = |prefix: &str| {
@@ -338,15 +342,15 @@ mod tests {
         assert_eq!(gateway["properties"]["cluster"]["membership"]["probeTimeout"], "PT0.25S");
         assert_eq!(of("camunda.identity")["properties"]["issuer"], "https://******@idp/realm");
         assert!(!all.to_string().contains("me:pw"), "{all}");
-        let some = shown(&force, "management.health");
+        let some = properties_of(&live, "management.health");
         assert_eq!(some["contexts"]["application"]["beans"].as_object().map(Map::len), Some(3));
     }
 
     #[test]
     fn keys_are_those_of_the_configuration() {
-        let told = LiveConfig::new(loaded(&[]), None).snapshot();
+        let snapshot = LiveConfig::new(loaded(&[]), None).snapshot();
         for (name, key, _) in BEANS.iter().flat_map(|(_, _, rows)| *rows) {
-            let known = key.is_none_or(|key| told["keys"][key].is_object());
+            let known = key.is_none_or(|key| snapshot["keys"][key].is_object());
             assert!(known, "{name}: {key:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! Whether the gateway leaves, and asking it to.
+//! `/drain`: the shutdown state, and a request to shut down.
 
 use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
@@ -10,7 +10,7 @@ use beegate_actors::gateway::Gateway;
 use beegate_config::Drain;
 use beegate_metrics::{Exposition, Kind};
 
-/// What `/drain` shows.
+/// The response of `/drain`.
 #[derive(Debug, Serialize)]
 pub(super) struct State {
     state: &'static str,
@@ -23,30 +23,30 @@ pub(super) struct State {
 }
 
 impl State {
-    /// As of now.
-    pub(super) fn of(gateway: &Gateway, lifecycle: &Lifecycle, times: &Drain) -> Self {
+    /// The current state.
+    pub(super) fn of(gateway: &Gateway, lifecycle: &Lifecycle, settings: &Drain) -> Self {
         let [commands, _bytes, sessions] = gateway.limits();
         Self {
             state: lifecycle.phase().name(),
             cause: lifecycle.cause(),
             for_ms: lifecycle.since().elapsed().as_millis(),
-            delay_ms: times.delay.as_millis(),
-            timeout_ms: times.timeout.as_millis(),
+            delay_ms: settings.delay.as_millis(),
+            timeout_ms: settings.timeout.as_millis(),
             commands_in_flight: commands.used,
             sessions: sessions.used,
         }
     }
 }
 
-/// `POST /drain`: the gateway leaves and ends, as after SIGTERM. 202, also when it leaves already.
-pub(super) fn ask(
+/// `POST /drain`: starts a graceful shutdown, like SIGTERM. Returns 202 even if one is in progress.
+pub(super) fn start(
     request: &HttpRequest,
     lifecycle: &Lifecycle,
     state: impl FnOnce() -> State,
 ) -> HttpResponse {
-    // A browser says from which page it comes; no page has business here.
+    // Browsers send `Origin`, and no web page may shut the gateway down.
     if request.headers().contains_key(header::ORIGIN) {
-        let detail = "this is not for web pages".to_owned();
+        let detail = "requests from web pages are not allowed".to_owned();
         return problem(request.path(), StatusCode::FORBIDDEN, "Forbidden", detail);
     }
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
@@ -56,9 +56,9 @@ pub(super) fn ask(
     HttpResponse::Accepted().json(state())
 }
 
-/// Appends whether it leaves.
+/// Writes the shutdown gauge.
 pub(super) fn expose(lifecycle: &Lifecycle, out: &mut Exposition) {
     const LEAVING: &str = "beegate_leaving";
-    out.family(LEAVING, Kind::Gauge, "Whether the gateway is about to end.");
+    out.family(LEAVING, Kind::Gauge, "Whether the gateway is shutting down.");
     out.sample(LEAVING, &[], u8::from(lifecycle.is_leaving()));
 }

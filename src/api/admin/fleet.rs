@@ -1,51 +1,51 @@
-//! `/fleet` and `/cluster/gateways`: the gateways beside this one.
+//! `/fleet` and `/cluster/gateways`: the gateways of this fleet.
 
 use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::answers::{json as answer, problem};
+use super::answers::{json as json_response, problem};
 use crate::fleet::{Fleet, FleetQuery};
 use beegate_actors::gateway::Gateway;
 use beegate_fleet::FleetMember;
 
-/// Who the mapping at `/fleet` is made for.
+/// The client name that the mapping at `/fleet` is computed for.
 const OPERATOR: &str = "operator";
 
-/// What a client is told.
-pub(super) fn told(request: &HttpRequest, fleet: &Fleet) -> HttpResponse {
-    let question = match FleetQuery::parse(request.query_string()) {
-        Ok(question) => question.from(request.peer_addr()),
+/// `/cluster/gateways`: the discovery response that clients get.
+pub(super) fn gateways(request: &HttpRequest, fleet: &Fleet) -> HttpResponse {
+    let query = match FleetQuery::parse(request.query_string()) {
+        Ok(query) => query.from(request.peer_addr()),
         Err(detail) => {
             return problem(request.path(), StatusCode::BAD_REQUEST, "Bad Request", detail);
         }
     };
     let accept = request.headers().get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
-    let text = accept.is_some_and(|accept| accept.starts_with("text/plain"));
-    if question.format == "plain" || (question.format.is_empty() && text) {
-        return HttpResponse::Ok().content_type("text/plain").body(fleet.plain(&question));
+    let wants_text = accept.is_some_and(|accept| accept.starts_with("text/plain"));
+    if query.format == "plain" || (query.format.is_empty() && wants_text) {
+        return HttpResponse::Ok().content_type("text/plain").body(fleet.plain(&query));
     }
-    answer(&fleet.respond(&question))
+    json_response(&fleet.respond(&query))
 }
 
-/// What an operator wants to know besides.
-pub(super) fn shown(gateway: &Gateway, fleet: &Fleet) -> Value {
+/// `/fleet`: the full state, for operators.
+pub(super) fn status(gateway: &Gateway, fleet: &Fleet) -> Value {
     let (view, now) = (fleet.handle().view(), gateway.now());
     let member = |member: &FleetMember| {
-        let told = &member.announcement;
+        let announcement = &member.announcement;
         json!({
-            "member_id": told.member_id,
+            "member_id": announcement.member_id,
             "gossip_id": member.gossip_id,
-            "rack": told.rack,
-            "grpc": told.grpc,
-            "rest": told.rest,
-            "version": told.version,
+            "rack": announcement.rack,
+            "grpc": announcement.grpc,
+            "rest": announcement.rest,
+            "version": announcement.version,
             "own": member.own,
-            "draining": told.draining,
+            "draining": announcement.draining,
             "suspect": member.suspect,
             "stale": member.is_stale(now),
             "heard_ms_ago": if member.own { 0 } else { (now - member.updated_at).0.max(0) },
-            "load": told.load,
+            "load": announcement.load,
         })
     };
     let mapping =

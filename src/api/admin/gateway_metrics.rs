@@ -1,4 +1,4 @@
-//! Numbers that are read off the actors and the cluster view at scrape time.
+//! Metrics that are computed from actor snapshots and the cluster view at scrape time.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,9 @@ use beegate_model::{
     ActorSnapshot, ActorState, ChangeStatus, ClusterView, PHYSICAL_TENANT, PartitionRole,
 };
 
-/// Series of the gateways' names do not come with the fleet: each gateway tells of itself.
-fn fleet(door: &FleetHandle, out: &mut Exposition) {
-    let view = door.view();
+/// Fleet metrics. There is no series per gateway, because each exports its own metrics.
+fn fleet(handle: &FleetHandle, out: &mut Exposition) {
+    let view = handle.view();
     let count = |test: fn(&FleetMember) -> bool| view.members.iter().filter(|m| test(m)).count();
     let states = [
         ("usable", count(FleetMember::is_usable)),
@@ -27,12 +27,12 @@ fn fleet(door: &FleetHandle, out: &mut Exposition) {
         out.sample(MEMBERS, &[("state", state)], number);
     }
     const MEAN: &str = "beegate_fleet_connections_mean";
-    out.family(MEAN, Kind::Gauge, "Mean of the gRPC connections of the fleet's usable gateways.");
+    out.family(MEAN, Kind::Gauge, "Mean gRPC connections of the fleet's usable gateways.");
     let usable: Vec<_> = view.members.iter().filter(|m| m.is_usable()).collect();
     let sum: f64 = usable.iter().map(|m| f64::from(m.announcement.load.connections)).sum();
     out.sample(MEAN, &[], if usable.is_empty() { 0.0 } else { sum / usable.len() as f64 });
     const IGNORED: &str = "beegate_fleet_ignored";
-    out.family(IGNORED, Kind::Gauge, "Members whose announcement is not used, by reason.");
+    out.family(IGNORED, Kind::Gauge, "Members whose announcement is ignored, by reason.");
     let ignored = view.ignored;
     for (reason, number) in [
         ("duplicate", ignored.duplicate),
@@ -45,15 +45,15 @@ fn fleet(door: &FleetHandle, out: &mut Exposition) {
         out.sample(IGNORED, &[("reason", reason)], number);
     }
     for (name, help, value) in [
-        ("beegate_fleet_announced_total", "Announcements to the fleet.", door.announced()),
-        ("beegate_fleet_refused_total", "Announcements of others not understood.", door.refused()),
+        ("beegate_fleet_announced_total", "Announcements sent to the fleet.", handle.announced()),
+        ("beegate_fleet_refused_total", "Invalid announcements received.", handle.refused()),
     ] {
         out.family(name, Kind::Counter, help);
         out.sample(name, &[], value);
     }
 }
 
-/// Actors with restarts that have a series of their own.
+/// Maximum number of restart series that name an actor.
 const RESTARTED_MAX: usize = 100;
 
 /// Appends the families.
@@ -80,7 +80,7 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
     let actors = tenants.remove(&None).unwrap_or_default();
     limits(&gateway.limits(), out);
     const SLOW: &str = "beegate_slow_bodies_total";
-    out.family(SLOW, Kind::Counter, "Requests given up because their bodies came too slowly.");
+    out.family(SLOW, Kind::Counter, "Requests whose body exceeded abuse.body_timeout.");
     out.sample(SLOW, &[], gateway.slow_bodies());
     cluster(&gateway.view(), out);
     configuration(&gateway.view(), out);
@@ -95,8 +95,8 @@ fn limits(limits: &[LimitUsage], out: &mut Exposition) {
             out.sample(name, &[("limit", limit.key)], value(limit));
         }
     };
-    family("beegate_limit", Kind::Gauge, "A limit of the gateway.", |one| one.limit as u64);
-    let help = "What is in use of a limit.";
+    family("beegate_limit", Kind::Gauge, "Configured value of a limit.", |one| one.limit as u64);
+    let help = "Current usage of a limit.";
     family("beegate_limit_used", Kind::Gauge, help, |one| one.used as u64);
     let help = "Calls and connections refused by a limit.";
     family("beegate_limit_refused_total", Kind::Counter, help, |one| one.refused);
@@ -110,7 +110,7 @@ const STATES: [(ActorState, &str); 5] = [
     (ActorState::Failed, "failed"),
 ];
 
-/// Actors of one kind.
+/// Totals for one kind of actor.
 #[derive(Default)]
 struct Counts {
     by_state: [u64; STATES.len()],
@@ -118,9 +118,9 @@ struct Counts {
     stalled: u64,
 }
 
-/// Sums by kind: there is a session per client connection, and a series for each would not end.
+/// Sums by kind: there is a session per client connection, so series per actor would be unbounded.
 fn actor_counts(actors: &[ActorSnapshot], out: &mut Exposition) {
-    // Sessions come and go. Their series stay, or a graph of them would have holes.
+    // Export session series even when there are no sessions, so that graphs have no gaps.
     let mut kinds = BTreeMap::from([("session", Counts::default())]);
     for actor in actors {
         let counts = kinds.entry(actor.kind).or_default();
@@ -147,13 +147,13 @@ fn actor_counts(actors: &[ActorSnapshot], out: &mut Exposition) {
     }
 }
 
-/// Restarts are named by actor, for only few actors ever have any; those over that are sums.
+/// Restarts are labelled by actor, since few actors ever restart; any excess is summed as `other`.
 fn restarts(actors: &[ActorSnapshot], out: &mut Exposition) {
     const RESTARTS: &str = "beegate_actor_restarts_total";
     out.family(RESTARTS, Kind::Counter, "Restarts of an actor by cause.");
     let mut counts: BTreeMap<(&str, &str, &str), u64> = BTreeMap::new();
     for actor in actors {
-        // A session's name ends with its connection.
+        // A session's name lasts only as long as its connection.
         let name = if actor.kind == "session" { "session" } else { actor.name.as_str() };
         for (cause, count) in [("error", actor.restarts.error), ("panic", actor.restarts.panic)] {
             if count > 0 {
@@ -172,7 +172,7 @@ fn number(observed: &Value, name: &str) -> f64 {
     observed.get(name).and_then(Value::as_f64).unwrap_or_default()
 }
 
-/// What each partition's connection to its leader says of itself.
+/// Metrics of each partition's leader connections.
 fn partitions(actors: &[ActorSnapshot], limit: usize, out: &mut Exposition) {
     let connections = leaders::by_partition(actors.iter());
     let mut family = |name, kind, help, value: &dyn Fn(&Value) -> f64| {
@@ -182,11 +182,11 @@ fn partitions(actors: &[ActorSnapshot], limit: usize, out: &mut Exposition) {
         }
     };
     let gauge = Kind::Gauge;
-    let help = "Commands that were sent to a partition's leader and have no answer yet.";
+    let help = "Commands sent to a partition's leader that await a response.";
     family("beegate_partition_in_flight", gauge, help, &|o| number(o, "in_flight"));
     let help = "Commands that wait for a connection to a partition's leader.";
     family("beegate_partition_pending", gauge, help, &|o| number(o, "waiting_for_connection"));
-    let help = "Most commands in flight to a partition: as configured, or less as learned.";
+    let help = "Limit on commands in flight to a partition, configured or adaptive.";
     family("beegate_partition_limit", gauge, help, &|o| {
         let learned = o["concurrency"]["limit"].as_f64();
         learned.map_or(limit as f64, |learned| learned.min(limit as f64))
@@ -195,87 +195,78 @@ fn partitions(actors: &[ActorSnapshot], limit: usize, out: &mut Exposition) {
     family("beegate_partition_connected", gauge, help, &|o| {
         f64::from(u8::from(o["connection"]["state"] == "connected"))
     });
-    let help = "Moving average of the time a partition's leader takes to answer.";
+    let help = "Moving average of a partition leader's response time.";
     family("beegate_partition_latency_seconds", gauge, help, &|o| number(o, "latency_ms") / 1e3);
     let counter = Kind::Counter;
-    let help = "Times that a partition's leader turned out to take less than was thought.";
+    let help = "Times that a partition's adaptive limit was lowered.";
     let name = "beegate_partition_limit_lowered_total";
     family(name, counter, help, &|o| number(&o["concurrency"], "lowered"));
-    let help = "Commands refused because a partition's leader takes no more.";
+    let help = "Commands refused by a partition's adaptive limit.";
     let name = "beegate_partition_throttled_total";
     family(name, counter, help, &|o| number(&o["concurrency"], "refused"));
-    for (name, help, member) in [
-        (
-            "beegate_partition_timeouts_total",
-            "Commands that were not answered in time.",
-            "timeouts",
-        ),
-        ("beegate_partition_late_replies_total", "Answers that nobody waited for.", "late_replies"),
+    for (name, help, field) in [
+        ("beegate_partition_timeouts_total", "Commands that timed out.", "timeouts"),
+        ("beegate_partition_late_replies_total", "Responses after a timeout.", "late_replies"),
         (
             "beegate_partition_connects_total",
             "Connections made to a partition's leader.",
             "connects",
         ),
         ("beegate_partition_losses_total", "Connections lost to a partition's leader.", "losses"),
-        ("beegate_partition_probes_total", "Commands sent to see whether it answers.", "probes"),
+        ("beegate_partition_probes_total", "Probes of an ejected leader.", "probes"),
     ] {
-        family(name, counter, help, &|o| number(o, member));
+        family(name, counter, help, &|o| number(o, field));
     }
 }
 
-/// What the first actor of a kind shows.
+/// The snapshot of the first actor of a kind.
 fn observed<'a>(actors: &'a [ActorSnapshot], kind: &str) -> &'a Value {
     actors.iter().find(|actor| actor.kind == kind).map_or(&Value::Null, |actor| &actor.observed)
 }
 
 fn polls(actors: &[ActorSnapshot], out: &mut Exposition) {
     let observed = observed(actors, "job-activation");
-    for (name, kind, help, member) in [
-        (
-            "beegate_polls_open",
-            Kind::Gauge,
-            "ActivateJobs calls that are not answered yet.",
-            "open",
-        ),
+    for (name, kind, help, field) in [
+        ("beegate_polls_open", Kind::Gauge, "Open ActivateJobs calls.", "open"),
         ("beegate_polls_total", Kind::Counter, "ActivateJobs calls.", "polls"),
         (
             "beegate_poll_questions_total",
             Kind::Counter,
-            "Times that a partition was asked for jobs.",
+            "Job activation requests sent to partitions.",
             "questions",
         ),
         (
             "beegate_poll_notifications_total",
             Kind::Counter,
-            "Times that a broker told that there are jobs.",
+            "Notifications of available jobs from brokers.",
             "notifications",
         ),
         (
             "beegate_jobs_delivered_total",
             Kind::Counter,
-            "Jobs that clients took from ActivateJobs calls.",
+            "Jobs delivered by ActivateJobs calls.",
             "jobs_delivered",
         ),
     ] {
         out.family(name, kind, help);
-        out.sample(name, &[], number(observed, member));
+        out.sample(name, &[], number(observed, field));
     }
 }
 
 fn streams(actors: &[ActorSnapshot], out: &mut Exposition) {
     let observed = observed(actors, "job-streams");
-    for (name, help, member) in [
-        ("zeebe_gateway_job_stream_servers", "Brokers that know of job streams.", "brokers"),
+    for (name, help, field) in [
+        ("zeebe_gateway_job_stream_servers", "Brokers that streams register with.", "brokers"),
         ("zeebe_gateway_job_stream_clients", "Open job streams of clients.", "clients"),
         ("zeebe_gateway_job_stream_streams", "Job streams registered at brokers.", "streams"),
     ] {
         out.family(name, Kind::Gauge, help);
-        out.sample(name, &[], number(observed, member));
+        out.sample(name, &[], number(observed, field));
     }
     const PUSHES: &str = "zeebe_gateway_job_stream_push_total";
     out.family(PUSHES, Kind::Counter, "Jobs pushed by brokers, by result.");
-    for (status, member) in [("success", "accepted"), ("failure", "refused")] {
-        out.sample(PUSHES, &[("status", status)], number(observed, member));
+    for (status, field) in [("success", "accepted"), ("failure", "refused")] {
+        out.sample(PUSHES, &[("status", status)], number(observed, field));
     }
     const REFUSED: &str = "zeebe_gateway_job_stream_push_fail_try_total";
     out.family(REFUSED, Kind::Counter, "Pushed jobs that were refused, by reason.");
@@ -286,7 +277,7 @@ fn streams(actors: &[ActorSnapshot], out: &mut Exposition) {
     }
 }
 
-/// The role of each broker in each partition (monitoring §4): 3 leads, 0 follows; and who is there.
+/// Cluster size, members, and each broker's role in each partition (monitoring §4).
 fn cluster(view: &ClusterView, out: &mut Exposition) {
     const ROLES: &str = "zeebe_gateway_topology_partition_roles";
     out.family(ROLES, Kind::Gauge, "The partition role of the broker. 0 = Follower, 3 = Leader.");
@@ -308,17 +299,17 @@ fn cluster(view: &ClusterView, out: &mut Exposition) {
     }
     out.family("beegate_cluster_size", Kind::Gauge, "Brokers in the cluster; -1 until known.");
     out.sample("beegate_cluster_size", &[], view.cluster_size);
-    out.family("beegate_brokers", Kind::Gauge, "Brokers that are known.");
+    out.family("beegate_brokers", Kind::Gauge, "Known brokers.");
     out.sample("beegate_brokers", &[], view.brokers.len());
-    out.family("beegate_partitions", Kind::Gauge, "Partitions that are known.");
+    out.family("beegate_partitions", Kind::Gauge, "Known partitions.");
     out.sample("beegate_partitions", &[], view.partitions.len());
-    const LED: &str = "beegate_partitions_with_leader";
-    out.family(LED, Kind::Gauge, "Partitions whose leader is known.");
-    out.sample(LED, &[], view.partitions.iter().filter(|p| p.leader.is_some()).count());
+    const WITH_LEADER: &str = "beegate_partitions_with_leader";
+    out.family(WITH_LEADER, Kind::Gauge, "Partitions whose leader is known.");
+    out.sample(WITH_LEADER, &[], view.partitions.iter().filter(|p| p.leader.is_some()).count());
 }
 
-/// The cluster configuration and the change that is under way (monitoring §4); nothing before one
-/// was seen, as with the JVM gateway.
+/// The cluster configuration and its pending change (monitoring §4). Like the JVM gateway, exports
+/// nothing until a configuration has arrived.
 fn configuration(view: &ClusterView, out: &mut Exposition) {
     let Some(configuration) = view.configuration else { return };
     let mut one = |name, help, value: i64| {
@@ -328,16 +319,16 @@ fn configuration(view: &ClusterView, out: &mut Exposition) {
     let count = |steps| i64::try_from(steps).unwrap_or(i64::MAX);
     let help = "Version of the cluster configuration.";
     one("zeebe_cluster_topology_version", help, configuration.version);
-    let help = "Number of the change of the cluster that is under way; 0 without one.";
+    let help = "Id of the pending cluster change; 0 if there is none.";
     one("zeebe_cluster_changes_id", help, configuration.change);
-    let help = "Version of its plan; 0 without one.";
+    let help = "Version of the pending cluster change; 0 if there is none.";
     one("zeebe_cluster_changes_version", help, configuration.change_version.into());
-    let help = "Steps of it that are to be done.";
+    let help = "Remaining operations of the pending cluster change.";
     one("zeebe_cluster_changes_operations_pending", help, count(configuration.pending));
-    let help = "Steps of it that are done.";
+    let help = "Completed operations of the pending cluster change.";
     one("zeebe_cluster_changes_operations_completed", help, count(configuration.completed));
     const STATUS: &str = "zeebe_cluster_changes_status";
-    out.family(STATUS, Kind::Gauge, "1 for how the change of the cluster stands.");
+    out.family(STATUS, Kind::Gauge, "1 for the current status of the cluster change.");
     for (status, name) in [
         (ChangeStatus::InProgress, "IN_PROGRESS"),
         (ChangeStatus::Completed, "COMPLETED"),
@@ -348,25 +339,25 @@ fn configuration(view: &ClusterView, out: &mut Exposition) {
     }
 }
 
-/// What the gossip among members had to refuse, suspect or correct.
+/// Counters of the membership protocol.
 fn gossip(actors: &[ActorSnapshot], out: &mut Exposition) {
-    let told = &observed(actors, "topology")["gossip"];
-    for (name, help, member) in [
+    let counters = &observed(actors, "topology")["gossip"];
+    for (name, help, field) in [
         ("beegate_gossip_probes_failed_total", "Probes of members that failed.", "probes_failed"),
-        ("beegate_gossip_suspicions_total", "Members that began to be suspected.", "suspicions"),
+        ("beegate_gossip_suspicions_total", "Times that a member became suspect.", "suspicions"),
         ("beegate_gossip_deaths_total", "Members that were declared dead.", "deaths"),
         (
             "beegate_gossip_refutations_total",
-            "Times that this member had to say that it lives.",
+            "Times that this member refuted a suspicion.",
             "own_refutations",
         ),
         (
             "beegate_gossip_refused_total",
-            "News of members refused because a limit was reached.",
+            "Member updates refused because of a limit.",
             "members_refused",
         ),
     ] {
         out.family(name, Kind::Counter, help);
-        out.sample(name, &[], number(told, member));
+        out.sample(name, &[], number(counters, field));
     }
 }

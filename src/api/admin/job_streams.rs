@@ -12,16 +12,16 @@ use beegate_runtime::clock::iso_duration;
 
 const PATH: &str = "/actuator/jobstreams";
 const JSON: &str = "application/json";
-/// Clients of one stream that are listed.
+/// Maximum number of clients listed per stream.
 const CLIENTS_MAX: u64 = 100;
 
-/// The answer, if the path is one of these.
+/// The response, or `None` for any other path.
 pub(super) fn respond(request: &HttpRequest, gateway: &Gateway) -> Option<HttpResponse> {
     let kind = path(request)?.strip_prefix(PATH)?;
-    let answer = match kind {
+    let body = match kind {
         "" => json!({ "remote": [], "client": clients(gateway) }),
         "/client" => clients(gateway).into(),
-        // Those of brokers: a gateway has none.
+        // Remote streams exist only on brokers.
         "/remote" => json!([]),
         other => {
             let other = other.strip_prefix('/').filter(|other| !other.contains('/'))?;
@@ -35,16 +35,16 @@ pub(super) fn respond(request: &HttpRequest, gateway: &Gateway) -> Option<HttpRe
             );
         }
     };
-    Some(HttpResponse::Ok().content_type(JSON).body(answer.to_string()))
+    Some(HttpResponse::Ok().content_type(JSON).body(body.to_string()))
 }
 
-/// An entry per client, of the streams that job streams show of themselves.
+/// One entry per client, from the snapshots of the job stream actors.
 fn clients(gateway: &Gateway) -> Vec<Value> {
     let actors = gateway.actors();
-    // Each physical tenant has some.
+    // Each physical tenant has its own actors.
     let streams = actors.iter().filter(|actor| actor.kind == "job-streams");
-    let shown = streams.filter_map(|actor| actor.observed["shown"].as_array());
-    shown.flatten().flat_map(entries).collect()
+    let registrations = streams.filter_map(|actor| actor.observed["shown"].as_array());
+    registrations.flatten().flat_map(entries).collect()
 }
 
 fn entries(stream: &Value) -> Vec<Value> {

@@ -1,4 +1,4 @@
-//! What the connections to each partition's leader say of themselves, as one: each data thread may have one.
+//! Merges the snapshots of each partition's leader connections; each data thread may have one.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use beegate_model::ActorSnapshot;
 
-/// Members that are counts.
+/// The fields that are summed.
 const COUNTS: [&str; 13] = [
     "ejections",
     "probes",
@@ -23,7 +23,7 @@ const COUNTS: [&str; 13] = [
     "losses",
 ];
 
-/// By partition. `connection` is that of the first thread, which is always there.
+/// The merged snapshot of each partition. `connection` is the first thread's, which always exists.
 pub(super) fn by_partition<'a>(
     actors: impl Iterator<Item = &'a ActorSnapshot> + Clone,
 ) -> BTreeMap<u16, Value> {
@@ -33,10 +33,10 @@ pub(super) fn by_partition<'a>(
             Some((partition, actor.labels.contains_key("thread"), &actor.observed))
         });
     let mut all = BTreeMap::new();
-    for (partition, _, observed) in connections.clone().filter(|(_, further, _)| !further) {
+    for (partition, _, observed) in connections.clone().filter(|(_, secondary, _)| !secondary) {
         all.insert(partition, observed.clone());
     }
-    for (partition, _, observed) in connections.filter(|(_, further, _)| *further) {
+    for (partition, _, observed) in connections.filter(|(_, secondary, _)| *secondary) {
         if let Some(sum) = all.get_mut(&partition) {
             add(sum, observed);
         }
@@ -53,14 +53,14 @@ fn add(sum: &mut Value, other: &Value) {
         let one = &mut sum["concurrency"][name];
         *one = json!(count(one) + count(&other["concurrency"][name]));
     }
-    // Each connection learns what the leader takes of it beside the others.
+    // Each connection learns its own share of the leader's capacity.
     let limit = &mut sum["concurrency"]["limit"];
     *limit = json!(count(limit).saturating_add(count(&other["concurrency"]["limit"])));
     if sum["health"] == "healthy" {
         sum["health"] = other["health"].clone();
         sum["ejected_since"] = other["ejected_since"].clone();
     }
-    // Of a connection that was never used it is 0.
+    // An unused connection reports 0.
     let latency = |of: &Value| of["latency_ms"].as_f64().unwrap_or_default();
     sum["latency_ms"] = json!(latency(sum).max(latency(other)));
 }
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_of_all_threads_are_one() {
+    fn connections_of_all_threads_are_merged() {
         let observed = |sent: u64, health: &str, limit: u64, latency: f64| {
             json!({
                 "sent": sent,

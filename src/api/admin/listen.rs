@@ -1,5 +1,5 @@
-//! Serves an application on the monitoring or admin port, with or without TLS. Handshakes that come to
-//! nothing are told of: actix-web's own server throws their errors away.
+//! Serves an application on the monitoring or admin port, with or without TLS. Unlike actix-web's
+//! own server, it reports failed handshakes.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -21,14 +21,15 @@ use crate::pages::Arrived;
 use crate::server::{Port, Server, Threads};
 use beegate_actors::gateway::Gateway;
 
-/// Connections at a time. Operators have few.
+/// Maximum concurrent connections.
 const CONNECTIONS: usize = 25_600;
 /// How long a client may take to close a connection that we closed.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long answers may take when the server stops gracefully.
+/// How long responses may take during a graceful shutdown.
 const GRACE: Duration = Duration::from_secs(30);
 
-/// One type for both ports, and one for both kinds of connections: actix-http is compiled anew for each.
+/// One type for both ports and one for both kinds of stream, because actix-http is monomorphised
+/// for each.
 type Application = Arc<dyn Fn(&mut ServiceConfig) + Send + Sync>;
 type Io = Either<TcpStream, tokio_rustls::server::TlsStream<TcpStream>>;
 
@@ -46,12 +47,12 @@ pub(super) fn serve(
     let addresses = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<_>>()?;
     let port =
         Port { listeners, threads: Threads::Operators, connections: CONNECTIONS, grace: GRACE };
-    let server = Server::start(port, gateway, move |serves| {
+    let server = Server::start(port, gateway, move |context| {
         let app = App::new().configure(&*application).into_factory();
         let app = app.map_err(|error: actix_web::Error| error.error_response());
         let http = HttpService::build()
             .client_disconnect_timeout(DISCONNECT_TIMEOUT)
-            .graceful_shutdown_signal(move || serves.end.clone().cancelled_owned())
+            .graceful_shutdown_signal(move || context.end.clone().cancelled_owned())
             .on_connect_ext(|io: &Io, data| {
                 if let Either::Left(plain) = io {
                     data.insert(Arrived::at(plain.local_addr().ok()));
@@ -59,7 +60,7 @@ pub(super) fn serve(
             })
             .finish(map_config(app, |()| AppConfig::default()));
         let tls = tls.clone();
-        // Errors were told where they happened.
+        // Errors were already logged where they occurred.
         fn_service(move |stream| open(stream, tls.clone())).and_then(http.map_err(drop))
     });
     Ok(Listening { addresses, server })

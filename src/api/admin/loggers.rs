@@ -1,5 +1,5 @@
-//! Levels of the log while the gateway runs: `/actuator/loggers` as Spring Boot has it
-//! (monitoring §5.8), and `/loggers`, which is the same.
+//! Runtime log levels: Spring Boot's `/actuator/loggers` (monitoring §5.8), also served as
+//! `/loggers`.
 
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::Payload;
@@ -21,18 +21,18 @@ struct Change {
     level: Option<String>,
 }
 
-/// Appends the family of lines in the log, which has the JVM gateway's name.
+/// Writes the count of log lines, under the JVM gateway's metric name.
 pub(super) fn expose(out: &mut Exposition) {
     const LINES: &str = "log4j2_events_total";
-    out.family(LINES, Kind::Counter, "Lines of the log by level, those left out included.");
+    out.family(LINES, Kind::Counter, "Log lines by level, including suppressed ones.");
     for (level, count) in logger().lines() {
         let level = level.as_str().to_ascii_lowercase();
         out.sample(LINES, &[("level", level.as_str())], count);
     }
 }
 
-/// Answers a request for loggers; `None` for any other path. Only where `may_change` is set are levels
-/// changed.
+/// Handles a request for loggers, or returns the payload for any other path. Levels can be changed
+/// only if `may_change` is set.
 pub(super) async fn handle(
     request: &HttpRequest,
     payload: Payload,
@@ -51,9 +51,9 @@ pub(super) async fn handle(
     let changes = matches!(*request.method(), Method::POST | Method::PUT);
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
     Ok(match name {
-        None if reads => shown(request, &all(&logger().levels())),
+        None if reads => respond(request, &all(&logger().levels())),
         Some(name) if reads => match one(&logger().levels(), &name) {
-            Some(value) => shown(request, &value),
+            Some(value) => respond(request, &value),
             None => HttpResponse::NotFound().finish(),
         },
         Some(name) if changes && may_change => match change(request, payload, &name).await {
@@ -71,19 +71,19 @@ pub(super) async fn handle(
 }
 
 async fn change(request: &HttpRequest, payload: Payload, name: &str) -> Result<(), Refused> {
-    let text = body(payload).await?;
-    let change: Change = serde_json::from_slice(&text)
-        .map_err(|error| Refused::bad(format!("the body is no change of a level: {error}")))?;
+    let bytes = body(payload).await?;
+    let change: Change = serde_json::from_slice(&bytes)
+        .map_err(|error| Refused::bad(format!("invalid level change: {error}")))?;
     let wanted = change.level.as_deref().map(level).transpose();
     let wanted = wanted.map_err(|error| Refused::bad(error.to_string()))?;
     logger().set_level(name, wanted).map_err(|error| Refused::bad(error.to_string()))?;
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
-    let shown = wanted.map_or("none", |level| level.as_str());
-    log::info!("event=log_level_set logger={name:?} level={shown} asked_by={peer}");
+    let label = wanted.map_or("none", |level| level.as_str());
+    log::info!("event=log_level_set logger={name:?} level={label} asked_by={peer}");
     Ok(())
 }
 
-fn shown(request: &HttpRequest, value: &Value) -> HttpResponse {
+fn respond(request: &HttpRequest, value: &Value) -> HttpResponse {
     let spring = path(request).is_some_and(|path| path.starts_with("/actuator"));
     let media_type = if spring { ACTUATOR } else { "application/json" };
     HttpResponse::Ok().content_type(media_type).body(value.to_string())
@@ -92,8 +92,8 @@ fn shown(request: &HttpRequest, value: &Value) -> HttpResponse {
 fn all(levels: &Levels) -> Value {
     let loggers = levels.names().filter_map(|name| Some((name.to_owned(), one(levels, name)?)));
     let loggers: serde_json::Map<String, Value> = loggers.collect();
-    let words = ["OFF", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
-    json!({ "levels": words, "loggers": loggers, "groups": {} })
+    let names = ["OFF", "ERROR", "WARN", "INFO", "DEBUG", "TRACE"];
+    json!({ "levels": names, "loggers": loggers, "groups": {} })
 }
 
 fn one(levels: &Levels, name: &str) -> Option<Value> {

@@ -176,7 +176,7 @@ async fn guarded(
     admin: Data<Admin>,
     access: Data<access::Access>,
 ) -> HttpResponse {
-    let mut response = match access.refusal(&request, page::is_asked(&request)) {
+    let mut response = match access.refusal(&request, page::is_requested(&request)) {
         Some(refusal) => refusal,
         None => handle(request, payload, admin).await,
     };
@@ -201,7 +201,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
     }
     let path = request.path();
     if path == "/drain" && *request.method() == Method::POST {
-        return drain::ask(&request, &admin.lifecycle, || admin.drain());
+        return drain::start(&request, &admin.lifecycle, || admin.drain());
     }
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         let detail =
@@ -234,8 +234,8 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         "/sessions" => json(&sessions::all(gateway)),
         "/quotas" => json(&gateway.quotas()),
         "/requests/slow" => requests::slow(gateway, slow_log),
-        "/cluster/gateways" => fleet::told(&request, &admin.fleet),
-        "/fleet" => json(&with_aliases(path, fleet::shown(gateway, &admin.fleet))),
+        "/cluster/gateways" => fleet::gateways(&request, &admin.fleet),
+        "/fleet" => json(&with_aliases(path, fleet::status(gateway, &admin.fleet))),
         "/drain" => json(&admin.drain()),
         "/cluster" => json(&cluster::Cluster::new(&gateway.view(), gateway.now())),
         _ => match path.strip_prefix("/actors/").and_then(actors::decoded) {

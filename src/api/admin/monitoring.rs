@@ -1,7 +1,7 @@
-//! The monitoring port: the JVM gateway's `/actuator` paths, and short ones of our own.
+//! The monitoring port: the JVM gateway's `/actuator` paths, and beegate's short ones.
 //!
-//! `/startup`, `/live` and `/health` answer like the groups and the whole of the JVM gateway.
-//! `/ready` is stricter than its readiness: some partition must have a leader.
+//! `/startup`, `/live` and `/health` respond like the JVM gateway's health groups and overall
+//! health. `/ready` is stricter than its readiness: at least one partition must have a leader.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -33,18 +33,18 @@ struct Monitoring {
     /// Whether it is served over TLS.
     secure: bool,
     lifecycle: Lifecycle,
-    /// Whether the management operations are here too.
+    /// Whether the management operations are served here too.
     management: bool,
     health: Mutex<Health>,
     started: Instant,
     usage: Mutex<process::Usage>,
-    force: LiveConfig,
+    live: LiveConfig,
     broker: Option<TestBroker>,
-    /// Where scrapes tell since when there are series.
+    /// Creation times of series, if the `…_created` gauges are enabled.
     created: Option<Arc<Created>>,
 }
 
-/// Seconds since 1970.
+/// Seconds since the epoch.
 fn wall_seconds() -> f64 {
     beegate_runtime::clock::wall().0 as f64 / 1e3
 }
@@ -57,18 +57,17 @@ pub fn serve(config: &Config, gateway: Gateway, lifecycle: Lifecycle) -> io::Res
     serve_reloadable(&LiveConfig::of(config.clone()), gateway, lifecycle, None)
 }
 
-/// The same, with a configuration that may change and tells where its values are from, and with the
-/// embedded broker, if there is one.
+/// Like [`serve`], with a reloadable configuration and the embedded broker's controls, if any.
 ///
 /// # Errors
 /// When an address cannot be bound.
 pub fn serve_reloadable(
-    force: &LiveConfig,
+    live: &LiveConfig,
     gateway: Gateway,
     lifecycle: Lifecycle,
     broker: Option<TestBroker>,
 ) -> io::Result<Listening> {
-    let config = force.config();
+    let config = live.config();
     let created = config.monitoring.created_series || config.compatibility.exact;
     let table = &config.monitoring.tls;
     let tls = HttpTls::load("monitoring", "monitoring.tls", table, gateway.metrics())?;
@@ -81,7 +80,7 @@ pub fn serve_reloadable(
         health: Mutex::new(Health::new(&config.monitoring)),
         started: Instant::now(),
         usage: Mutex::new(process::Usage::new()),
-        force: force.clone(),
+        live: live.clone(),
         broker,
         created: created.then(|| Arc::new(Created::new(wall_seconds()))),
     });
@@ -94,7 +93,7 @@ pub fn serve_reloadable(
     let address = (config.monitoring.host.as_str(), config.monitoring.port);
     let listening = listen::serve(application, address, tls, &monitoring.gateway)?;
     let watched = Arc::downgrade(&monitoring);
-    // The delayed health views must know since when something is lost (monitoring §2).
+    // The liveness checks need to know when brokers or leaders were lost (monitoring §2).
     let operators = monitoring.gateway.thread_for_operator().executor;
     monitoring.gateway.on_view(move || {
         let watched = Weak::clone(&watched);
@@ -152,8 +151,7 @@ async fn handle(
     response
 }
 
-/// Levels are shown here and, like all that management operations do, changed only where it is
-/// allowed.
+/// Log levels are readable here, but changeable only if management operations are enabled.
 async fn loggers(
     request: &HttpRequest,
     payload: web::Payload,
@@ -172,26 +170,26 @@ impl Monitoring {
         health.observe(self.gateway.now(), &view);
     }
 
-    /// The answer, if the path exists.
+    /// The response, or `None` for an unknown path.
     fn respond(&self, request: &HttpRequest) -> Option<HttpResponse> {
         match path(request)? {
             "/actuator" => Some(index(request, self.management, self.secure)),
             "/actuator/info" => {
-                let exact = self.force.config().compatibility.exact;
+                let exact = self.live.config().compatibility.exact;
                 Some(info(request, gateway_version(&self.gateway.view(), exact)))
             }
             "/actuator/prometheus" | "/metrics" => Some(self.metrics()),
             "/health" | "/actuator/health" => {
-                self.probe(request, |health, facts| health.whole(facts).answer())
+                self.probe(request, |health, facts| health.whole(facts).to_response())
             }
-            "/ready" => self.probe(request, |health, facts| health.ready(facts).answer()),
+            "/ready" => self.probe(request, |health, facts| health.ready(facts).to_response()),
             "/startup" => self.group(request, "startup"),
             "/live" => self.group(request, "liveness"),
             other => {
                 if let Some(streams) = job_streams::respond(request, &self.gateway) {
                     return Some(streams);
                 }
-                if let Some(properties) = configprops::answer(request, &self.force) {
+                if let Some(properties) = configprops::respond(request, &self.live) {
                     return Some(properties);
                 }
                 let name = other.strip_prefix("/actuator/health/")?;
@@ -203,9 +201,9 @@ impl Monitoring {
     fn probe(
         &self,
         request: &HttpRequest,
-        ask: impl FnOnce(&Health, &Facts<'_>) -> Option<(StatusCode, String)>,
+        check: impl FnOnce(&Health, &Facts<'_>) -> Option<(StatusCode, String)>,
     ) -> Option<HttpResponse> {
-        // What is true now is known at once, not only at the next observation.
+        // Observe now, so that the response does not wait for the next view update.
         self.observe();
         let view = self.gateway.view();
         let memory_free = process::resident_bytes().zip(process::memory_limit_bytes());
@@ -221,8 +219,7 @@ impl Monitoring {
             },
         };
         let health = self.health.lock().unwrap_or_else(PoisonError::into_inner);
-        let answer = ask(&health, &facts);
-        Some(match answer {
+        Some(match check(&health, &facts) {
             Some((status, body)) => actuator(request, status, body),
             None => HttpResponse::NotFound().finish(),
         })
@@ -231,10 +228,10 @@ impl Monitoring {
     /// A group or a component; an unknown name is a 404 without body.
     fn group(&self, request: &HttpRequest, name: &str) -> Option<HttpResponse> {
         self.probe(request, |health, facts| match health.group(name, facts) {
-            Some(group) => group.answer(),
+            Some(group) => group.to_response(),
             None => {
                 let component = health.component(name, facts)?;
-                answer(component.status.is_ok(), &component)
+                to_response(component.status.is_ok(), &component)
             }
         })
     }
@@ -255,12 +252,12 @@ impl Monitoring {
 }
 
 impl super::health::Report {
-    fn answer(&self) -> Option<(StatusCode, String)> {
-        answer(self.status.is_ok(), self)
+    fn to_response(&self) -> Option<(StatusCode, String)> {
+        to_response(self.status.is_ok(), self)
     }
 }
 
-fn answer(is_ok: bool, body: &impl Serialize) -> Option<(StatusCode, String)> {
+fn to_response(is_ok: bool, body: &impl Serialize) -> Option<(StatusCode, String)> {
     let status = if is_ok { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     Some((status, serde_json::to_string(body).ok()?))
 }
@@ -268,8 +265,8 @@ fn answer(is_ok: bool, body: &impl Serialize) -> Option<(StatusCode, String)> {
 fn index(request: &HttpRequest, management: bool, secure: bool) -> HttpResponse {
     let connection = request.connection_info();
     let scheme = if secure { "https" } else { connection.scheme() };
-    let before = request.app_data::<BasePath>().map_or("", BasePath::as_ref);
-    let base = format!("{scheme}://{}{before}/actuator", connection.host());
+    let prefix = request.app_data::<BasePath>().map_or("", BasePath::as_ref);
+    let base = format!("{scheme}://{}{prefix}/actuator", connection.host());
     let link = |path: &str, templated: bool| json!({ "href": format!("{base}{path}"), "templated": templated });
     let mut links = json!({
         "self": link("", false),

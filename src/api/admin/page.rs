@@ -1,4 +1,4 @@
-//! The page that shows the admin port's JSON to people: files of the folder `page`, compiled in.
+//! The admin page, which presents the admin port's JSON. Its files in `page/` are compiled in.
 
 use actix_web::{HttpRequest, HttpResponse};
 
@@ -9,8 +9,8 @@ const PAGE: Page = Page(files!(
     "settings.js"
 ));
 
-/// Whether the request is for the page and not for data.
-pub(super) fn is_asked(request: &HttpRequest) -> bool {
+/// Whether the request is for the page rather than for data.
+pub(super) fn is_requested(request: &HttpRequest) -> bool {
     PAGE.find(request.path(), request.headers()).is_some()
 }
 
@@ -22,7 +22,7 @@ pub(super) fn handle(request: &HttpRequest) -> Option<HttpResponse> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_page_is_whole_and_small() {
+    fn the_page_is_complete_and_small() {
         crate::assets::check(&super::PAGE, 60_000);
     }
 }

@@ -1,5 +1,5 @@
-//! `/partitions`: who leads each partition, how its leader connection fares, and how fast and how
-//! often its requests ended.
+//! `/partitions`: each partition's leader, the state of its connection, and request counts and
+//! latencies.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use beegate_metrics::histogram::Distribution;
 use beegate_metrics::requests::RequestCounts;
 use beegate_model::PartitionId;
 
-/// Members of a leader connection's own state that are shown.
+/// The fields copied from the leader connection's snapshot.
 const OBSERVED: [&str; 8] = [
     "health",
     "ejected_since",
@@ -23,7 +23,7 @@ const OBSERVED: [&str; 8] = [
     "connection",
 ];
 
-/// All partitions of the default physical tenant, by number.
+/// All partitions of the default physical tenant, ordered by id.
 pub(super) fn all(gateway: &Gateway) -> Vec<Value> {
     let view = gateway.view();
     let actors = gateway.actors_of(|kind| kind == "leader-connection");
@@ -32,58 +32,59 @@ pub(super) fn all(gateway: &Gateway) -> Vec<Value> {
     let counts: BTreeMap<PartitionId, Vec<RequestCounts>> =
         gateway.request_counts().into_iter().collect();
     let partition = |partition: &beegate_model::PartitionView| {
-        let mut shown = Map::new();
-        shown.insert("id".to_owned(), json!(partition.id));
-        shown.insert("leader".to_owned(), json!(partition.leader));
-        shown.insert("term".to_owned(), json!(partition.term));
+        let mut object = Map::new();
+        object.insert("id".to_owned(), json!(partition.id));
+        object.insert("leader".to_owned(), json!(partition.leader));
+        object.insert("term".to_owned(), json!(partition.term));
         if let Some(observed) = connections.get(&partition.id.0) {
-            let members =
-                OBSERVED.into_iter().map(|name| (name.to_owned(), observed[name].clone()));
-            shown.extend(members);
+            let copied = OBSERVED.into_iter().map(|name| (name.to_owned(), observed[name].clone()));
+            object.extend(copied);
         }
-        shown.extend(requests(counts.get(&partition.id).map_or(&[], Vec::as_slice)));
-        Value::Object(shown)
+        object.extend(requests(counts.get(&partition.id).map_or(&[], Vec::as_slice)));
+        Value::Object(object)
     };
     view.partitions.iter().map(partition).collect()
 }
 
-/// Sums and, by type, what they consist of.
+/// The totals, and their breakdown by request type.
 fn requests(rows: &[RequestCounts]) -> Map<String, Value> {
     let mut all = RequestCounts::default();
     for row in rows {
         all.add(row);
     }
-    let mut shown = shown(&all);
+    let mut object = summary(&all);
     let by_type = rows.iter().map(|row| {
-        let mut members = self::shown(row);
-        members.insert("type".to_owned(), row.request_type.clone().into());
-        Value::Object(members)
+        let mut fields = summary(row);
+        fields.insert("type".to_owned(), row.request_type.clone().into());
+        Value::Object(fields)
     });
-    shown.insert("by_type".to_owned(), by_type.collect());
-    shown
+    object.insert("by_type".to_owned(), by_type.collect());
+    object
 }
 
-fn shown(row: &RequestCounts) -> Map<String, Value> {
-    let Value::Object(members) = json!({
+fn summary(row: &RequestCounts) -> Map<String, Value> {
+    let Value::Object(fields) = json!({
         "requests": row.requests,
         "errors": row.failures,
         "latency": latency(&row.latency),
     }) else {
         return Map::new();
     };
-    members
+    fields
 }
 
-fn latency(times: &Distribution) -> Value {
-    let buckets: Vec<Value> =
-        times.buckets().map(|(bound, count)| json!({ "le_ms": bound, "count": count })).collect();
+fn latency(distribution: &Distribution) -> Value {
+    let buckets: Vec<Value> = distribution
+        .buckets()
+        .map(|(bound, count)| json!({ "le_ms": bound, "count": count }))
+        .collect();
     json!({
-        "count": times.count(),
-        "mean_ms": times.mean_ms(),
-        "p50_ms": times.estimate_ms(0.5),
-        "p99_ms": times.estimate_ms(0.99),
-        "p50_ms_at_most": times.quantile_ms(0.5),
-        "p99_ms_at_most": times.quantile_ms(0.99),
+        "count": distribution.count(),
+        "mean_ms": distribution.mean_ms(),
+        "p50_ms": distribution.estimate_ms(0.5),
+        "p99_ms": distribution.estimate_ms(0.99),
+        "p50_ms_at_most": distribution.quantile_ms(0.5),
+        "p99_ms_at_most": distribution.quantile_ms(0.99),
         "buckets": buckets,
     })
 }

@@ -1,4 +1,4 @@
-//! `/requests/slow`: the calls that took long.
+//! `/requests/slow`: the slow log.
 
 use actix_web::HttpResponse;
 

@@ -1,4 +1,4 @@
-//! `/requests/tap`: calls as they end, one object of JSON per line, or as server-sent events.
+//! `/requests/tap`: calls as they finish, as one JSON object per line or as server-sent events.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -13,30 +13,30 @@ use super::answers::problem;
 use beegate_actors::gateway::Gateway;
 use beegate_request_log::{Event, Filter, Tapped};
 
-/// Where taps are opened.
+/// The path of the tap.
 pub(super) const PATH: &str = "/requests/tap";
-/// Where the embedded broker tells what happens.
+/// The path of the embedded broker's event stream.
 pub const EVENTS: &str = "/broker/events";
-/// How often a reader hears something at least, so that one that is gone is noticed.
+/// Maximum time between writes, so that a disconnected reader is detected.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 
-/// Lines as they come, and an empty one when there was none for long.
+/// Streams lines as they arrive, with empty lines as heartbeats.
 pub(super) fn live(lines: BoxStream<'static, String>) -> HttpResponse {
-    let told = stream::unfold(lines, |mut lines| async {
+    let body = stream::unfold(lines, |mut lines| async {
         let line = match tokio::time::timeout(HEARTBEAT, lines.next()).await {
             Ok(line) => line?,
-            Err(_nothing_happened) => "\n".to_owned(),
+            Err(_elapsed) => "\n".to_owned(),
         };
         Some((Ok::<_, Infallible>(Bytes::from(line)), lines))
     });
     HttpResponse::Ok()
         .content_type("application/x-ndjson")
         .insert_header((header::CACHE_CONTROL, "no-store"))
-        .streaming(told)
+        .streaming(body)
 }
 
-/// Opens a tap. Payloads are shown only where `may_show` is set.
-pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, may_show: bool) -> HttpResponse {
+/// Opens a tap. Payloads are available only if `allow_payloads` is set.
+pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, allow_payloads: bool) -> HttpResponse {
     let path = request.path();
     let bad = |detail| problem(path, StatusCode::BAD_REQUEST, "Bad Request", detail);
     let query = match Query::<Vec<(String, String)>>::from_query(request.query_string()) {
@@ -48,8 +48,8 @@ pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, may_show: bool) -> H
         Ok(filter) => filter,
         Err(detail) => return bad(detail),
     };
-    if filter.payloads && !may_show {
-        let detail = "payloads are shown only with admin.tap_payloads = true".to_owned();
+    if filter.payloads && !allow_payloads {
+        let detail = "payloads require admin.tap_payloads = true".to_owned();
         return problem(path, StatusCode::FORBIDDEN, "Forbidden", detail);
     }
     let payloads = filter.payloads;
@@ -78,8 +78,8 @@ async fn line(tapped: &mut Tapped, as_events: bool) -> Bytes {
         (Ok(Event::Call(call)), true) => format!("data: {call}\n\n"),
         (Ok(Event::Lost(count)), false) => format!("{{\"lost\":{count}}}\n"),
         (Ok(Event::Lost(count)), true) => format!("event: lost\ndata: {{\"lost\":{count}}}\n\n"),
-        (Err(_nothing_happened), false) => "\n".to_owned(),
-        (Err(_nothing_happened), true) => ": \n\n".to_owned(),
+        (Err(_elapsed), false) => "\n".to_owned(),
+        (Err(_elapsed), true) => ": \n\n".to_owned(),
     };
     text.into()
 }

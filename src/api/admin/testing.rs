@@ -1,5 +1,6 @@
-//! What tests of processes ask of the embedded broker: to move its time (`/actuator/clock`) and to forget
-//! everything (`/actuator/cluster/purge`), as a Camunda Process Test does. From this machine only.
+//! Control of the embedded broker for process tests, as Camunda Process Test uses it: moving the
+//! clock (`/actuator/clock`) and purging all data (`/actuator/cluster/purge`). Only loopback
+//! clients may use it.
 
 use std::fmt;
 use std::future::Future;
@@ -13,27 +14,27 @@ use super::answers::{ACTUATOR, path};
 use crate::http::Miss;
 use beegate_model::Millis;
 
-/// What is done with the time.
+/// An operation on the broker's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Time {
-    /// Nothing.
+    /// Only read it.
     Read,
-    /// It is moved on by milliseconds.
+    /// Advance it by this many milliseconds.
     Add(i64),
-    /// It stands at this one.
+    /// Stop it at this time.
     Pin(Millis),
-    /// It is the system's again.
+    /// Return to the system time.
     Reset,
 }
 
-/// A purge under way; it gives the number of the change.
+/// A purge in progress; it yields the change id.
 pub type Purge = Pin<Box<dyn Future<Output = i64>>>;
 
-/// A broker that can be controlled so.
+/// The controls of an embedded broker.
 pub struct TestBroker {
-    /// Does something with its time, and tells what that is then.
+    /// Applies an operation to its clock and returns the resulting time.
     pub time: Box<dyn Fn(Time) -> Millis + Send + Sync>,
-    /// Has it forget everything.
+    /// Deletes all its data.
     pub purge: Box<dyn Fn() -> Purge + Send + Sync>,
 }
 
@@ -43,7 +44,7 @@ impl fmt::Debug for TestBroker {
     }
 }
 
-/// The broker, if whoever asks may control it.
+/// The broker, if the client may control it.
 pub(super) fn of<'a>(
     broker: Option<&'a TestBroker>,
     request: &HttpRequest,
@@ -52,7 +53,7 @@ pub(super) fn of<'a>(
         .filter(|_| request.peer_addr().is_some_and(|peer| peer.ip().to_canonical().is_loopback()))
 }
 
-/// Answers a request to forget everything; `None` for any other.
+/// Handles a purge request; `None` for any other path.
 pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> Option<HttpResponse> {
     if path(request) != Some("/actuator/cluster/purge") {
         return None;
@@ -60,11 +61,11 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> Option<
     if *request.method() != Method::POST {
         return Some(Miss::Method { allowed: vec![Method::POST] }.response(request));
     }
-    let answer = json!({
+    let body = json!({
         "changeId": (broker.purge)().await,
         "currentTopology": [],
         "plannedChanges": [],
         "expectedTopology": [],
     });
-    Some(HttpResponse::Accepted().content_type(ACTUATOR).body(answer.to_string()))
+    Some(HttpResponse::Accepted().content_type(ACTUATOR).body(body.to_string()))
 }

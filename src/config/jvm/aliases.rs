@@ -1,9 +1,9 @@
-//! Names of 8.8 and later (`camunda.*`) and of gateways inside brokers (`zeebe.broker.gateway.*`), each with
-//! the name of the standalone gateway that means the same.
+//! Aliases of the standalone gateway's options: the names of 8.8 and later (`camunda.*`), and those
+//! of gateways embedded in brokers (`zeebe.broker.gateway.*`).
 
 use super::spelling::{canonical, matches};
 
-/// Newer names and older ones. What a `*` stands for is the same in both.
+/// Each alias and the standalone gateway's name. A `*` stands for the same suffix in both.
 pub(crate) const RENAMED: &[(&str, &str)] = &[
     ("zeebe.broker.gateway.*", "zeebe.gateway.*"),
     ("zeebe.broker.cluster.initialContactPoints*", "zeebe.gateway.cluster.initialContactPoints*"),
@@ -44,9 +44,9 @@ pub(crate) const RENAMED: &[(&str, &str)] = &[
     ("camunda.security.multi-tenancy.checks-enabled", "zeebe.gateway.multiTenancy.enabled"),
 ];
 
-/// The older name, canonical as the newer one.
-pub(crate) fn older(newer: &str) -> Option<String> {
-    let (from, to) = RENAMED.iter().find(|(name, _)| matches(name, newer))?;
-    let rest = from.strip_suffix('*').and_then(|start| newer.strip_prefix(&canonical(start)));
+/// The standalone gateway's name for an alias, both in canonical spelling.
+pub(crate) fn standalone(alias: &str) -> Option<String> {
+    let (from, to) = RENAMED.iter().find(|(name, _)| matches(name, alias))?;
+    let rest = from.strip_suffix('*').and_then(|start| alias.strip_prefix(&canonical(start)));
     Some(canonical(to.trim_end_matches('*')) + rest.unwrap_or_default())
 }

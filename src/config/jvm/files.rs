@@ -1,8 +1,8 @@
-//! The files that a JVM gateway would read: where they are, and what they set.
+//! Finds and reads the files that a JVM gateway would read.
 //!
-//! A chart or an installation that is changed over keeps its `application.yaml`; a gateway that read
-//! the variables but not the file would be another one, perhaps without authentication. What such a
-//! file sets is weaker than beegate's own file and than all variables (config §1).
+//! A migrated chart or installation keeps its `application.yaml`. Reading only the variables would
+//! yield a different gateway, possibly without authentication. These files have lower precedence
+//! than beegate's own file and than all variables (config §1).
 
 use std::path::PathBuf;
 
@@ -10,12 +10,12 @@ use super::spelling;
 use super::yaml::{self, Document, Placeholder};
 use crate::error::{ConfigError, Source};
 
-/// Where the image of the JVM gateway has its file, and charts mount theirs.
+/// Where the JVM gateway's image has its file, and where charts mount theirs.
 const INSTALLED: &str = "/usr/local/zeebe/config/application.yaml";
-/// Tells the image of the JVM gateway that it is to be one.
+/// Makes the Zeebe image run as a standalone gateway.
 const STANDALONE: &str = "zeebe.standalone.gateway";
-/// Profiles that a JVM gateway always has.
-const ALWAYS: [&str; 2] = ["gateway", "standalone"];
+/// Profiles that are always active in a JVM gateway.
+const DEFAULT_PROFILES: [&str; 2] = ["gateway", "standalone"];
 
 /// A file to read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,10 +25,10 @@ pub(crate) struct Location {
     pub(crate) optional: bool,
 }
 
-/// The files that an environment names, the weakest first.
+/// The files that the environment names, lowest precedence first.
 ///
 /// # Errors
-/// One of them is of a kind that is not read.
+/// A location is of an unsupported kind.
 pub(crate) fn locations(environment: &[(String, String)]) -> Result<Vec<Location>, ConfigError> {
     let mut found = Vec::new();
     match variable(environment, "spring.config.location") {
@@ -46,11 +46,10 @@ pub(crate) fn locations(environment: &[(String, String)]) -> Result<Vec<Location
     Ok(found)
 }
 
-/// What a file sets, in its order: names, and values with what is to be filled in from the
-/// environment.
+/// A file's settings in order, with placeholders resolved from the environment.
 ///
 /// # Errors
-/// It is not YAML, or has something to be filled in that beegate cannot.
+/// The file is not YAML, or has a placeholder that cannot be resolved.
 pub(crate) fn settings(
     name: &str,
     text: &str,
@@ -60,7 +59,7 @@ pub(crate) fn settings(
         name: name.to_owned(),
         cause: error.to_string(),
     })?;
-    let mut profiles: Vec<&str> = ALWAYS.to_vec();
+    let mut profiles: Vec<&str> = DEFAULT_PROFILES.to_vec();
     let active = variable(environment, "spring.profiles.active");
     profiles.extend(active.iter().flat_map(|(_, text)| text.split(',').map(str::trim)));
     let mut settings = Vec::new();
@@ -76,10 +75,10 @@ pub(crate) fn settings(
                     match (variable(environment, wanted), default) {
                         (Some((_, text)), _) => text.to_owned(),
                         (None, Some(default)) => default.to_owned(),
-                        (None, None) => return Err(open(at, key, &value)),
+                        (None, None) => return Err(unresolved(at, key, &value)),
                     }
                 }
-                Placeholder::Open => return Err(open(at, key, &value)),
+                Placeholder::Unsupported => return Err(unresolved(at, key, &value)),
             };
             settings.push((at, key, value));
         }
@@ -87,8 +86,8 @@ pub(crate) fn settings(
     Ok(settings)
 }
 
-fn open(at: Source, key: String, value: &str) -> ConfigError {
-    let cause = format!("= `{value}`: there is nothing to fill in");
+fn unresolved(at: Source, key: String, value: &str) -> ConfigError {
+    let cause = format!("= `{value}`: the placeholder cannot be resolved");
     ConfigError::BadValue { at, key, cause }
 }
 
@@ -114,7 +113,7 @@ fn location(name: &str, text: &str) -> Result<Location, ConfigError> {
         cause: format!("= `{text}` cannot be honoured: {cause}"),
     };
     if path.contains(':') || path.contains('*') {
-        return Err(refuse("only files are read"));
+        return Err(refuse("only files are supported"));
     }
     let path = match path.strip_prefix("//").unwrap_or(path) {
         folder if folder.ends_with('/') => PathBuf::from(folder).join("application.yaml"),
@@ -122,7 +121,7 @@ fn location(name: &str, text: &str) -> Result<Location, ConfigError> {
     };
     match path.extension().and_then(|extension| extension.to_str()) {
         Some("yaml" | "yml") => Ok(Location { path, optional }),
-        _ => Err(refuse("only YAML is read")),
+        _ => Err(refuse("only YAML is supported")),
     }
 }
 
@@ -131,7 +130,8 @@ mod tests {
     use super::*;
     use crate::{AuthenticationMode, Layers, Loaded};
 
-    /// What the official chart 11 (8.6) gives its gateways with Identity and tenants.
+    /// The file that the official chart 11 (8.6) mounts for gateways with Identity and
+    /// multi-tenancy.
     const CHART: &str = "
 spring:
   profiles:
@@ -187,7 +187,7 @@ zeebe:
     }
 
     #[test]
-    fn the_file_and_variables_of_the_official_chart_make_a_guarded_gateway() {
+    fn the_official_charts_settings_yield_a_secured_gateway() {
         let variables = [
             ("CAMUNDA_LICENSE_KEY", ""),
             ("ZEEBE_STANDALONE_GATEWAY", "true"),
@@ -212,7 +212,7 @@ zeebe:
     }
 
     #[test]
-    fn variables_and_the_own_file_are_stronger() {
+    fn variables_and_beegates_file_take_precedence() {
         let loaded = load(CHART, &[("SERVER_PORT", "9")]).expect("valid");
         assert_eq!(loaded.config.rest.port, 9);
         let layers = Layers {
@@ -224,7 +224,7 @@ zeebe:
     }
 
     #[test]
-    fn placeholders_are_filled_in_and_documents_are_for_profiles() {
+    fn placeholders_are_resolved_and_profiles_select_documents() {
         let file = "server.port: ${MY_PORT:7}\n---\nspring.config.activate.on-profile: dev\n\
                     server.address: 1.2.3.4\n";
         let port = |pairs: &[(&str, &str)]| load(file, pairs).expect("valid").config.rest;
@@ -232,15 +232,19 @@ zeebe:
         assert_eq!(port(&[("MY_PORT", "8")]).port, 8);
         assert_eq!(port(&[]).host, "0.0.0.0");
         assert_eq!(port(&[("SPRING_PROFILES_ACTIVE", "a, dev")]).host, "1.2.3.4");
-        for (open, end) in [("${MY_PORT}", "there is nothing to fill in"), ("a${B}", "fill in")] {
-            let error = load(&format!("server.port: {open}"), &[]).expect_err("open").to_string();
+        for (unresolved, end) in
+            [("${MY_PORT}", "the placeholder cannot be resolved"), ("a${B}", "resolved")]
+        {
+            let error = load(&format!("server.port: {unresolved}"), &[])
+                .expect_err("unresolved")
+                .to_string();
             assert!(error.starts_with("application.yaml (server.port): "), "{error}");
             assert!(error.ends_with(end), "{error}");
         }
     }
 
     #[test]
-    fn mistakes_name_the_file_and_the_setting() {
+    fn errors_name_the_file_and_the_setting() {
         let error = load("server.port: x", &[]).expect_err("no port").to_string();
         assert!(error.contains("application.yaml (server.port)"), "{error}");
         let error = load("a: [", &[]).expect_err("no YAML").to_string();
@@ -250,7 +254,7 @@ zeebe:
     }
 
     #[test]
-    fn places_are_found_as_spring_does() {
+    fn locations_are_resolved_like_spring() {
         let paths = |pairs: &[(&str, &str)]| -> Vec<(String, bool)> {
             let found = locations(&environment(pairs)).expect("readable kinds").into_iter();
             found.map(|one| (one.path.display().to_string(), one.optional)).collect()
@@ -270,9 +274,9 @@ zeebe:
         assert_eq!(paths(&both), [installed, added[0].clone(), added[1].clone()]);
         let instead = [("ZEEBE_STANDALONE_GATEWAY", "true"), ("SPRING_CONFIG_LOCATION", "x.yaml")];
         assert_eq!(paths(&instead), [("x.yaml".to_owned(), false)]);
-        for wrong in ["classpath:/a.yaml", "a.properties", "config/*/", "http://a/b.yaml"] {
-            let variables = environment(&[("SPRING_CONFIG_LOCATION", wrong)]);
-            assert!(locations(&variables).is_err(), "{wrong}");
+        for unsupported in ["classpath:/a.yaml", "a.properties", "config/*/", "http://a/b.yaml"] {
+            let variables = environment(&[("SPRING_CONFIG_LOCATION", unsupported)]);
+            assert!(locations(&variables).is_err(), "{unsupported}");
         }
     }
 }

@@ -1,10 +1,10 @@
-//! The JVM gateway's environment variables (config §1–§3), with its relaxed binding: case, `_` and
-//! `-` do not matter.
+//! How each option of the JVM gateway is handled (config §1–§3). Names use Spring's relaxed
+//! binding: case, `_` and `-` are ignored.
 
 use super::aliases;
 use super::spelling::{canonical, matches};
 
-/// What a JVM variable means here.
+/// The handling of a JVM option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JvmName {
     /// It sets this key.
@@ -13,7 +13,7 @@ pub(crate) enum JvmName {
     Item(&'static str),
     /// Ignoring it would be unsafe or would not work, unless it has one of these values.
     Refused {
-        /// Values that ask for what is done anyway.
+        /// Values that match beegate's behaviour.
         unless: &'static [&'static str],
         /// Why it cannot be honoured.
         why: &'static str,
@@ -23,13 +23,13 @@ pub(crate) enum JvmName {
         /// Why it cannot be loaded.
         why: &'static str,
     },
-    /// It lets everybody in, whatever the method of authentication.
+    /// It disables authentication, whatever the method.
     Unprotected,
-    /// Its Spring profiles may ask for authentication over REST (rest-v2 §4).
+    /// It activates Spring profiles, which may require authentication over REST (rest-v2 §4).
     Profiles,
-    /// It says which files are read besides; see `files`.
+    /// It selects configuration files; see `files`.
     Files,
-    /// It has no meaning here.
+    /// It has no effect here.
     Ignored {
         /// Why.
         why: &'static str,
@@ -132,16 +132,16 @@ const ON: &[&str] = &["", "true", "on", "yes", "1"];
 const NONE: &[&str] = &["", "none"];
 const NOTHING: &[&str] = &[""];
 const IN_MEMORY: &[&str] = &["", "in-memory", "inmemory"];
-const KEY_STORE: &str = "key stores (PKCS#12, JKS) are not read, only PEM files. Convert it: openssl \
+const KEY_STORE: &str = "key stores (PKCS#12, JKS) are not supported, only PEM. Convert with openssl \
                          pkcs12 -in STORE -nokeys -out chain.pem, openssl pkcs12 -in STORE -nocerts \
                          -nodes -out key.pem (JKS first with keytool -importkeystore \
-                         -deststoretype PKCS12), and name these files; see docs/tls.md";
+                         -deststoretype PKCS12), and configure these files; see docs/tls.md";
 
 const DOCUMENTS: &str = "beegate has no such store: set rest.reads_from to use the cluster's, or \
                          documents.store for memory, files or none";
 
-/// JVM names, in the notation of its files, that ask for something this version does not do and must
-/// not pretend to do: the values that ask for what is done anyway, and why others are refused.
+/// JVM options, in file notation, that request an unsupported feature: each with its acceptable
+/// values and the reason for refusing others.
 pub(crate) const REFUSED: &[(&str, &[&str], &str)] = &[
     ("zeebe.gateway.security.keyStore.filePath", NOTHING, KEY_STORE),
     ("zeebe.gateway.cluster.security.keyStore.filePath", NOTHING, KEY_STORE),
@@ -158,35 +158,38 @@ pub(crate) const REFUSED: &[(&str, &[&str], &str)] = &[
     ),
     ("document.default.store.id", IN_MEMORY, DOCUMENTS),
     ("camunda.document.default-store-id", IN_MEMORY, DOCUMENTS),
-    ("zeebe.broker.gateway.enable", ON, "REST is switched off with CAMUNDA_REST_ENABLED=false"),
+    ("zeebe.broker.gateway.enable", ON, "REST is disabled with CAMUNDA_REST_ENABLED=false"),
 ];
 
-/// JVM names that say which files are read.
+/// JVM options that select configuration files.
 pub(crate) const FILES: &[&str] =
     &["spring.config.location", "spring.config.additional-location", "zeebe.standalone.gateway"];
 
-/// JVM names that have no meaning here, and why. One that ends in `*` stands for all that begin so.
+/// JVM options without effect here, each with the reason. A trailing `*` matches any suffix.
 pub(crate) const IGNORED: &[(&str, &str)] = &[
     ("zeebe.gateway.enable", "beegate is always a gateway"),
     ("zeebe.gateway.threads.*", "beegate has no JVM threads; see [threads]"),
     ("zeebe.gateway.monitoring.*", "the JVM gateway ignores it too; see [monitoring]"),
     ("zeebe.gateway.cluster.security.authentication.*", "the JVM gateway ignores it too"),
-    ("zeebe.gateway.security.keyStore.*", "key stores are not read; see docs/tls.md"),
-    ("zeebe.gateway.cluster.security.keyStore.*", "key stores are not read; see docs/tls.md"),
-    ("server.ssl.*", "TLS of beegate has only the options of docs/tls.md"),
-    ("management.server.ssl.*", "TLS of beegate has only the options of docs/tls.md"),
+    ("zeebe.gateway.security.keyStore.*", "key stores are not supported; see docs/tls.md"),
+    ("zeebe.gateway.cluster.security.keyStore.*", "key stores are not supported; see docs/tls.md"),
+    ("server.ssl.*", "beegate supports only the TLS options in docs/tls.md"),
+    ("management.server.ssl.*", "beegate supports only the TLS options in docs/tls.md"),
     ("zeebe.actor.idle.*", "beegate has no JVM actor scheduler"),
-    ("zeebe.clock.controlled", "the clock of beegate cannot be moved"),
+    (
+        "zeebe.clock.controlled",
+        "the embedded broker's clock is always controllable, the gateway's never",
+    ),
     ("zeebe.log.*", "see [log]"),
-    ("atomix.log.*", "levels of single modules are set with log.modules"),
-    ("logging.level.*", "levels of single modules are set with log.modules"),
+    ("atomix.log.*", "module levels are set with log.modules"),
+    ("logging.level.*", "module levels are set with log.modules"),
     ("camunda.document.store.*", "documents are kept in memory or in files; see [documents]"),
     ("camunda.document.*", "documents are kept in memory or in files; see [documents]"),
     ("document.store.*", "documents are kept in memory or in files; see [documents]"),
     ("document.thread.pool.size", "beegate has no JVM threads"),
     ("camunda.security.authentication.oidc.*", "beegate only verifies tokens"),
-    ("camunda.security.*", "users, roles and what they may do are known to the brokers"),
-    ("camunda.api.*", "it is about the inside of a JVM gateway"),
+    ("camunda.security.*", "the brokers manage users, roles and permissions"),
+    ("camunda.api.*", "it configures JVM gateway internals"),
     ("camunda.cluster.*", "it is for brokers"),
     ("camunda.data.*", "it is for brokers"),
     ("camunda.processing.*", "it is for brokers"),
@@ -198,40 +201,37 @@ pub(crate) const IGNORED: &[(&str, &str)] = &[
     ("camunda.rest.query.*", "beegate has no secondary storage to query"),
     ("camunda.database.*", "beegate has no secondary storage to query"),
     ("camunda.license.key", "beegate needs no licence"),
-    ("server.compression.*", "answers of REST are not compressed"),
+    ("server.compression.*", "REST responses are not compressed"),
     ("server.shutdown", "running requests always get time to finish"),
-    (
-        "server.max-http-request-header-size",
-        "the headers of a request are limited by the HTTP library",
-    ),
+    ("server.max-http-request-header-size", "the HTTP library limits request headers"),
     (
         "management.endpoint*",
-        "what the monitoring port serves is fixed, but for `monitoring.management`",
+        "the monitoring endpoints are fixed, except for `monitoring.management`",
     ),
-    ("management.health.diskspace.*", "beegate keeps nothing on disk that could fill it"),
-    ("management.health.*", "health has all its components, always"),
+    ("management.health.diskspace.*", "beegate has no disk space check"),
+    ("management.health.*", "all health components are always enabled"),
     ("management.sanitize.*", "secrets are always masked"),
-    ("java.opts", "beegate needs no JVM; only -Dname=value for options of the gateway counts"),
-    ("java.tool.options", "beegate needs no JVM; only -Dname=value counts"),
-    ("jdk.java.options", "beegate needs no JVM; only -Dname=value counts"),
+    ("java.opts", "beegate needs no JVM; only -Dname=value options are read"),
+    ("java.tool.options", "beegate needs no JVM; only -Dname=value options are read"),
+    ("jdk.java.options", "beegate needs no JVM; only -Dname=value options are read"),
 ];
 
-/// Java code that would run in a JVM gateway; it may well be what keeps strangers out.
+/// Options that load Java code into a JVM gateway, which may implement access control.
 pub(crate) const EXTENSIONS: &[(&str, &str)] = &[
     ("zeebe.gateway.interceptors.*", "Java interceptors cannot run in beegate"),
     ("zeebe.gateway.filters.*", "Java servlet filters cannot run in beegate"),
 ];
 
-/// What the variable means, or `None` if it is not one of the JVM gateway's.
+/// The handling of an option, or `None` if it is not one of the JVM gateway's.
 pub(crate) fn jvm(name: &str) -> Option<JvmName> {
     let canonical = canonical(name);
     let link = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP_ADDR", "_TCP_PORT", "_TCP_PROTO"];
     if link.iter().any(|part| name.contains(part)) {
         return None;
     }
-    // An older name may be the start of a newer one that means something else.
-    match aliases::older(&canonical) {
-        Some(older) if !is_refused(&canonical) => meaning(name, &older),
+    // A refused option takes precedence over an alias pattern that also matches it.
+    match aliases::standalone(&canonical) {
+        Some(standalone) if !is_refused(&canonical) => meaning(name, &standalone),
         _ => meaning(name, &canonical),
     }
 }
@@ -240,7 +240,7 @@ fn is_refused(canonical: &str) -> bool {
     REFUSED.iter().any(|(jvm, ..)| matches(jvm, canonical))
 }
 
-/// What the canonical spelling of `name`, or of one that means the same, stands for.
+/// Looks up `name` by its canonical spelling, after resolving aliases.
 fn meaning(name: &str, canonical: &str) -> Option<JvmName> {
     let known = |wanted: &str| KEYS.iter().find(|(jvm, _)| *jvm == wanted).map(|(_, key)| *key);
     if let Some(key) = known(canonical) {
@@ -270,8 +270,8 @@ fn meaning(name: &str, canonical: &str) -> Option<JvmName> {
     IGNORED.iter().find(|(jvm, _)| matches(jvm, canonical)).map(|(_, why)| JvmName::Ignored { why })
 }
 
-/// Whether the name is in the gateway's own name space, so that it is probably a mistyped option. What
-/// Kubernetes sets for a service of such a name is not.
+/// Whether the name is in the gateway's namespace, and so probably a mistyped option. Kubernetes
+/// service links are excluded.
 pub(crate) fn looks_like_ours(name: &str, text: &str) -> bool {
     let link = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP"];
     canonical(name).starts_with("zeebegateway")
@@ -285,8 +285,7 @@ pub(crate) fn nearest_key(name: &str) -> Option<&'static str> {
     KEYS.iter().find(|(jvm, _)| *jvm == near).map(|(_, key)| *key)
 }
 
-/// The variables in a fixed order, so that a start-up error does not depend on the environment's.
-/// What stands in them for a JVM is not looked at here.
+/// The variables sorted by name, so that startup errors do not depend on the environment's order.
 pub(crate) fn sorted(environment: &[(String, String)]) -> Vec<(&str, &str)> {
     let mut sorted: Vec<_> =
         environment.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
@@ -294,7 +293,7 @@ pub(crate) fn sorted(environment: &[(String, String)]) -> Vec<(&str, &str)> {
     sorted
 }
 
-/// The JVM gateway's names for a key, in its environment spelling without inner separators.
+/// The JVM gateway's names for a key, in canonical spelling.
 pub(crate) fn jvm_names_of(key: &str) -> impl Iterator<Item = &'static str> {
     KEYS.iter().filter(move |(_, k)| *k == key).map(|(jvm, _)| *jvm)
 }

@@ -1,6 +1,6 @@
-//! How the JVM gateway's names may be spelled: case, `_`, `-` and dots do not matter (config §1).
+//! Spring's relaxed binding: case, `_`, `-` and dots in names are ignored (config §1).
 
-/// The one spelling that all spellings of a name have in common.
+/// The canonical spelling of a name.
 pub(crate) fn canonical(name: &str) -> String {
     name.chars()
         .filter(|c| !matches!(c, '_' | '-' | '.' | '[' | ']'))
@@ -8,8 +8,7 @@ pub(crate) fn canonical(name: &str) -> String {
         .to_ascii_lowercase()
 }
 
-/// Whether a name, in its common spelling, is this one. A pattern that ends in `*` stands for all names
-/// that begin so.
+/// Whether a canonical name matches a pattern. A trailing `*` matches any suffix.
 pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     match pattern.strip_suffix('*') {
         Some(start) => name.starts_with(&canonical(start)),
@@ -17,7 +16,7 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     }
 }
 
-/// Whether two spellings are of one name.
+/// Whether two spellings denote the same name.
 pub(crate) fn same(left: &str, right: &str) -> bool {
     canonical(left) == canonical(right)
 }

@@ -1,16 +1,16 @@
-//! Where a JVM gateway's options stand beside plain environment variables: `-Dname=value` in the
-//! variables for its virtual machine, and the JSON of `SPRING_APPLICATION_JSON` (config §1).
+//! Collects a JVM gateway's options from the environment: plain variables, `-Dname=value` in the
+//! JVM's option variables, and `SPRING_APPLICATION_JSON` (config §1).
 
 use serde_json::Value;
 
 use super::names;
 use crate::error::{ConfigError, Source};
 
-/// Variables whose content the virtual machine reads, the strongest last.
-const MACHINE: [&str; 3] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "JAVA_OPTS"];
+/// Variables that hold JVM options, lowest precedence first.
+const JVM_OPTIONS: [&str; 3] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "JAVA_OPTS"];
 const JSON: &str = "SPRING_APPLICATION_JSON";
 
-/// One option as somebody set it.
+/// One option with its source.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Setting {
     pub(crate) at: Source,
@@ -18,20 +18,20 @@ pub(crate) struct Setting {
     pub(crate) text: String,
 }
 
-/// All options in an environment, the weakest first.
+/// All options in the environment, lowest precedence first.
 ///
 /// # Errors
-/// `SPRING_APPLICATION_JSON` is no JSON object.
+/// `SPRING_APPLICATION_JSON` is not a JSON object.
 pub(crate) fn settings(environment: &[(String, String)]) -> Result<Vec<Setting>, ConfigError> {
     let mut found = Vec::new();
     for (name, text) in names::sorted(environment) {
-        if name == JSON || (MACHINE.contains(&name) && !other_than_properties(text)) {
+        if name == JSON || (JVM_OPTIONS.contains(&name) && !other_than_properties(text)) {
             continue;
         }
         let at = Source::Environment(name.to_owned());
         found.push(Setting { at, name: name.to_owned(), text: text.to_owned() });
     }
-    for variable in MACHINE {
+    for variable in JVM_OPTIONS {
         let Some((_, text)) = environment.iter().find(|(name, _)| name == variable) else {
             continue;
         };
@@ -62,7 +62,7 @@ fn properties(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.split_whitespace().filter_map(|word| word.strip_prefix("-D")?.split_once('='))
 }
 
-/// Whether there is more in it than options that are told by their own names.
+/// Whether the variable has anything besides known `-D` options, which are reported individually.
 fn other_than_properties(text: &str) -> bool {
     let known = |word: &str| {
         let name = word.strip_prefix("-D").and_then(|rest| rest.split_once('='));
@@ -71,8 +71,8 @@ fn other_than_properties(text: &str) -> bool {
     text.split_whitespace().any(|word| !known(word))
 }
 
-/// The leaves of a tree with their names, as they would stand in a file of properties. A list of
-/// plain values is one value.
+/// Flattens a tree into the names and values of a properties file. A list of scalars becomes one
+/// value.
 pub(crate) fn flat(tree: &Value) -> Vec<(String, String)> {
     let mut leaves = Vec::new();
     flatten(tree, "", &mut leaves);
@@ -81,10 +81,10 @@ pub(crate) fn flat(tree: &Value) -> Vec<(String, String)> {
 
 fn flatten(value: &Value, name: &str, leaves: &mut Vec<(String, String)>) {
     match value {
-        Value::Object(members) => {
-            for (member, value) in members {
+        Value::Object(fields) => {
+            for (field, value) in fields {
                 let dot = if name.is_empty() { "" } else { "." };
-                flatten(value, &format!("{name}{dot}{member}"), leaves);
+                flatten(value, &format!("{name}{dot}{field}"), leaves);
             }
         }
         Value::Array(items) if items.iter().any(|item| item.is_object() || item.is_array()) => {
@@ -116,14 +116,14 @@ mod tests {
         pairs.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
     }
 
-    fn shown(pairs: &[(&str, &str)]) -> Vec<(String, String, String)> {
+    fn collected(pairs: &[(&str, &str)]) -> Vec<(String, String, String)> {
         let settings = settings(&environment(pairs)).expect("readable");
         settings.into_iter().map(|one| (one.at.to_string(), one.name, one.text)).collect()
     }
 
     #[test]
     fn properties_come_after_variables_and_json_last() {
-        let found = shown(&[
+        let found = collected(&[
             ("SPRING_APPLICATION_JSON", r#"{"zeebe":{"gateway":{"network":{"port":3}}}}"#),
             ("JAVA_OPTS", "-Dserver.port=2"),
             ("SERVER_PORT", "1"),
@@ -135,8 +135,8 @@ mod tests {
     }
 
     #[test]
-    fn options_of_the_machine_itself_are_told_of_once() {
-        let found = shown(&[("JAVA_OPTS", "-Xmx512m -XX:+UseZGC -Dserver.port=2")]);
+    fn other_jvm_options_are_reported_once() {
+        let found = collected(&[("JAVA_OPTS", "-Xmx512m -XX:+UseZGC -Dserver.port=2")]);
         let names: Vec<&str> = found.iter().map(|(_, name, _)| name.as_str()).collect();
         assert_eq!(names, ["JAVA_OPTS", "server.port"]);
     }
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn json_that_is_none_is_refused() {
+    fn invalid_json_is_refused() {
         for text in ["", "[]", "{", "1"] {
             assert!(settings(&environment(&[(JSON, text)])).is_err(), "{text}");
         }

@@ -5,10 +5,10 @@ use serde_json::{Map, Number, Value};
 
 use super::{spelling, spring};
 
-/// Levels of nesting in a file; the deepest option has six.
+/// Maximum nesting depth; the deepest real option has six levels.
 const DEPTH_MAX: usize = 32;
 
-/// Why a file cannot be understood.
+/// Why a file cannot be parsed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum YamlError {
     /// It is not YAML.
@@ -22,7 +22,7 @@ pub enum YamlError {
 /// One document of a file.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Document {
-    /// The profile that it is for, if not for all.
+    /// The profile that activates it; `None` if it always applies.
     pub(crate) profile: Option<String>,
     /// Names and values.
     pub(crate) settings: Vec<(String, String)>,
@@ -46,17 +46,17 @@ pub(crate) fn documents(text: &str) -> Result<Vec<Document>, YamlError> {
     documents.iter().map(read).collect()
 }
 
-/// What is to be filled in of a value.
+/// The `${…}` placeholder in a value.
 pub(crate) enum Placeholder<'t> {
-    /// Nothing.
+    /// There is none.
     None,
-    /// The value of this name, or else what follows.
+    /// The whole value is one placeholder: its name and optional default.
     Of(&'t str, Option<&'t str>),
-    /// More than that.
-    Open,
+    /// Nested placeholders, or one within other text.
+    Unsupported,
 }
 
-/// What Spring would fill in of a value.
+/// Classifies a value's Spring placeholder.
 pub(crate) fn placeholder(text: &str) -> Placeholder<'_> {
     if !text.contains("${") {
         return Placeholder::None;
@@ -69,7 +69,7 @@ pub(crate) fn placeholder(text: &str) -> Placeholder<'_> {
                 None => Placeholder::Of(inner, None),
             }
         }
-        _ => Placeholder::Open,
+        _ => Placeholder::Unsupported,
     }
 }
 
@@ -84,9 +84,9 @@ fn json(node: &Yaml<'_>, depth: usize) -> Result<Value, YamlError> {
             let items: Result<_, _> = items.iter().map(|item| json(item, depth + 1)).collect();
             Value::Array(items?)
         }
-        Yaml::Mapping(members) => {
+        Yaml::Mapping(entries) => {
             let mut object = Map::new();
-            for (key, value) in members {
+            for (key, value) in entries {
                 let key = match json(key, depth + 1)? {
                     Value::String(text) => text,
                     other => other.to_string(),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::value;
 
-/// `[abuse]`: what no client needs. Rates are per second; a rate or time of 0 is no limit.
+/// `[abuse]`. Rates are per second; a rate or timeout of 0 means no limit.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "defaults.toml documents every key")]

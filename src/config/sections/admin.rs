@@ -19,10 +19,10 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Shortest token, characters.
+    /// Minimum length of the token, in characters.
     pub(crate) const TOKEN_MIN: usize = 16;
 
-    /// Whether only this machine reaches the admin port.
+    /// Whether the admin port is reachable only from this machine.
     #[must_use]
     pub fn is_local(&self) -> bool {
         is_loopback(&self.host)

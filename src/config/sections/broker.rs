@@ -26,13 +26,13 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Whether what happened can be searched: where one broker has everything.
+    /// Whether searches are available. They need a single broker that has all the data.
     #[must_use]
     pub const fn is_searched(&self) -> bool {
         self.finished_instances > 0 && self.cluster_size == 1
     }
 
-    /// Whether it notes what happens, for searches, exporters and onlookers.
+    /// Whether the broker records events for searches, exporters and subscribers.
     #[must_use]
     pub fn keeps_records(&self) -> bool {
         self.is_searched() || !self.export_to.is_empty()

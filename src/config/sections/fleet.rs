@@ -1,5 +1,4 @@
-//! `[fleet]`: what a gateway and the others of its fleet have to know of each other, and the rules by
-//! which brokers are in racks.
+//! `[fleet]`: fleet membership, advertised addresses, and the rules that assign brokers to racks.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -8,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::value;
 
-/// Longest ids, in bytes; they travel through gossip.
+/// Maximum length of ids, in bytes; they are sent through gossip.
 const ID_MAX: usize = 128;
 const RACK_MAX: usize = 64;
-/// Shortest secret, in characters.
+/// Minimum length of the secret, in characters.
 const SECRET_MIN: usize = 16;
-/// Rules for the racks of brokers.
+/// Maximum number of rack rules.
 const RULES_MAX: usize = 1024;
 
 /// `[fleet]`.
@@ -47,27 +46,27 @@ pub struct Fleet {
     pub shedding_min_age: Duration,
 }
 
-/// Whose addresses Topology shows.
+/// The addresses in Topology responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TopologyAddresses {
-    /// Those of the brokers, as the JVM gateway.
+    /// The brokers' own, like the JVM gateway.
     Brokers,
-    /// For each broker that of the gateway which is best for it.
+    /// For each broker, the address of the best gateway for it.
     Gateways,
 }
 
-/// Where clients are told to connect: a host, and a port where it is not that of the frontend.
+/// An address advertised to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advertised {
-    /// Name or address; IPv6 without brackets.
+    /// Host name or address; IPv6 without brackets.
     pub host: String,
-    /// None: the port that the frontend listens on.
+    /// `None` means the port that the frontend listens on.
     pub port: Option<u16>,
 }
 
 impl Advertised {
-    /// Reads `host` or `host:port`; IPv6 in brackets where a port follows.
+    /// Parses `host` or `host:port`; an IPv6 address needs brackets if a port follows.
     fn parse(text: &str) -> Option<Self> {
         let plain = |host: &str| {
             let odd = |c: char| c.is_control() || c.is_whitespace() || "/@,[]".contains(c);
@@ -93,7 +92,7 @@ impl Advertised {
         plain(host).then(|| Self { host: host.to_owned(), port })
     }
 
-    /// As clients write it, with the frontend's port where there is no other.
+    /// Formats it as `host:port`, using `port` if it has none of its own.
     #[must_use]
     pub fn with_port(&self, port: u16) -> String {
         let (host, port) = (&self.host, self.port.unwrap_or(port));
@@ -102,14 +101,15 @@ impl Advertised {
 }
 
 impl Fleet {
-    /// What gRPC clients are told, if it is configured.
+    /// The address advertised to gRPC clients, if configured.
     #[must_use]
     pub fn advertised_grpc(&self) -> Option<Advertised> {
         Advertised::parse(&self.advertised_grpc)
             .or_else(|| Advertised::parse(&self.advertised_listener))
     }
 
-    /// What REST clients are told, if it is configured. A port of the listener for both is gRPC's.
+    /// The address advertised to REST clients, if configured. A port in `advertised_listener`
+    /// applies to gRPC only.
     #[must_use]
     pub fn advertised_rest(&self) -> Option<Advertised> {
         Advertised::parse(&self.advertised_rest).or_else(|| {
@@ -118,14 +118,14 @@ impl Fleet {
         })
     }
 
-    /// The rules of `broker_racks`; what cannot be read was refused when it was checked.
+    /// The parsed `broker_racks`. Validation has already rejected invalid rules.
     #[must_use]
     pub fn racks(&self) -> BrokerRacks {
         let rules = self.broker_racks.iter().filter_map(|rule| Rule::parse(rule).ok());
         BrokerRacks { rules: rules.collect() }
     }
 
-    pub(crate) fn validate(&self, wrong: &mut Vec<String>) {
+    pub(crate) fn validate(&self, errors: &mut Vec<String>) {
         let plain = |c: char| c.is_control() || c.is_whitespace();
         for (key, text, max) in [
             ("cluster_id", &self.cluster_id, ID_MAX),
@@ -133,14 +133,12 @@ impl Fleet {
             ("rack_id", &self.rack_id, RACK_MAX),
         ] {
             if text.len() > max || text.contains(plain) {
-                wrong.push(format!(
-                    "`fleet.{key}` must have at most {max} bytes and no spaces: others see it"
-                ));
+                errors.push(format!("`fleet.{key}` must have at most {max} bytes and no spaces"));
             }
         }
         let length = self.secret.chars().count();
         if (1..SECRET_MIN).contains(&length) {
-            wrong.push(format!(
+            errors.push(format!(
                 "`fleet.secret` has {length} characters; it needs at least {SECRET_MIN}"
             ));
         }
@@ -156,19 +154,19 @@ impl Fleet {
                 continue;
             }
             match host {
-                None => wrong.push(format!("`fleet.{key}` = `{text}` is not host or host:port")),
-                Some(host) if wildcard(&host) => wrong.push(format!(
+                None => errors.push(format!("`fleet.{key}` = `{text}` is not host or host:port")),
+                Some(host) if wildcard(&host) => errors.push(format!(
                     "`fleet.{key}` = `{text}` is a wildcard; clients need an address they can reach"
                 )),
                 Some(_) => {}
             }
         }
         if self.broker_racks.len() > RULES_MAX {
-            wrong.push(format!("`fleet.broker_racks` has more than {RULES_MAX} rules"));
+            errors.push(format!("`fleet.broker_racks` has more than {RULES_MAX} rules"));
         }
         for rule in &self.broker_racks {
-            if let Err(why) = Rule::parse(rule) {
-                wrong.push(format!("`fleet.broker_racks` has `{rule}`, {why}"));
+            if let Err(cause) = Rule::parse(rule) {
+                errors.push(format!("`fleet.broker_racks` has `{rule}`, {cause}"));
             }
         }
         let named = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
@@ -176,7 +174,7 @@ impl Fleet {
             || self.xds_name.len() > ID_MAX
             || !self.xds_name.chars().all(named)
         {
-            wrong.push(format!(
+            errors.push(format!(
                 "`fleet.xds_name` must be 1 to {ID_MAX} letters, digits, `-`, `.` or `_`: it is part \
                  of what clients dial"
             ));
@@ -186,16 +184,16 @@ impl Fleet {
             ("shedding_interval", self.shedding_interval.is_zero()),
         ] {
             if zero {
-                wrong.push(format!("`fleet.{key}` must be greater than 0"));
+                errors.push(format!("`fleet.{key}` must be greater than 0"));
             }
         }
         if !(0.05..=1.0).contains(&self.shedding_margin) {
-            wrong.push("`fleet.shedding_margin` must be between 0.05 and 1.0".to_owned());
+            errors.push("`fleet.shedding_margin` must be between 0.05 and 1.0".to_owned());
         }
     }
 }
 
-/// Which brokers are in which racks, by rules of which the first that fits counts.
+/// Rules that assign brokers to racks; the first match applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerRacks {
     rules: Vec<Rule>,
@@ -209,16 +207,16 @@ struct Rule {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Brokers {
-    /// With this node id.
+    /// The broker with this node id.
     Id(i32),
-    /// Whose address is in this network.
+    /// Brokers whose address is in this network.
     Network(IpAddr, u32),
-    /// Whose host is so named; `*` stands for anything.
+    /// Brokers whose host name matches this pattern, in which `*` is a wildcard.
     Host(String),
 }
 
 impl BrokerRacks {
-    /// The rack of a broker with this node id, whose clients connect to `host`.
+    /// The rack of the broker with this node id and command API host.
     #[must_use]
     pub fn rack_of(&self, id: i32, host: &str) -> Option<&str> {
         let rule = self.rules.iter().find(|rule| rule.brokers.include(id, host))?;
@@ -244,7 +242,7 @@ impl Brokers {
             return Err("which names no broker");
         }
         if text.bytes().all(|b| b.is_ascii_digit()) {
-            return text.parse().map(Self::Id).map_err(|_| "whose broker id is too large");
+            return text.parse().map(Self::Id).map_err(|_| "whose node id is too large");
         }
         let Some((network, bits)) = text.split_once('/') else {
             return Ok(Self::Host(text.to_ascii_lowercase()));
@@ -259,7 +257,9 @@ impl Brokers {
     fn include(&self, id: i32, host: &str) -> bool {
         match self {
             Self::Id(wanted) => *wanted == id,
-            Self::Host(pattern) => fits(pattern.as_bytes(), host.to_ascii_lowercase().as_bytes()),
+            Self::Host(pattern) => {
+                glob_matches(pattern.as_bytes(), host.to_ascii_lowercase().as_bytes())
+            }
             Self::Network(network, bits) => {
                 let host = host.trim_matches(['[', ']']).parse::<IpAddr>();
                 host.is_ok_and(|host| prefix(host, *bits) == prefix(*network, *bits))
@@ -268,7 +268,7 @@ impl Brokers {
     }
 }
 
-/// The first bits of an address, and of which kind it is.
+/// An address's family and its first `bits` bits.
 fn prefix(address: IpAddr, bits: u32) -> (bool, u128) {
     let (length, number) = match address {
         IpAddr::V4(v4) => (32, u128::from(v4.to_bits())),
@@ -277,9 +277,9 @@ fn prefix(address: IpAddr, bits: u32) -> (bool, u128) {
     (address.is_ipv4(), number.checked_shr(length - bits).unwrap_or_default())
 }
 
-/// Whether a text fits a pattern in which `*` stands for any text. Takes no more than the product of
-/// their lengths.
-fn fits(pattern: &[u8], text: &[u8]) -> bool {
+/// Matches a string against a pattern with `*` wildcards, in time proportional to the product of
+/// their lengths at worst.
+fn glob_matches(pattern: &[u8], text: &[u8]) -> bool {
     let (mut at, mut read, mut star) = (0, 0, None);
     while read < text.len() {
         match pattern.get(at) {
@@ -313,14 +313,14 @@ mod tests {
     }
 
     #[test]
-    fn brokers_are_in_the_rack_of_the_first_rule_that_fits() {
+    fn the_first_matching_rule_decides_the_rack() {
         let racks = fleet(|fleet| {
             let rules = ["3=three", "10.1.0.0/16=b", "fd00::/8=c", "zeebe-*.Zone-A.local=a", "*=d"];
             fleet.broker_racks = rules.map(str::to_owned).to_vec();
         });
-        let mut wrong = Vec::new();
-        racks.validate(&mut wrong);
-        assert_eq!(wrong, Vec::<String>::new());
+        let mut errors = Vec::new();
+        racks.validate(&mut errors);
+        assert_eq!(errors, Vec::<String>::new());
         let racks = racks.racks();
         let of = |id, host| racks.rack_of(id, host);
         assert_eq!(of(3, "10.1.2.3"), Some("three"));
@@ -344,11 +344,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_rule_or_address_is_refused() {
+    fn invalid_rules_and_addresses_are_refused() {
         for bad in ["", "a", "=a", "1=", "1=a b", "10.0.0.0/33=a", "x/8=a", "99999999999=a"] {
             assert!(Rule::parse(bad).is_err(), "{bad}");
         }
-        let mut wrong = Vec::new();
+        let mut errors = Vec::new();
         fleet(|fleet| {
             fleet.cluster_id = "a b".to_owned();
             fleet.rack_id = "r".repeat(65);
@@ -361,8 +361,8 @@ mod tests {
             fleet.shedding_margin = f64::NAN;
             fleet.xds_name = "a/b".to_owned();
         })
-        .validate(&mut wrong);
-        assert_eq!(wrong.len(), 10, "{wrong:#?}");
+        .validate(&mut errors);
+        assert_eq!(errors.len(), 10, "{errors:#?}");
     }
 
     #[test]
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_behind_a_balancer_without_a_name_is_warned_of() {
+    fn a_load_balancer_without_an_advertised_listener_causes_a_warning() {
         let mut config = Config::defaults();
         config.grpc.host = "0.0.0.0".to_owned();
         assert_eq!(config.cautions(), Vec::<String>::new());
@@ -402,7 +402,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fleet_without_a_secret_is_told_what_that_means() {
+    fn a_fleet_without_a_secret_causes_a_warning() {
         let mut config = Config::defaults();
         config.fleet.cluster_id = "orders".to_owned();
         let told = config.cautions().join("\n");
@@ -416,8 +416,8 @@ mod tests {
     }
 
     #[test]
-    fn patterns_fit_as_a_whole() {
-        let fit = |pattern: &str, text: &str| fits(pattern.as_bytes(), text.as_bytes());
+    fn patterns_match_the_whole_host() {
+        let fit = |pattern: &str, text: &str| glob_matches(pattern.as_bytes(), text.as_bytes());
         assert!(fit("*", "") && fit("a*c", "abbc") && fit("*b*", "abc") && fit("a**", "a"));
         assert!(!fit("a*c", "abcd") && !fit("", "a") && !fit("a", "") && !fit("b*", "abc"));
     }

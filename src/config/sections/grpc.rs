@@ -32,13 +32,13 @@ pub struct Grpc {
     pub tls: ServerTls,
 }
 
-/// When a client pings too often.
+/// When a client is disconnected for pinging too often.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PingPolicy {
-    /// When it floods: over `abuse.pings`.
+    /// When it exceeds `abuse.pings`.
     Tolerant,
-    /// As the JVM gateway: sooner than `min_keep_alive_interval`.
+    /// Like the JVM gateway: when it pings sooner than `min_keep_alive_interval`.
     Strict,
     /// Never.
     Off,

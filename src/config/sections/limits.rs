@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::value;
 
-/// `[limits]`: what is over one of them is refused at once.
+/// `[limits]`. A request over a limit is refused immediately.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "defaults.toml documents every key")]

@@ -1,4 +1,4 @@
-//! `[log]`, `[access_log]`, `[audit_log]` and `[slow_log]`: what is written down, and how.
+//! `[log]`, `[access_log]`, `[audit_log]` and `[slow_log]`: the process log and the request logs.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::value;
 
-/// `[log]`: the process's own.
+/// `[log]`: the process log.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
@@ -17,14 +17,14 @@ pub struct Log {
     pub errors_per_second: u32,
 }
 
-/// How lines of a log look.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
     /// `key=value` pairs.
     #[serde(alias = "Console", alias = "console")]
     Text,
-    /// An object of JSON per line.
+    /// One JSON object per line.
     #[serde(alias = "Stackdriver", alias = "stackdriver")]
     Json,
 }

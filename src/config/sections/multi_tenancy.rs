@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct MultiTenancy {
     pub enabled: bool,
-    /// Whether callers whom nobody authenticates may use all tenants.
+    /// Whether unauthenticated callers may use all tenants.
     #[serde(skip)]
     pub open: bool,
 }

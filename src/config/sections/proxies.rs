@@ -1,19 +1,19 @@
-//! Proxies that may name the client they speak for.
+//! `[proxies]`: trusted proxies, which may report the client's address.
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-/// Whether connections begin with a PROXY protocol header, which names the client.
+/// Whether connections start with a PROXY protocol header that has the client's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProxyProtocol {
-    /// They do not.
+    /// Never.
     Off,
-    /// All do, or they are closed.
+    /// Always; other connections are closed.
     Required,
-    /// Those of trusted proxies may.
+    /// Optionally, from trusted proxies.
     Accept,
 }
 
@@ -26,18 +26,18 @@ pub struct Proxies {
     pub header: ForwardedHeader,
 }
 
-/// The request header by which proxies name the client.
+/// The request header in which proxies report the client's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ForwardedHeader {
-    /// What nearly all proxies write.
+    /// The de facto standard.
     XForwardedFor,
-    /// The standard: RFC 7239.
+    /// RFC 7239.
     Forwarded,
 }
 
 impl ForwardedHeader {
-    /// Its name.
+    /// The header's name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -51,17 +51,17 @@ impl Proxies {
     /// The networks of trusted proxies.
     ///
     /// # Errors
-    /// Names the first that is neither a network nor an address.
+    /// A message about the first entry that is neither a network nor an address.
     pub fn networks(&self) -> Result<Vec<IpNet>, String> {
         self.trusted.iter().map(|text| network(text.trim())).collect()
     }
 }
 
 fn network(text: &str) -> Result<IpNet, String> {
-    let whole = text.parse::<IpNet>();
-    whole.or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).map_err(|_| {
+    let network = text.parse::<IpNet>();
+    network.or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).map_err(|_| {
         format!(
-            "`proxies.trusted` has `{text}`, which is no address and no network like 10.0.0.0/8"
+            "`proxies.trusted` has `{text}`, which is neither an address nor a network like 10.0.0.0/8"
         )
     })
 }
@@ -71,27 +71,30 @@ mod tests {
     use crate::{Config, ProxyProtocol};
 
     #[test]
-    fn networks_and_addresses_are_taken_and_nothing_else() {
+    fn only_networks_and_addresses_are_accepted() {
         let mut config = Config::defaults();
         config.proxies.trusted =
             ["10.0.0.0/8", " 192.0.2.1", "::1", "fd00::/8"].map(str::to_owned).into();
-        let networks = config.proxies.networks().expect("all are right");
+        let networks = config.proxies.networks().expect("valid");
         assert_eq!(
             networks.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["10.0.0.0/8", "192.0.2.1/32", "::1/128", "fd00::/8"]
         );
-        for wrong in ["10.0.0.0/33", "balancer", "", "10.0.0"] {
-            config.proxies.trusted = vec![wrong.to_owned()];
-            let why = config.validate().expect_err(wrong).join("\n");
-            assert!(why.starts_with(&format!("`proxies.trusted` has `{wrong}`")), "{why}");
+        for invalid in ["10.0.0.0/33", "balancer", "", "10.0.0"] {
+            config.proxies.trusted = vec![invalid.to_owned()];
+            let message = config.validate().expect_err(invalid).join("\n");
+            assert!(
+                message.starts_with(&format!("`proxies.trusted` has `{invalid}`")),
+                "{message}"
+            );
         }
     }
 
     #[test]
-    fn a_header_that_nobody_may_send_is_a_mistake() {
+    fn the_proxy_protocol_requires_trusted_proxies() {
         let mut config = Config::defaults();
         config.rest.proxy_protocol = ProxyProtocol::Required;
-        insta::assert_snapshot!(config.validate().expect_err("a mistake").join("\n"), @"`rest.proxy_protocol` is on, but `proxies.trusted` is empty: nobody could send the header");
+        insta::assert_snapshot!(config.validate().expect_err("invalid").join("\n"), @"`rest.proxy_protocol` is on, but `proxies.trusted` is empty: no proxy may send the header");
         config.proxies.trusted = vec!["::/0".to_owned()];
         assert_eq!(config.validate(), Ok(()));
     }

@@ -1,4 +1,4 @@
-//! `[quotas]`: what one client and one tenant may use.
+//! `[quotas]`: limits per client and per tenant.
 
 use serde::{Deserialize, Serialize};
 
@@ -26,15 +26,15 @@ pub struct Quota {
 }
 
 impl Quotas {
-    /// The clients that have a quota of their own, with it.
+    /// The clients that have an override, each with its quota.
     ///
     /// # Errors
-    /// What is wrong with the first entry that cannot be read.
+    /// A message about the first invalid entry.
     pub fn of_clients(&self) -> Result<Vec<(String, Quota)>, String> {
         self.clients.iter().map(|entry| read("quotas.clients", entry, self.client)).collect()
     }
 
-    /// The same of tenants.
+    /// The tenants that have an override, each with its quota.
     ///
     /// # Errors
     /// As [`Quotas::of_clients`].
@@ -43,27 +43,27 @@ impl Quotas {
     }
 }
 
-/// An entry: a name, then what differs from `general`.
+/// Parses an entry: a name followed by the values that differ from `general`.
 fn read(key: &str, entry: &str, general: Quota) -> Result<(String, Quota), String> {
     let mut quota = general;
     let (mut name, mut changed) = (entry.trim(), false);
     while let Some((rest, last)) = name.rsplit_once(char::is_whitespace) {
         let Some((measure, number)) = last.split_once('=') else { break };
-        let place = match measure {
+        let field = match measure {
             "rate" => &mut quota.rate,
             "burst" => &mut quota.burst,
             "concurrency" => &mut quota.concurrency,
             "streams" => &mut quota.streams,
             _ => break,
         };
-        let wrong = |_| format!("`{key}` has `{entry}`, where `{number}` is no number");
-        *place = number.parse().map_err(wrong)?;
+        let invalid = |_| format!("`{key}` has `{entry}`, where `{number}` is not a number");
+        *field = number.parse().map_err(invalid)?;
         (name, changed) = (rest.trim_end(), true);
     }
     match changed {
         true => Ok((name.to_owned(), quota)),
         false => Err(format!(
-            "`{key}` has `{entry}`, which is not a name and after it rate=, burst=, concurrency= \
+            "`{key}` has `{entry}`, which is not a name followed by rate=, burst=, concurrency= \
              or streams="
         )),
     }
@@ -82,15 +82,15 @@ mod tests {
         assert_eq!(quota, Quota { rate: 50, streams: 0, ..general });
         let (name, quota) = read(" spiffe://x/y concurrency=1 burst=2 ").expect("an entry");
         assert_eq!((name.as_str(), quota.concurrency, quota.burst), ("spiffe://x/y", 1, 2));
-        for (wrong, why) in [
+        for (invalid, why) in [
             ("", "not a name"),
             ("payments", "not a name"),
             ("rate=5", "not a name"),
-            ("payments rate=many", "`many` is no number"),
-            ("payments rate=-1", "`-1` is no number"),
+            ("payments rate=many", "`many` is not a number"),
+            ("payments rate=-1", "`-1` is not a number"),
             ("payments speed=1", "not a name"),
         ] {
-            let refusal = read(wrong).expect_err(wrong);
+            let refusal = read(invalid).expect_err(invalid);
             assert!(refusal.contains(why) && refusal.contains("quotas.clients"), "{refusal}");
         }
     }

@@ -1,4 +1,4 @@
-//! The tables of TLS: what the surfaces and the cluster's connections are protected with.
+//! The TLS sections of the listeners and of cluster connections.
 
 use std::time::Duration;
 
@@ -33,17 +33,18 @@ pub struct ClusterTls {
     pub reload_interval: Duration,
 }
 
-/// Whether clients are asked for a certificate. The aliases are `server.ssl.client-auth`'s.
+/// Whether client certificates are requested. The aliases are the values of
+/// `server.ssl.client-auth`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ClientCertificates {
-    /// They are not.
+    /// Not requested.
     #[serde(alias = "", alias = "NONE")]
     None,
-    /// They are, and may have none.
+    /// Requested, but not required.
     #[serde(alias = "want", alias = "WANT")]
     Optional,
-    /// They are, and nobody else is served.
+    /// Required.
     #[serde(alias = "need", alias = "NEED")]
     Required,
 }

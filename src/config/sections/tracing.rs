@@ -17,7 +17,7 @@ pub struct Tracing {
 }
 
 impl Tracing {
-    /// Pairs of a list of `name=value`, with what is percent-encoded in values.
+    /// Splits `name=value` items and percent-decodes the values.
     pub fn pairs(list: &[String]) -> impl Iterator<Item = (&str, String)> {
         list.iter().filter_map(|pair| {
             let (name, value) = pair.split_once('=')?;
@@ -25,7 +25,7 @@ impl Tracing {
         })
     }
 
-    pub(crate) fn validate(&self, wrong: &mut Vec<String>) {
+    pub(crate) fn validate(&self, errors: &mut Vec<String>) {
         let lists = [
             ("otlp_headers", &self.otlp_headers),
             ("resource_attributes", &self.resource_attributes),
@@ -33,16 +33,16 @@ impl Tracing {
         for (key, list) in lists {
             if list.iter().any(|pair| pair.split_once('=').is_none_or(|(name, _)| name.is_empty()))
             {
-                wrong.push(format!("`tracing.{key}` must have the form name=value"));
+                errors.push(format!("`tracing.{key}` must have the form name=value"));
             }
         }
         if !(0.0..=1.0).contains(&self.sampling) {
-            wrong.push("`tracing.sampling` must be between 0.0 and 1.0".to_owned());
+            errors.push("`tracing.sampling` must be between 0.0 and 1.0".to_owned());
         }
         if !cfg!(feature = "otlp") && !self.otlp_endpoint.is_empty() {
-            let why = "`tracing.otlp_endpoint` is set, but this beegate was built without the \
+            let message = "`tracing.otlp_endpoint` is set, but this beegate was built without the \
                        feature `otlp`";
-            wrong.push(why.to_owned());
+            errors.push(message.to_owned());
         }
     }
 }

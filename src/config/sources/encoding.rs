@@ -1,31 +1,31 @@
-//! Configuration files as editors save them: UTF-8, UTF-16, or something to be told of by its name.
+//! Decoding of configuration files: UTF-8 and UTF-16, with a helpful error for other encodings.
 
 use std::io;
 use std::path::Path;
 
-/// The text of a file.
+/// Reads and decodes a file.
 ///
 /// # Errors
-/// It cannot be read, or is in an encoding that is not known by its beginning.
+/// It cannot be read, or its encoding is unsupported.
 pub(crate) fn read(path: &Path) -> io::Result<String> {
     decode(&std::fs::read(path)?).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
 }
 
-/// The text that these bytes are.
+/// Decodes UTF-8 or UTF-16, with or without a byte order mark.
 ///
 /// # Errors
-/// What they are instead.
+/// A message that names the likely encoding.
 pub fn decode(bytes: &[u8]) -> Result<String, String> {
     let units = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, rest) = bytes.as_chunks::<2>();
         let text = String::from_utf16(&pairs.iter().map(|pair| unit(*pair)).collect::<Vec<_>>());
-        let whole = text.ok().filter(|_| rest.is_empty());
-        whole.ok_or_else(|| "begins like UTF-16, but is not: save it as UTF-8".to_owned())
+        let complete = text.ok().filter(|_| rest.is_empty());
+        complete.ok_or_else(|| "looks like UTF-16 but is invalid: save it as UTF-8".to_owned())
     };
     match bytes {
         [0xff, 0xfe, rest @ ..] => return units(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => return units(rest, u16::from_be_bytes),
-        // Every file here begins with a character of ASCII.
+        // Configuration files start with an ASCII character, which reveals the byte order.
         [first, 0, ..] if *first != 0 => return units(bytes, u16::from_le_bytes),
         [0, second, ..] if *second != 0 => return units(bytes, u16::from_be_bytes),
         _ => {}
@@ -34,7 +34,7 @@ pub fn decode(bytes: &[u8]) -> Result<String, String> {
     String::from_utf8(bytes.to_vec()).map_err(|error| {
         let valid = error.utf8_error().valid_up_to();
         let line = bytes.iter().take(valid).filter(|byte| **byte == b'\n').count() + 1;
-        format!("line {line} is not UTF-8 but, it seems, windows-1252 (ANSI): save it as UTF-8")
+        format!("line {line} is not UTF-8 and may be windows-1252 (ANSI): save it as UTF-8")
     })
 }
 

@@ -30,10 +30,10 @@ impl Merge {
             None if names::looks_like_ours(name, text) => {
                 let near = names::nearest_key(name).map(str::to_owned);
                 let near = did_you_mean(&near);
-                self.warnings.push(format!("{name} is no option of the gateway; ignored{near}"));
+                self.warnings.push(format!("{name} is not a gateway option; ignored{near}"));
             }
             None | Some(JvmName::Unprotected) => {}
-            // Spring names files so, too.
+            // Spring accepts a `file:` prefix on paths.
             Some(JvmName::Key(key)) if key.ends_with("_file") => {
                 let text = text.trim();
                 self.text(key, text.strip_prefix("file:").unwrap_or(text), at)?;
@@ -49,14 +49,14 @@ impl Merge {
             Some(JvmName::Extension { why }) => {
                 self.extension.get_or_insert((at, name.to_owned(), why));
             }
-            // An empty variable does not take back what a file asks for.
+            // An empty variable does not cancel the profiles that a file activates.
             Some(JvmName::Profiles) if text.trim().is_empty() => {}
             Some(JvmName::Profiles) => {
                 self.profiles = Some((at, name.to_owned(), text.to_owned()));
             }
             Some(JvmName::Files) if at == Source::Environment(name.to_owned()) => {}
             Some(JvmName::Files) => {
-                let cause = "must be an environment variable of its own".to_owned();
+                let cause = "must be set as a separate environment variable".to_owned();
                 return Err(ConfigError::BadValue { at, key: name.to_owned(), cause });
             }
             Some(JvmName::Ignored { why }) => {
@@ -66,8 +66,8 @@ impl Merge {
         Ok(())
     }
 
-    /// To Spring, whoever names a certificate (`server.ssl.certificate`) wants TLS, unless
-    /// `server.ssl.enabled` says otherwise.
+    /// As in Spring, setting `server.ssl.certificate` enables TLS unless `server.ssl.enabled` is
+    /// set.
     pub(crate) fn certificates_enable_tls(&mut self) -> Result<(), ConfigError> {
         for table in ["rest.tls", "monitoring.tls"] {
             let source = self.sources.get(&format!("{table}.certificate_chain_file"));
@@ -82,23 +82,23 @@ impl Merge {
         Ok(())
     }
 
-    /// Refuses Java extensions unless the operator said that it goes without.
-    pub(crate) fn extensions_are_given_up(&mut self, config: &Config) -> Result<(), ConfigError> {
+    /// Refuses Java extensions unless `extensions.ignore_java` is set.
+    pub(crate) fn check_extensions(&mut self, config: &Config) -> Result<(), ConfigError> {
         let Some((at, name, why)) = self.extension.take() else { return Ok(()) };
         if config.extensions.ignore_java {
             self.warnings.push(format!("{name} has no effect: {why}"));
             return Ok(());
         }
         let cause = format!(
-            "cannot be honoured: {why}, and one may be what keeps strangers out; with \
-             `extensions.ignore_java` = true beegate starts without"
+            "cannot be honoured: {why}, and they may implement access control; set \
+             `extensions.ignore_java` = true to start without them"
         );
         Err(ConfigError::BadValue { at, key: name, cause })
     }
 
-    /// Refuses Spring profiles that demand an authentication which is not configured: without it
-    /// everybody could call.
-    pub(crate) fn profiles_are_honoured(&self, config: &Config) -> Result<(), ConfigError> {
+    /// Refuses Spring profiles that require an authentication mode that is not configured, because
+    /// the gateway would be open to everyone.
+    pub(crate) fn check_profiles(&self, config: &Config) -> Result<(), ConfigError> {
         let Some((at, name, text)) = &self.profiles else { return Ok(()) };
         let has = |profile| text.split(',').any(|one| one.trim() == profile);
         let mode = config.authentication.mode;
@@ -143,16 +143,16 @@ mod tests {
     }
 
     #[test]
-    fn each_older_name_is_known() {
-        for (newer, older) in RENAMED {
-            let older = older.trim_end_matches('*').trim_end_matches('.');
-            let known = names::jvm(older).is_some() || newer.ends_with('*');
-            assert!(known, "{newer} means {older}, which is none");
+    fn every_alias_has_a_known_target() {
+        for (alias, standalone) in RENAMED {
+            let standalone = standalone.trim_end_matches('*').trim_end_matches('.');
+            let known = names::jvm(standalone).is_some() || alias.ends_with('*');
+            assert!(known, "{alias} means {standalone}, which is unknown");
         }
     }
 
     #[test]
-    fn variables_of_an_orchestration_cluster_make_the_same_gateway() {
+    fn orchestration_cluster_variables_are_supported() {
         let Loaded { config, warnings, .. } = load(&[
             ("CAMUNDA_API_GRPC_PORT", "26510"),
             ("CAMUNDA_API_LONGPOLLING_ENABLED", "false"),
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn embedded_gateways_are_understood_and_brokers_have_a_warning() {
+    fn embedded_gateway_options_apply_and_broker_options_warn() {
         let loaded = load(&[
             ("ZEEBE_BROKER_GATEWAY_NETWORK_PORT", "1234"),
             ("ZEEBE_BROKER_DATA_DIRECTORY", "/data"),
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_store_that_beegate_does_not_have_ends_the_start() {
+    fn an_unsupported_document_store_is_an_error() {
         for name in ["DOCUMENT_DEFAULT_STORE_ID", "CAMUNDA_DOCUMENT_DEFAULTSTOREID"] {
             let error = load(&[(name, "aws")]).expect_err("no such store").to_string();
             assert!(error.contains("documents.store"), "{error}");

@@ -1,4 +1,4 @@
-//! Every option of the JVM gateway has a meaning here, or a reason why it has none.
+//! Checks that every option of the JVM gateway is either supported or has a documented reason.
 
 use crate::jvm::names::{self, JvmName};
 use crate::{Config, ConfigError, Layers, Loaded};
@@ -20,11 +20,10 @@ fn load(pairs: &[(&str, &str)]) -> Result<Loaded, ConfigError> {
     Layers { environment, ..Layers::default() }.load()
 }
 
-/// Options of which a gateway that ignores them would be open where it was closed, or silent where
-/// it was encrypted.
-fn guards(name: &str) -> bool {
+/// Whether ignoring the option could disable authentication or encryption.
+fn is_security_relevant(name: &str) -> bool {
     let parts = ["security", "ssl", "interceptors", "filters", "profiles", "spring.config"];
-    // A password is for a key store, which is refused.
+    // A password belongs to a key store, which is refused anyway.
     let exempt = ["cluster.security.authentication", "camunda.database", "password"];
     parts.iter().any(|part| name.contains(part)) && !exempt.iter().any(|part| name.contains(part))
 }
@@ -34,11 +33,11 @@ fn every_option_is_a_key_or_has_a_reason() {
     assert!(options().count() > 85);
     for (name, _) in options() {
         let meaning = names::jvm(name);
-        assert!(meaning.is_some(), "nothing is known of {name}");
+        assert!(meaning.is_some(), "{name} is unknown");
         let spelled = variable(name);
         assert_eq!(names::jvm(&spelled), meaning, "{spelled}");
         assert_eq!(names::jvm(&spelled.to_ascii_lowercase()), meaning, "{name}");
-        if guards(name) {
+        if is_security_relevant(name) {
             let ignored = matches!(meaning, Some(JvmName::Ignored { .. }));
             assert!(!ignored, "{name} must not be ignored");
         }
@@ -62,7 +61,7 @@ fn every_option_changes_something_warns_once_or_is_refused() {
             (Some(JvmName::Refused { .. } | JvmName::Extension { .. }), Err(error)) => {
                 assert!(error.to_string().contains(&spelled), "{error}");
             }
-            // Which files are read is decided before; see `jvm_file`.
+            // File locations are handled earlier; see `jvm::files`.
             (Some(JvmName::Profiles), Err(_)) | (Some(JvmName::Files), Ok(_)) => {}
             (meaning, result) => panic!("{name}: {meaning:?}, {result:?}"),
         }
@@ -70,7 +69,7 @@ fn every_option_changes_something_warns_once_or_is_refused() {
 }
 
 #[test]
-fn java_extensions_are_given_up_only_on_purpose() {
+fn java_extensions_are_dropped_only_on_request() {
     let name = "ZEEBE_GATEWAY_INTERCEPTORS_0_CLASSNAME";
     let refused = load(&[(name, "Guard")]).expect_err("refused").to_string();
     assert!(refused.contains("extensions.ignore_java"), "{refused}");
@@ -83,7 +82,7 @@ fn java_extensions_are_given_up_only_on_purpose() {
 }
 
 #[test]
-fn mistyped_options_are_told_and_service_links_are_not() {
+fn mistyped_options_are_reported_and_service_links_are_not() {
     let loaded = load(&[
         ("ZEEBE_GATEWAY_NETWORK_PROT", "1"),
         ("ZEEBE_GATEWAY_SERVICE_HOST", "10.0.0.1"),
@@ -92,7 +91,7 @@ fn mistyped_options_are_told_and_service_links_are_not() {
         ("PATH", "/bin"),
     ])
     .expect("valid");
-    let expected = "ZEEBE_GATEWAY_NETWORK_PROT is no option of the gateway; ignored; did you mean \
+    let expected = "ZEEBE_GATEWAY_NETWORK_PROT is not a gateway option; ignored; did you mean \
                     `grpc.port`?";
     assert_eq!(loaded.warnings, [expected]);
 }

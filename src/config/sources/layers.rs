@@ -8,14 +8,14 @@ use crate::config::Config;
 use crate::error::{ConfigError, Source};
 use crate::jvm;
 
-/// A configuration in force, with the source of each value.
+/// The effective configuration, with the source of each value.
 #[derive(Clone, Debug)]
 pub struct Loaded {
     /// The values.
     pub config: Config,
-    /// Source per key; a key that is not in it has its default.
+    /// The source of each key that was set; all others have their default.
     pub sources: BTreeMap<String, Source>,
-    /// Things the operator should know, a line each.
+    /// Warnings for the operator, one line each.
     pub warnings: Vec<String>,
 }
 
@@ -30,9 +30,9 @@ impl Loaded {
 /// The layers before they are merged.
 #[derive(Clone, Debug, Default)]
 pub struct Layers {
-    /// Names and texts of a JVM gateway's files, the weakest first.
+    /// Name and contents of each JVM gateway file, lowest precedence first.
     pub jvm_files: Vec<(String, String)>,
-    /// Name and text of the configuration file.
+    /// Name and contents of the configuration file.
     pub file: Option<(String, String)>,
     /// The environment.
     pub environment: Vec<(String, String)>,
@@ -64,8 +64,8 @@ impl Layers {
         merge.move_ports()?;
         let mut config = merge.config().expect("every override was checked when it was applied");
         merge.resolve_authentication(&mut config)?;
-        merge.profiles_are_honoured(&config)?;
-        merge.extensions_are_given_up(&config)?;
+        merge.check_profiles(&config)?;
+        merge.check_extensions(&config)?;
         merge.warnings.extend(config.cautions());
         Ok(Loaded { config, sources: merge.sources, warnings: merge.warnings })
     }

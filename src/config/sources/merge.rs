@@ -15,7 +15,7 @@ use crate::error::{ConfigError, Source};
 use crate::jvm::names;
 use crate::nearest::nearest;
 
-/// The layers so far. Each setting is checked when it is made.
+/// The merged configuration so far. Each setting is checked when it is applied.
 pub(crate) struct Merge {
     pub(super) table: Table,
     pub(super) keys: Vec<String>,
@@ -80,7 +80,7 @@ impl Merge {
         table: &DeTable<'_>,
         prefix: &str,
     ) -> Result<(), ConfigError> {
-        // In the order of the file, so that the first error is the first line with one.
+        // Visit keys in file order, so that the first error reported is the first in the file.
         let mut entries: Vec<_> = table.iter().collect();
         entries.sort_by_key(|(key, _)| key.span().start);
         for (key, value) in entries {
@@ -110,23 +110,23 @@ impl Merge {
             let cause = "is a table of keys, not a value".to_owned();
             return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
         }
-        // A list of one may be written as a text.
+        // A string is accepted for a list.
         let value = match (&*slot, value) {
-            (Value::Array(_), Value::String(one)) => from_text(slot, &one).map_err(|cause| {
+            (Value::Array(_), Value::String(one)) => parse_as(slot, &one).map_err(|cause| {
                 ConfigError::BadValue { at: at.clone(), key: path.to_owned(), cause }
             })?,
             (_, value) => value,
         };
         if !slot.same_type(&value) {
-            let cause = format!("must be {}, not {}", article(slot), article(&value));
+            let cause = format!("must be {}, not {}", type_name(slot), type_name(&value));
             return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
         }
         let before = std::mem::replace(slot, value);
-        // A check reads the whole configuration, and most lines of a file repeat a default.
+        // A check deserializes the whole configuration, so skip it when the value is unchanged.
         if *slot != before
             && let Err(cause) = self.config()
         {
-            // What else is set must not be blamed for it.
+            // Restore the old value, so that later settings do not fail because of this one.
             if let Some(slot) = self::slot(&mut self.table, path) {
                 *slot = before;
             }
@@ -142,30 +142,32 @@ impl Merge {
         ConfigError::UnknownKey { at, key: path.to_owned(), nearest }
     }
 
-    /// Sets a key from text, which takes the type that the key has.
+    /// Sets a key from a string, parsed as the key's type.
     pub(crate) fn text(&mut self, path: &str, text: &str, at: Source) -> Result<(), ConfigError> {
         let path = key_aliases::resolve(path);
         let Some(slot) = slot(&mut self.table, path) else {
             return Err(self.unknown(path, at));
         };
         if text.trim().is_empty()
-            && let Some(open) = non_empty::opened_by(path)
+            && let Some(consequence) = non_empty::opened_by(path)
         {
-            return Err(self.opened(path, at, open));
+            return Err(self.empty_value(path, at, consequence));
         }
-        match from_text(slot, text) {
+        match parse_as(slot, text) {
             Ok(value) => self.set(path, value, at),
             Err(cause) => Err(ConfigError::BadValue { at, key: path.to_owned(), cause }),
         }
     }
 
-    /// An empty value takes away what keeps strangers out.
-    fn opened(&self, path: &str, at: Source, open: &str) -> ConfigError {
-        let taken = match self.sources.get(path) {
+    /// The error for an empty value that would disable a protection.
+    fn empty_value(&self, path: &str, at: Source, consequence: &str) -> ConfigError {
+        let problem = match self.sources.get(path) {
             Some(source) => format!("is empty, but {source} sets it"),
             None => "is empty".to_owned(),
         };
-        let cause = format!("{taken}: without a value {open}. Give it one, or do not set it here");
+        let cause = format!(
+            "{problem}: without a value {consequence}. Set a value, or remove this override"
+        );
         ConfigError::BadValue { at, key: path.to_owned(), cause }
     }
 
@@ -179,7 +181,7 @@ impl Merge {
             let keys = self.keys.iter().map(String::as_str);
             let mut keys = keys.chain(KEY_ALIASES.iter().map(|(alias, _)| *alias));
             let Some(key) = keys.find(wanted).map(str::to_owned) else {
-                self.warnings.push(format!("{name} names no configuration key; it has no effect"));
+                self.warnings.push(format!("{name} is not a configuration key; it has no effect"));
                 continue;
             };
             // Kubernetes sets <SERVICE>_PORT=tcp://… for a service that happens to be named so.
@@ -207,7 +209,7 @@ fn leaves(table: &Table, prefix: &str, keys: &mut Vec<String>) {
     }
 }
 
-/// The place of a key.
+/// The value of a key, for changing it.
 pub(crate) fn slot<'t>(table: &'t mut Table, path: &str) -> Option<&'t mut Value> {
     let (head, rest) = path.split_once('.').map_or((path, None), |(h, r)| (h, Some(r)));
     match (table.get_mut(head)?, rest) {
@@ -217,7 +219,7 @@ pub(crate) fn slot<'t>(table: &'t mut Table, path: &str) -> Option<&'t mut Value
     }
 }
 
-/// Where the lines of a text end.
+/// The offsets of a file's line feeds.
 struct Lines(Vec<usize>);
 
 impl Lines {
@@ -225,13 +227,13 @@ impl Lines {
         Self(text.match_indices('\n').map(|(at, _)| at).collect())
     }
 
-    /// The number of the line with this byte.
+    /// The line number of a byte offset.
     fn at(&self, offset: usize) -> usize {
         self.0.partition_point(|end| *end < offset) + 1
     }
 }
 
-fn article(value: &Value) -> &'static str {
+fn type_name(value: &Value) -> &'static str {
     match value {
         Value::String(_) => "a string",
         Value::Integer(_) => "an integer",
@@ -268,7 +270,7 @@ fn begins_with_ipv6(text: &str) -> bool {
     inside.is_some_and(|(inside, _)| inside.parse::<std::net::Ipv6Addr>().is_ok())
 }
 
-fn from_text(current: &Value, text: &str) -> Result<Value, String> {
+fn parse_as(current: &Value, text: &str) -> Result<Value, String> {
     let text = text.trim();
     match current {
         Value::Integer(_) => text
@@ -284,7 +286,7 @@ fn from_text(current: &Value, text: &str) -> Result<Value, String> {
             "false" | "off" | "no" | "0" => Ok(Value::Boolean(false)),
             _ => Err(format!("must be true or false, not `{text}`")),
         },
-        // As it would stand in the file.
+        // TOML array syntax.
         Value::Array(_) if text.starts_with('[') && !begins_with_ipv6(text) => {
             let mut table: toml::Table = toml::from_str(&format!("list = {text}"))
                 .map_err(|_| format!("must be a list, not `{text}`"))?;

@@ -1,26 +1,26 @@
 //! Keys that must not be overridden with an empty value, because that would disable a protection.
 
-/// Keys whose empty value opens something, and what. Templates make empty values of variables that nobody
-/// set (`${UNSET}`), so only a file of beegate's own may leave these empty.
+/// Keys whose empty value disables a protection, each with the consequence. Templates expand unset
+/// variables (`${UNSET}`) to empty strings, so only beegate's own file may leave these empty.
 pub(crate) const OPENS: &[(&str, &str)] = &[
-    ("admin.tls.client_certificates", "nobody is asked for a certificate"),
+    ("admin.tls.client_certificates", "no client certificate is required"),
     ("admin.tls.client_crl_file", "revoked certificates are accepted"),
-    ("admin.token", "nobody is asked for a token"),
-    ("authentication.ca_file", "every authority that the system knows is trusted"),
+    ("admin.token", "no token is required"),
+    ("authentication.ca_file", "all of the system's CAs are trusted"),
     ("authentication.mode", "everybody may call"),
-    ("fleet.secret", "whoever reaches the cluster port can join the fleet"),
-    ("grpc.tls.client_certificates", "nobody is asked for a certificate"),
+    ("fleet.secret", "anyone who reaches the cluster port can join the fleet"),
+    ("grpc.tls.client_certificates", "no client certificate is required"),
     ("grpc.tls.client_crl_file", "revoked certificates are accepted"),
-    ("monitoring.tls.client_certificates", "nobody is asked for a certificate"),
+    ("monitoring.tls.client_certificates", "no client certificate is required"),
     ("monitoring.tls.client_crl_file", "revoked certificates are accepted"),
-    ("quotas.clients", "clients with a quota of their own have that of all"),
-    ("quotas.tenants", "tenants with a quota of their own have that of all"),
-    ("rest.reads_ca_file", "every authority that the system knows is trusted"),
-    ("rest.tls.client_certificates", "nobody is asked for a certificate"),
+    ("quotas.clients", "all clients get the default quota"),
+    ("quotas.tenants", "all tenants get the default quota"),
+    ("rest.reads_ca_file", "all of the system's CAs are trusted"),
+    ("rest.tls.client_certificates", "no client certificate is required"),
     ("rest.tls.client_crl_file", "revoked certificates are accepted"),
 ];
 
-/// What is open when a key has no value; none for keys that open nothing.
+/// The consequence of leaving a key empty; `None` if that is harmless.
 pub(crate) fn opened_by(key: &str) -> Option<&'static str> {
     OPENS.iter().find(|(opens, _)| *opens == key).map(|(_, what)| *what)
 }
@@ -32,8 +32,8 @@ mod tests {
     use super::*;
     use crate::{AuthenticationMode, Config, Layers, reload};
 
-    /// Texts and lists that open nothing when they are empty: the gateway is as closed as before, or does
-    /// not start.
+    /// Strings and lists that are safe to leave empty: the gateway stays protected or does not
+    /// start.
     const HARMLESS: &[&str] = &[
         "access_log.file",
         "access_log.format",
@@ -110,14 +110,14 @@ mod tests {
         "tracing.service_name",
     ];
 
-    /// An empty number, duration, size or switch is refused by its type.
+    /// Whether the key's type (number, duration, size or boolean) already rejects an empty value.
     fn has_type_that_refuses_empty(key: &str) -> bool {
         let environment = vec![(Config::variable(key), String::new())];
         Layers { environment, ..Layers::default() }.load().is_err()
     }
 
     #[test]
-    fn of_every_key_it_is_known_whether_its_absence_opens_something() {
+    fn every_key_that_may_be_empty_is_classified() {
         for (key, value) in reload::values(&Config::defaults()) {
             let text = matches!(value, Value::String(_) | Value::Array(_));
             let known = opened_by(&key).is_some() || HARMLESS.contains(&key.as_str());
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_value_never_opens_a_door() {
+    fn an_empty_value_never_disables_a_protection() {
         let text = "[authentication]\nmode = \"basic\"\n[admin]\ntoken = \"0123456789abcdefgh\"\n";
         let load = |name: &str, value: &str| {
             let file = Some(("gate.toml".to_owned(), text.to_owned()));
@@ -140,7 +140,7 @@ mod tests {
         assert_eq!(
             load("BEEGATE_ADMIN_TOKEN", "").expect_err("opens"),
             "environment variable BEEGATE_ADMIN_TOKEN: `admin.token` is empty, but gate.toml:4 sets \
-             it: without a value nobody is asked for a token. Give it one, or do not set it here"
+             it: without a value no token is required. Set a value, or remove this override"
         );
         let mode = load("ZEEBE_GATEWAY_SECURITY_AUTHENTICATION_MODE", " ").expect_err("opens");
         assert!(
@@ -150,7 +150,7 @@ mod tests {
             let error = load(&Config::variable(key), "").expect_err(key);
             assert!(error.contains(&Config::variable(key)) && error.contains(what), "{error}");
         }
-        let none = load("BEEGATE_AUTHENTICATION_MODE", "none").expect("said in so many words");
+        let none = load("BEEGATE_AUTHENTICATION_MODE", "none").expect("explicit");
         assert_eq!(none.config.authentication.mode, AuthenticationMode::None);
         let command_line = vec![("admin.token".to_owned(), String::new())];
         let error = Layers { command_line, ..Layers::default() }.load().expect_err("opens");

@@ -3,9 +3,9 @@
 use super::merge::Merge;
 use crate::error::{ConfigError, Source};
 
-/// What the path of an endpoint for traces ends with.
+/// The suffix of a traces endpoint.
 const PATH: &str = "/v1/traces";
-/// Variables that set a key as they are, the stronger last.
+/// Variables that map directly to a key; later ones win.
 const KEYS: [(&str, &str); 5] = [
     ("OTEL_SERVICE_NAME", "tracing.service_name"),
     ("OTEL_EXPORTER_OTLP_HEADERS", "tracing.otlp_headers"),
@@ -15,7 +15,7 @@ const KEYS: [(&str, &str); 5] = [
 ];
 
 impl Merge {
-    /// Takes the variables of OpenTelemetry. Empty ones count as not set, as its specification says.
+    /// Applies the `OTEL_*` variables. As the specification requires, empty ones count as unset.
     pub(super) fn otel_environment(
         &mut self,
         environment: &[(String, String)],
@@ -62,7 +62,7 @@ impl Merge {
             "traceidratio" => share.unwrap_or("1.0"),
             _ => {
                 self.warnings
-                    .push(format!("OTEL_TRACES_SAMPLER = {name} is not known here; ignored"));
+                    .push(format!("OTEL_TRACES_SAMPLER = {name} is not supported; ignored"));
                 return Ok(());
             }
         };
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn the_variables_of_opentelemetry_are_understood() {
+    fn opentelemetry_variables_are_supported() {
         let tracing = load(&[
             ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector:4318"),
             ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Basic%20abc, x-tenant=a"),

@@ -1,4 +1,4 @@
-//! Ports: all moved at once, and what to do when one is taken.
+//! `port_offset`, and the error message for a port that cannot be bound.
 
 use std::io::{Error, ErrorKind};
 
@@ -7,9 +7,9 @@ use toml::Value;
 use super::merge::{Merge, slot};
 use crate::error::{ConfigError, Source};
 
-/// By how much an offset of 1 moves a port, as of Zeebe's brokers.
+/// How far an offset of 1 shifts a port, as in Zeebe's brokers.
 const STEP: i64 = 10;
-/// What an offset moves. Ports that others are told stand for something in between, so they stay.
+/// The ports that the offset shifts. Advertised ports belong to a proxy or NAT, so they stay.
 const PORTS: [&str; 7] = [
     "admin.port",
     "broker.command_port",
@@ -21,8 +21,8 @@ const PORTS: [&str; 7] = [
 ];
 
 impl Merge {
-    /// Moves all ports by `port_offset`, which is none any more after that: what is in force, and printed,
-    /// are the ports that are listened on.
+    /// Shifts all ports by `port_offset` and resets it to 0, so that the effective configuration
+    /// has the actual ports.
     pub(super) fn move_ports(&mut self) -> Result<(), ConfigError> {
         let offset = self.value("port_offset").and_then(Value::as_integer).unwrap_or_default();
         if offset == 0 {
@@ -31,11 +31,12 @@ impl Merge {
         let at = self.sources.get("port_offset").cloned().unwrap_or(Source::Default);
         for key in PORTS {
             let Some(Value::Integer(port)) = slot(self.table(), key) else { continue };
-            // 0 takes a free one.
+            // 0 picks a free port.
             let moved =
                 if *port == 0 { 0 } else { port.saturating_add(offset.saturating_mul(STEP)) };
             if u16::try_from(moved).is_err() {
-                let cause = format!("= {offset} would move `{key}` to {moved}, which is no port");
+                let cause =
+                    format!("= {offset} would move `{key}` to {moved}, which is out of range");
                 return Err(ConfigError::BadValue { at, key: "port_offset".to_owned(), cause });
             }
             *port = moved;
@@ -47,16 +48,16 @@ impl Merge {
     }
 }
 
-/// Says why a port cannot be listened on, and how to have another one. Its key is `name` in `table`.
+/// Explains why the port `table.name` cannot be bound, and how to choose another.
 #[must_use]
 pub fn not_bound(table: &str, name: &str, cause: &Error) -> String {
     let help = match cause.kind() {
         ErrorKind::AddrInUse => format!(
-            "; another program has the port: --set {table}.{name}=N takes port N, --set port_offset=1 \
+            "; the port is in use: --set {table}.{name}=N uses port N, --set port_offset=1 \
              moves all ports by {STEP}"
         ),
         ErrorKind::PermissionDenied => {
-            format!("; ports below 1024 need a privilege: --set {table}.{name}=8080 takes another")
+            format!("; ports below 1024 need privileges: --set {table}.{name}=8080 uses another")
         }
         _ => String::new(),
     };
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_of_a_port_is_moved_or_told_to_others() {
+    fn every_port_is_shifted_or_advertised() {
         let named = crate::reload::values(&Config::defaults());
         for key in named.keys().filter(|key| key.ends_with("port")) {
             assert!(PORTS.contains(&key.as_str()) || key.contains("advertised"), "{key}");
@@ -98,10 +99,13 @@ mod tests {
     }
 
     #[test]
-    fn a_taken_port_comes_with_ways_out() {
-        let told = not_bound("grpc", "port", &ErrorKind::AddrInUse.into());
-        assert!(told.contains("--set grpc.port=N") && told.contains("port_offset=1"), "{told}");
-        assert!(!told.contains('\n'));
+    fn a_bind_error_suggests_alternatives() {
+        let message = not_bound("grpc", "port", &ErrorKind::AddrInUse.into());
+        assert!(
+            message.contains("--set grpc.port=N") && message.contains("port_offset=1"),
+            "{message}"
+        );
+        assert!(!message.contains('\n'));
         assert_eq!(not_bound("a", "b", &ErrorKind::TimedOut.into()), "timed out");
     }
 }

@@ -1,4 +1,4 @@
-//! Layers over each other: who wins, what is refused, and that the manual is complete.
+//! Tests of precedence, error messages and the completeness of the reference.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,7 @@ fn message(layers: &Layers) -> String {
 }
 
 #[test]
-fn without_layers_the_defaults_are_in_force() {
+fn without_layers_the_defaults_apply() {
     let loaded = Layers::default().load().expect("defaults");
     assert_eq!(loaded.config, Config::defaults());
     assert_eq!(loaded.sources, BTreeMap::new());
@@ -47,7 +47,7 @@ fn a_higher_layer_wins_and_is_named_as_the_source() {
 }
 
 #[test]
-fn the_beegate_name_is_stronger_than_the_jvm_name() {
+fn the_beegate_variable_overrides_the_jvm_variable() {
     let layers = environment(&[("BEEGATE_GRPC_PORT", "3"), ("ZEEBE_GATEWAY_NETWORK_PORT", "2")]);
     assert_eq!(layers.load().expect("valid").config.grpc.port, 3);
 }
@@ -97,7 +97,7 @@ fn environment_errors_name_the_variable() {
 }
 
 #[test]
-fn variables_of_tls_are_understood() {
+fn tls_variables_are_supported() {
     let set = [
         ("ZEEBE_GATEWAY_SECURITY_ENABLED", "true"),
         ("ZEEBE_GATEWAY_SECURITY_CERTIFICATECHAINPATH", "/chain.pem"),
@@ -114,7 +114,7 @@ fn variables_of_tls_are_understood() {
         (&*grpc.certificate_chain_file, &*grpc.private_key_file),
         ("/chain.pem", "/key.pem")
     );
-    // A certificate is enough to switch it on, as in Spring, unless it is switched off.
+    // As in Spring, a certificate enables TLS unless it is explicitly disabled.
     assert!(rest.enabled && !config.monitoring.tls.enabled);
     assert_eq!(rest.certificate_chain_file, "/rest.pem");
     assert_eq!(rest.client_certificates, ClientCertificates::Required);
@@ -127,7 +127,7 @@ fn variables_of_tls_are_understood() {
 }
 
 #[test]
-fn what_asks_for_nothing_special_is_accepted() {
+fn harmless_variables_are_accepted() {
     let layers = environment(&[
         ("ZEEBE_GATEWAY_SECURITY_ENABLED", "false"),
         ("ZEEBE_GATEWAY_SECURITY_AUTHENTICATION_MODE", "none"),
@@ -166,31 +166,31 @@ fn profiles_that_ask_for_authentication_need_it() {
 
 #[test]
 fn combinations_that_cannot_work_are_refused_by_name() {
-    let wrong = |text: &str| {
-        let config = file(text).load().expect("valid by itself").config;
-        config.validate().map_or_else(|wrong| wrong.join("; "), |()| "nothing".to_owned())
+    let errors = |text: &str| {
+        let config = file(text).load().expect("each key is valid").config;
+        config.validate().map_or_else(|errors| errors.join("; "), |()| "nothing".to_owned())
     };
-    assert_eq!(wrong("[rest]\nport = 9600\n"), "`rest.port` and `monitoring.port` are both 9600");
+    assert_eq!(errors("[rest]\nport = 9600\n"), "`rest.port` and `monitoring.port` are both 9600");
     let elsewhere = "[rest]\nhost = \"127.0.0.2\"\nport = 9601\n";
-    assert_eq!(wrong(elsewhere), "nothing", "admin has another address");
-    assert!(wrong("[monitoring]\nmemory_threshold = 1.5\n").contains("memory_threshold"));
+    assert_eq!(errors(elsewhere), "nothing", "admin has another address");
+    assert!(errors("[monitoring]\nmemory_threshold = 1.5\n").contains("memory_threshold"));
     let identity = "[authentication]\nmode = \"identity\"\n";
-    assert!(wrong(identity).contains("`authentication.issuer_backend_url`"));
+    assert!(errors(identity).contains("`authentication.issuer_backend_url`"));
     let keys = format!("{identity}jwks_url = \"http://a/keys\"\n");
-    assert_eq!(wrong(&keys), "nothing");
-    assert!(wrong(&format!("{keys}audience = \"\"\n")).contains("`authentication.audience`"));
-    assert!(wrong(&format!("{keys}tenants_claim = \"t\"\n")).contains("tenants_claim"));
-    assert!(wrong(&format!("{keys}timeout = \"0s\"\n")).contains("`authentication.timeout`"));
+    assert_eq!(errors(&keys), "nothing");
+    assert!(errors(&format!("{keys}audience = \"\"\n")).contains("`authentication.audience`"));
+    assert!(errors(&format!("{keys}tenants_claim = \"t\"\n")).contains("tenants_claim"));
+    assert!(errors(&format!("{keys}timeout = \"0s\"\n")).contains("`authentication.timeout`"));
     let tenants = "[multi_tenancy]\nenabled = true\n";
-    assert!(wrong(&format!("{tenants}{keys}")).contains("`authentication.identity_base_url`"));
+    assert!(errors(&format!("{tenants}{keys}")).contains("`authentication.identity_base_url`"));
     let oidc = "[authentication]\nmode = \"oidc\"\n";
-    assert!(wrong(oidc).contains("`authentication.issuer` is empty"));
+    assert!(errors(oidc).contains("`authentication.issuer` is empty"));
     let named = format!("{tenants}{oidc}issuer = \"https://a\"\ntenants_claim = \"t\"\n");
-    assert_eq!(wrong(&named), "nothing");
+    assert_eq!(errors(&named), "nothing");
 }
 
 #[test]
-fn lists_durations_and_booleans_take_the_jvm_notations() {
+fn lists_durations_and_booleans_accept_the_jvm_notations() {
     let loaded = environment(&[
         ("ZEEBE_GATEWAY_CLUSTER_INITIALCONTACTPOINTS", "a:1, b:2,,"),
         ("ZEEBE_GATEWAY_CLUSTER_REQUESTTIMEOUT", "PT20S"),

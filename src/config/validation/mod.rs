@@ -13,36 +13,35 @@ use crate::sections::documents::DocumentStore;
 use crate::sections::proxies::ProxyProtocol;
 
 impl Config {
-    /// Checks the rules between keys.
+    /// Checks value ranges and the rules between keys.
     ///
     /// # Errors
-    /// A line per violated rule, each naming the key.
+    /// One message per violated rule, each naming the key.
     pub fn validate(&self) -> Result<(), Vec<String>> {
-        let mut wrong = Vec::new();
-        self.validate_broker(&mut wrong);
-        self.validate_cluster(&mut wrong);
-        self.validate_limits(&mut wrong);
-        wrong.extend(self.quotas.of_clients().err());
-        wrong.extend(self.quotas.of_tenants().err());
-        self.validate_documents(&mut wrong);
-        self.validate_logs(&mut wrong);
-        self.validate_tls(&mut wrong);
-        self.validate_monitoring(&mut wrong);
-        self.validate_ports(&mut wrong);
-        self.validate_admin(&mut wrong);
-        self.validate_proxies(&mut wrong);
-        self.validate_origins(&mut wrong);
-        self.validate_reads(&mut wrong);
-        self.fleet.validate(&mut wrong);
-        self.validate_authentication(&mut wrong);
-        if wrong.is_empty() { Ok(()) } else { Err(wrong) }
+        let mut errors = Vec::new();
+        self.validate_broker(&mut errors);
+        self.validate_cluster(&mut errors);
+        self.validate_limits(&mut errors);
+        errors.extend(self.quotas.of_clients().err());
+        errors.extend(self.quotas.of_tenants().err());
+        self.validate_documents(&mut errors);
+        self.validate_logs(&mut errors);
+        self.validate_tls(&mut errors);
+        self.validate_monitoring(&mut errors);
+        self.validate_ports(&mut errors);
+        self.validate_admin(&mut errors);
+        self.validate_proxies(&mut errors);
+        self.validate_origins(&mut errors);
+        self.validate_reads(&mut errors);
+        self.fleet.validate(&mut errors);
+        self.validate_authentication(&mut errors);
+        if errors.is_empty() { Ok(()) } else { Err(errors) }
     }
 
-    fn validate_broker(&self, wrong: &mut Vec<String>) {
+    fn validate_broker(&self, errors: &mut Vec<String>) {
         if !self.broker.enabled && self.cluster.initial_contact_points.is_empty() {
-            wrong.push(
-                "`cluster.initial_contact_points` is empty and `broker.enabled` is false: there is \
-                 no broker to talk to"
+            errors.push(
+                "`cluster.initial_contact_points` is empty and `broker.enabled` is false: there is no broker to connect to"
                     .to_owned(),
             );
         }
@@ -51,44 +50,44 @@ impl Config {
         }
         // BrokerInfo counts partitions in one byte (cluster-protocol §4).
         if !(1..=254).contains(&self.broker.partitions) {
-            wrong.push("`broker.partitions` must be between 1 and 254".to_owned());
+            errors.push("`broker.partitions` must be between 1 and 254".to_owned());
         }
-        self.validate_siblings(wrong);
+        self.validate_siblings(errors);
         if self.broker.command_port != 0 && self.broker.command_port == self.broker.internal_port {
-            wrong.push("`broker.command_port` and `broker.internal_port` must differ".to_owned());
+            errors.push("`broker.command_port` and `broker.internal_port` must differ".to_owned());
         }
         match self.broker.host.parse::<IpAddr>() {
-            Ok(ip) if ip.is_unspecified() => wrong.push(
+            Ok(ip) if ip.is_unspecified() => errors.push(
                 "`broker.host` is a wildcard; members need an address they can reach".to_owned(),
             ),
             _ => {}
         }
     }
 
-    fn validate_siblings(&self, wrong: &mut Vec<String>) {
+    fn validate_siblings(&self, errors: &mut Vec<String>) {
         let size = self.broker.cluster_size;
         match size {
-            0 => wrong.push("`broker.cluster_size` must be at least 1".to_owned()),
+            0 => errors.push("`broker.cluster_size` must be at least 1".to_owned()),
             1 => {}
             _ => {
                 if !(0..i32::from(size)).contains(&self.broker.node_id) {
-                    wrong.push(format!("`broker.node_id` must be from 0 to {}", size - 1));
+                    errors.push(format!("`broker.node_id` must be from 0 to {}", size - 1));
                 }
                 if self.broker.contact_points.is_empty() || self.broker.data.is_empty() {
-                    wrong.push(format!(
+                    errors.push(format!(
                         "`broker.cluster_size` is {size}: `broker.contact_points` must name the \
-                         brokers and `broker.data` a folder that they share"
+                         brokers and `broker.data` a directory that they share"
                     ));
                 }
             }
         }
     }
 
-    fn validate_cluster(&self, wrong: &mut Vec<String>) {
+    fn validate_cluster(&self, errors: &mut Vec<String>) {
         for point in &self.cluster.initial_contact_points {
             let port = point.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
             if port.is_none_or(|port| port == 0) {
-                wrong.push(format!(
+                errors.push(format!(
                     "`cluster.initial_contact_points` has `{point}`, which is not host:port"
                 ));
             }
@@ -98,43 +97,43 @@ impl Config {
             return;
         }
         if advertised.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified()) {
-            wrong.push(format!(
+            errors.push(format!(
                 "`cluster.advertised_host` is the wildcard `{advertised}`; brokers need an address \
                  they can reach"
             ));
         } else if (advertised, 1).to_socket_addrs().is_err() {
-            wrong.push(format!(
+            errors.push(format!(
                 "`cluster.advertised_host` = `{advertised}` cannot be resolved on this machine"
             ));
         }
     }
 
-    fn validate_logs(&self, wrong: &mut Vec<String>) {
+    fn validate_logs(&self, errors: &mut Vec<String>) {
         const LEVELS: [&str; 7] = ["off", "fatal", "error", "warn", "info", "debug", "trace"];
         let is_level = |text: &str| LEVELS.iter().any(|level| level.eq_ignore_ascii_case(text));
         if !is_level(&self.log.level) {
-            wrong.push(format!("`log.level` = `{}` is no level", self.log.level));
+            errors.push(format!("`log.level` = `{}` is not a level", self.log.level));
         }
         for directive in &self.log.modules {
             if !directive.split_once('=').is_some_and(|(_, level)| is_level(level.trim())) {
-                wrong.push(format!("`log.modules` has `{directive}`, which is not module=level"));
+                errors.push(format!("`log.modules` has `{directive}`, which is not module=level"));
             }
         }
-        self.tracing.validate(wrong);
+        self.tracing.validate(errors);
         if !(0.0..=1.0).contains(&self.access_log.sample) {
-            wrong.push("`access_log.sample` must be between 0.0 and 1.0".to_owned());
+            errors.push("`access_log.sample` must be between 0.0 and 1.0".to_owned());
         }
     }
 
-    fn validate_documents(&self, wrong: &mut Vec<String>) {
+    fn validate_documents(&self, errors: &mut Vec<String>) {
         let documents = &self.documents;
         if documents.store == DocumentStore::File && documents.directory.trim().is_empty() {
-            wrong.push("`documents.directory` is empty, but the store is `file`".to_owned());
+            errors.push("`documents.directory` is empty, but the store is `file`".to_owned());
         }
     }
 
-    /// Two listeners of one port: the second would only fail when it is started.
-    fn validate_ports(&self, wrong: &mut Vec<String>) {
+    /// Detects port conflicts, which would otherwise surface only when the second listener starts.
+    fn validate_ports(&self, errors: &mut Vec<String>) {
         let wildcard = |host: &str| host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified());
         let listeners = [
             ("grpc", &self.grpc.host, self.grpc.port, true),
@@ -143,39 +142,38 @@ impl Config {
             ("admin", &self.admin.host, self.admin.port, self.admin.enabled),
             ("cluster", &self.cluster.host, self.cluster.port, !self.embedded_broker()),
         ];
-        for (place, (one, host, port, on)) in listeners.iter().enumerate() {
-            for (other, other_host, other_port, other_on) in listeners.iter().skip(place + 1) {
+        for (index, (one, host, port, on)) in listeners.iter().enumerate() {
+            for (other, other_host, other_port, other_on) in listeners.iter().skip(index + 1) {
                 let both = *on && *other_on && *port != 0 && port == other_port;
                 if both && (host == other_host || wildcard(host) || wildcard(other_host)) {
-                    wrong.push(format!("`{one}.port` and `{other}.port` are both {port}"));
+                    errors.push(format!("`{one}.port` and `{other}.port` are both {port}"));
                 }
             }
         }
     }
 
-    fn validate_proxies(&self, wrong: &mut Vec<String>) {
-        if let Err(why) = self.proxies.networks() {
-            wrong.push(why);
+    fn validate_proxies(&self, errors: &mut Vec<String>) {
+        if let Err(message) = self.proxies.networks() {
+            errors.push(message);
         }
         let listeners = [("grpc", self.grpc.proxy_protocol), ("rest", self.rest.proxy_protocol)];
         for (table, mode) in listeners {
             if mode != ProxyProtocol::Off && self.proxies.trusted.is_empty() {
-                wrong.push(format!(
-                    "`{table}.proxy_protocol` is on, but `proxies.trusted` is empty: nobody could \
-                     send the header"
+                errors.push(format!(
+                    "`{table}.proxy_protocol` is on, but `proxies.trusted` is empty: no proxy may send the header"
                 ));
             }
         }
     }
 
-    fn validate_monitoring(&self, wrong: &mut Vec<String>) {
+    fn validate_monitoring(&self, errors: &mut Vec<String>) {
         let threshold = self.monitoring.memory_threshold;
         if !(threshold > 0.0 && threshold < 1.0) {
-            wrong.push("`monitoring.memory_threshold` must be between 0 and 1".to_owned());
+            errors.push("`monitoring.memory_threshold` must be between 0 and 1".to_owned());
         }
     }
 
-    fn validate_limits(&self, wrong: &mut Vec<String>) {
+    fn validate_limits(&self, errors: &mut Vec<String>) {
         let limits = [
             ("limits.in_flight", self.limits.in_flight),
             ("limits.in_flight_per_session", self.limits.in_flight_per_session),
@@ -197,21 +195,20 @@ impl Config {
         ];
         for (key, value) in limits {
             if value == 0 {
-                wrong.push(format!("`{key}` must be greater than 0"));
+                errors.push(format!("`{key}` must be greater than 0"));
             }
         }
         if self.limits.frame_size < self.grpc.max_message_size {
-            wrong.push(
-                "`limits.frame_size` must not be smaller than `grpc.max_message_size`: a broker's \
-                 answer may be as large as the largest request"
+            errors.push(
+                "`limits.frame_size` must not be smaller than `grpc.max_message_size`: a broker's response may be as large as the largest request"
                     .to_owned(),
             );
         }
         if self.cluster.request_timeout.is_zero() {
-            wrong.push("`cluster.request_timeout` must be greater than 0".to_owned());
+            errors.push("`cluster.request_timeout` must be greater than 0".to_owned());
         }
         if self.grpc.min_keep_alive_interval.is_zero() {
-            wrong.push("`grpc.min_keep_alive_interval` must be greater than 0".to_owned());
+            errors.push("`grpc.min_keep_alive_interval` must be greater than 0".to_owned());
         }
     }
 }

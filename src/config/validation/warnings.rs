@@ -6,10 +6,10 @@ use crate::sections::authentication::AuthenticationMode;
 use crate::sections::tls::ClientCertificates;
 
 impl Config {
-    /// What is allowed, but probably not what the operator wants.
+    /// One warning for each setting that is valid but probably unintended.
     #[must_use]
     pub(crate) fn cautions(&self) -> Vec<String> {
-        let mut cautions = self.idle_credentials();
+        let mut cautions = self.unused_credentials();
         cautions.extend(self.authentication_warning());
         let open =
             !is_loopback(&self.grpc.host) || (self.rest.enabled && !is_loopback(&self.rest.host));
@@ -17,11 +17,11 @@ impl Config {
         match (fleet.cluster_id.is_empty(), fleet.secret.is_empty()) {
             (true, true) | (false, false) => {}
             (true, false) => cautions.push(
-                "fleet.secret has no effect, for fleet.cluster_id is empty: this gateway is alone"
+                "fleet.secret has no effect, because fleet.cluster_id is empty: this gateway is alone"
                     .to_owned(),
             ),
             (false, true) => cautions.push(format!(
-                "fleet.secret is empty: whoever reaches the cluster port can join this fleet and be \
+                "fleet.secret is empty: anyone who reaches the cluster port can join this fleet and be \
                  recommended to clients{}",
                 match self.idempotency.enabled {
                     true => {
@@ -35,18 +35,19 @@ impl Config {
         if !fleet.internal_load_balancing && fleet.advertised_grpc().is_none() && open {
             cautions.push(
                 "fleet.internal_load_balancing is off, but fleet.advertised_listener does not name \
-                 the balancer: clients that ask for gateways are told this one, and bypass it"
+                 the balancer: discovery gives clients this gateway's address, so they bypass it"
                     .to_owned(),
             );
         }
         cautions
     }
 
-    /// What is to be said of a broker for development that everybody in the network can use.
+    /// The warning for an embedded broker that is reachable from the network without
+    /// authentication.
     #[must_use]
     pub fn open_to_the_network(&self) -> Option<String> {
-        let asks = self.authentication.mode.is_enforced();
-        if asks || !self.embedded_broker() {
+        let requires = self.authentication.mode.is_enforced();
+        if requires || !self.embedded_broker() {
             return None;
         }
         let listeners = [
@@ -60,9 +61,9 @@ impl Config {
         (!open.is_empty()).then(|| format!("{} {hint}", open.join(" ")))
     }
 
-    /// Credentials that nobody is asked for, because the switch beside them is off.
-    fn idle_credentials(&self) -> Vec<String> {
-        let mut idle = Vec::new();
+    /// Warnings about credentials that are unused because their feature is disabled.
+    fn unused_credentials(&self) -> Vec<String> {
+        let mut unused = Vec::new();
         let settings = &self.authentication;
         let callers = [
             ("users", !settings.users.is_empty()),
@@ -80,11 +81,11 @@ impl Config {
             AuthenticationMode::Cluster => Some("authentication.mode is cluster"),
             _ => None,
         };
-        idle.extend(mode.and_then(|mode| told("authentication", set, mode)));
+        unused.extend(mode.and_then(|mode| warning("authentication", set, mode)));
         for (table, tls) in self.server_tls() {
-            let asks = tls.client_certificates != ClientCertificates::None;
+            let requires = tls.client_certificates != ClientCertificates::None;
             let files = [
-                ("client_certificates", asks),
+                ("client_certificates", requires),
                 ("client_ca_file", !tls.client_ca_file.is_empty()),
                 ("client_crl_file", !tls.client_crl_file.is_empty()),
                 ("certificate_chain_file", !tls.certificate_chain_file.is_empty()),
@@ -92,7 +93,7 @@ impl Config {
             ];
             if !tls.enabled {
                 let set = files.iter().filter(|(_, set)| *set).map(|(name, _)| *name);
-                idle.extend(told(table, set, &off(table)));
+                unused.extend(warning(table, set, &off(table)));
             }
         }
         let tls = &self.cluster.tls;
@@ -102,21 +103,21 @@ impl Config {
                 ("private_key_file", !tls.private_key_file.is_empty()),
             ];
             let set = files.iter().filter(|(_, set)| *set).map(|(name, _)| *name);
-            idle.extend(told("cluster.tls", set, &off("cluster.tls")));
+            unused.extend(warning("cluster.tls", set, &off("cluster.tls")));
         }
-        idle
+        unused
     }
 }
 
 fn off(table: &str) -> String {
-    format!("{table}.enabled is false: nothing is encrypted, and nobody is asked for a certificate")
+    format!("{table}.enabled is false: nothing is encrypted, and no client certificate is required")
 }
 
-/// One line for all keys of a table.
-fn told<'k>(table: &str, set: impl Iterator<Item = &'k str>, because: &str) -> Option<String> {
+/// One warning for all unused keys of a table.
+fn warning<'k>(table: &str, set: impl Iterator<Item = &'k str>, reason: &str) -> Option<String> {
     let keys: Vec<String> = set.map(|key| format!("{table}.{key}")).collect();
     let has = if keys.len() == 1 { "has" } else { "have" };
-    (!keys.is_empty()).then(|| format!("{} {has} no effect, for {because}", keys.join(", ")))
+    (!keys.is_empty()).then(|| format!("{} {has} no effect, because {reason}", keys.join(", ")))
 }
 
 #[cfg(test)]
@@ -125,10 +126,13 @@ mod tests {
     use crate::Layers;
 
     #[test]
-    fn a_broker_for_development_that_others_reach_says_so() {
+    fn an_exposed_embedded_broker_causes_a_warning() {
         let mut config = Config::defaults();
-        let told = config.open_to_the_network().expect("by default");
-        assert!(told.starts_with("grpc=26500 rest=8080 hint=\"") && !told.contains('\n'), "{told}");
+        let warning = config.open_to_the_network().expect("by default");
+        assert!(
+            warning.starts_with("grpc=26500 rest=8080 hint=\"") && !warning.contains('\n'),
+            "{warning}"
+        );
         config.rest.host = "127.0.0.1".to_owned();
         assert!(config.open_to_the_network().expect("gRPC").starts_with("grpc=26500 hint"));
         config.grpc.host = "localhost".to_owned();
@@ -139,29 +143,29 @@ mod tests {
     }
 
     #[test]
-    fn credentials_that_nobody_is_asked_for_are_told() {
-        let told = |text: &str| {
+    fn unused_credentials_cause_a_warning() {
+        let warning = |text: &str| {
             let file = Some(("gate.toml".to_owned(), text.to_owned()));
             Layers { file, ..Layers::default() }.load().expect("valid").warnings.join("\n")
         };
         assert_eq!(
-            told(
+            warning(
                 "[authentication]\nissuer = \"https://idp.example\"\naccept_certificates = true\n"
             ),
-            "authentication.issuer, authentication.accept_certificates have no effect, for \
+            "authentication.issuer, authentication.accept_certificates have no effect, because \
              authentication.mode is not set"
         );
         assert_eq!(
-            told(
+            warning(
                 "[rest.tls]\nclient_certificates = \"required\"\n[cluster.tls]\nprivate_key_file = \"k\"\n"
             ),
-            "rest.tls.client_certificates has no effect, for rest.tls.enabled is false: nothing is \
-             encrypted, and nobody is asked for a certificate\n\
-             cluster.tls.private_key_file has no effect, for cluster.tls.enabled is false: nothing is \
-             encrypted, and nobody is asked for a certificate"
+            "rest.tls.client_certificates has no effect, because rest.tls.enabled is false: nothing is \
+             encrypted, and no client certificate is required\n\
+             cluster.tls.private_key_file has no effect, because cluster.tls.enabled is false: nothing is \
+             encrypted, and no client certificate is required"
         );
         assert_eq!(
-            told("[authentication]\nmode = \"oidc\"\nissuer = \"https://idp.example\"\n"),
+            warning("[authentication]\nmode = \"oidc\"\nissuer = \"https://idp.example\"\n"),
             ""
         );
     }

@@ -245,13 +245,13 @@ def away(page: Page) -> None:
     conditions = {"latency": 0, "downloadThroughput": -1, "uploadThroughput": -1}
     page.browser.devtools("Network.enable")
     page.browser.devtools("Network.emulateNetworkConditions", offline=True, **conditions)
-    eventually("a gateway that is away is told", lambda: "does not answer" in page.text("lost"))
-    check(page.text("link") == "no answer", "in the header, too")
+    eventually("an unreachable gateway is reported", lambda: "does not respond" in page.text("lost"))
+    check(page.text("link") == "no response", "in the header, too")
     page.shoot("away")
     page.browser.devtools("Network.emulateNetworkConditions", offline=False, **conditions)
     page.live()
     hidden = "return document.getElementById('lost').hidden"
-    check(page.browser.run(hidden), "and forgotten when it is back")
+    check(page.browser.run(hidden), "and the banner disappears when it is back")
     page.browser.console()  # Requests that failed on purpose.
 
 

@@ -1,4 +1,4 @@
-//! The exporters of all partitions together (monitoring §5.2).
+//! The status of each exporter across all partitions (monitoring §5.2).
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use beegate_model::management::ClusterConfiguration;
 
-/// An exporter over all partitions.
+/// An exporter's status across all partitions.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ExporterStatus<'a> {
@@ -28,7 +28,7 @@ pub(super) fn of(configuration: &ClusterConfiguration) -> Vec<ExporterStatus<'_>
             })
             .or_insert(exporter.state);
     }
-    // A change in progress says where those that differ are going.
+    // A pending change overrides the status of the exporters that it affects.
     let pending = configuration.pending_change.iter().flat_map(|change| &change.pending);
     for step in pending {
         let Some(exporter) = step.exporter_id.as_deref() else { continue };
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_that_agree_decide_and_a_change_in_progress_decides_otherwise() {
+    fn replicas_must_agree_unless_a_change_is_pending() {
         let (on, off) = ("ENABLED", "DISABLED");
         let mut configuration = ClusterConfiguration {
             brokers: vec![

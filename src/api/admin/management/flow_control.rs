@@ -1,19 +1,19 @@
-//! The limits of partitions, from an operator's JSON to the brokers' (monitoring §5.5).
+//! Translates an operator's flow control settings into the brokers' JSON (monitoring §5.5).
 //!
-//! The brokers want every member; what is left out gets the default of the JVM gateway.
+//! Brokers require every field, so omitted ones get the JVM gateway's defaults.
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::answer::Refused;
+use super::response::Refused;
 
 /// The JSON for the brokers.
-pub(super) fn filled(body: &[u8]) -> Result<String, Refused> {
+pub(super) fn with_defaults(body: &[u8]) -> Result<String, Refused> {
     let limits: FlowControl =
         serde_json::from_slice(body).map_err(|error| Refused::bad(error.to_string()))?;
-    Ok(serde_json::to_string(&limits).expect("numbers and texts are always writable"))
+    Ok(serde_json::to_string(&limits).expect("numbers and strings always serialize"))
 }
 
-/// What is left out, or null, stays as it is.
+/// A section that is omitted or null stays unchanged.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 struct FlowControl {
@@ -92,7 +92,7 @@ struct LegacyVegas {
     beta_limit: f64,
 }
 
-/// How much a partition writes per second.
+/// A partition's write rate limit.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 struct WriteLimit {
@@ -103,7 +103,7 @@ struct WriteLimit {
     throttling: Throttling,
 }
 
-/// Less of it while exporters lag behind.
+/// Lowers the write rate while exporters lag behind.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Throttling {
@@ -166,7 +166,7 @@ impl Default for Gradient2 {
     }
 }
 
-/// Its other members than `maxConcurrency` get lost in a JVM gateway; here they arrive.
+/// The JVM gateway drops all fields but `maxConcurrency`; beegate passes them on.
 impl Default for LegacyVegas {
     fn default() -> Self {
         let (initial_limit, max_concurrency) = (1024, 32_768);
@@ -181,7 +181,7 @@ impl Default for Throttling {
     }
 }
 
-/// One of the algorithms, in any case.
+/// Parses an algorithm name, ignoring case.
 fn algorithm<'de, D: Deserializer<'de>>(input: D) -> Result<Algorithm, D::Error> {
     const ALGORITHMS: [&str; 6] =
         ["AIMD", "FIXED", "VEGAS", "GRADIENT", "GRADIENT2", "LEGACY_VEGAS"];
@@ -189,32 +189,32 @@ fn algorithm<'de, D: Deserializer<'de>>(input: D) -> Result<Algorithm, D::Error>
     let found = ALGORITHMS.into_iter().find(|name| name.eq_ignore_ascii_case(&given));
     found.map(Algorithm).ok_or_else(|| {
         let known = ALGORITHMS.join(", ");
-        serde::de::Error::custom(format!("algorithm '{given}' is none of {known}"))
+        serde::de::Error::custom(format!("algorithm '{given}' is not one of {known}"))
     })
 }
 
-/// A span as a number of seconds or as ISO 8601.
+/// Parses a duration given in seconds or in ISO 8601.
 fn seconds<'de, D: Deserializer<'de>>(input: D) -> Result<f64, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
     enum Span {
         Seconds(f64),
-        Text(String),
+        Iso(String),
     }
     let seconds = match Span::deserialize(input)? {
         Span::Seconds(seconds) => seconds,
-        // Only spans with designators: `30s` is refused by the JVM gateway too.
-        Span::Text(text) if text.starts_with(['P', 'p']) => {
-            let span: jiff::SignedDuration = text.parse().map_err(serde::de::Error::custom)?;
+        // ISO 8601 only: the JVM gateway rejects `30s` too.
+        Span::Iso(iso) if iso.starts_with(['P', 'p']) => {
+            let span: jiff::SignedDuration = iso.parse().map_err(serde::de::Error::custom)?;
             span.as_secs_f64()
         }
-        Span::Text(text) => {
-            let cause = format!("'{text}' is neither a number of seconds nor like PT15S");
+        Span::Iso(iso) => {
+            let cause = format!("'{iso}' is neither a number of seconds nor like PT15S");
             return Err(serde::de::Error::custom(cause));
         }
     };
     if !(0.0..=1e9).contains(&seconds) {
-        let cause = format!("a span of {seconds} seconds is out of range");
+        let cause = format!("a duration of {seconds} seconds is out of range");
         return Err(serde::de::Error::custom(cause));
     }
     Ok(seconds)
@@ -225,11 +225,11 @@ mod tests {
     use super::*;
 
     fn json(body: &str) -> serde_json::Value {
-        serde_json::from_str(&filled(body.as_bytes()).expect("valid")).expect("JSON")
+        serde_json::from_str(&with_defaults(body.as_bytes()).expect("valid")).expect("JSON")
     }
 
     #[test]
-    fn what_is_left_out_gets_its_default() {
+    fn omitted_fields_get_their_defaults() {
         // As a JVM gateway sent it (monitoring §5.5).
         let expected = serde_json::json!({"request": null, "write": {
             "enabled": true, "limit": 2000, "rampUp": 0.0,
@@ -248,14 +248,14 @@ mod tests {
     }
 
     #[test]
-    fn spans_are_seconds_or_iso() {
+    fn durations_are_seconds_or_iso() {
         let ramp_up = |span: &str| json(&format!(r#"{{"write":{{"rampUp":{span}}}}}"#));
         assert_eq!(ramp_up("30")["write"]["rampUp"], 30.0);
         assert_eq!(ramp_up(r#""PT1M0.5S""#)["write"]["rampUp"], 60.5);
     }
 
     #[test]
-    fn nonsense_is_refused_with_what_is_wrong() {
+    fn invalid_input_is_refused_with_the_reason() {
         for (body, cause) in [
             ("", "EOF"),
             ("[", "EOF"),
@@ -264,8 +264,10 @@ mod tests {
             (r#"{"write":{"rampUp":-1}}"#, "out of range"),
             (r#"{"request":{"algorithm":"best"}}"#, "best"),
         ] {
-            let Err(Refused::Bad(what)) = filled(body.as_bytes()) else { panic!("{body}") };
-            assert!(what.contains(cause) || what.contains("invalid type"), "{body}: {what}");
+            let Err(Refused::Bad(detail)) = with_defaults(body.as_bytes()) else {
+                panic!("{body}")
+            };
+            assert!(detail.contains(cause) || detail.contains("invalid type"), "{body}: {detail}");
         }
     }
 }

@@ -1,16 +1,16 @@
-//! The JVM gateway's management endpoints under `/actuator`: the cluster configuration, exporters,
-//! backups, flow control (monitoring §5).
+//! The JVM gateway's management endpoints under `/actuator`: cluster configuration, exporters,
+//! backups and flow control (monitoring §5).
 //!
-//! From an HTTP request to a [`ManagementOperation`](beegate_model::management::ManagementOperation)
-//! and from its outcome to a response. Whoever reaches them controls the cluster and needs no
-//! password, so they are on the admin port, and on the monitoring port only where the configuration
-//! says so.
+//! Translates an HTTP request into a
+//! [`ManagementOperation`](beegate_model::management::ManagementOperation) and its outcome into a
+//! response. These endpoints control the cluster and have no authentication of their own, so they
+//! are on the admin port, and on the monitoring port only if configured.
 
-mod answer;
 mod exporters;
 mod flow_control;
 mod patch;
 mod request;
+mod response;
 
 use std::time::Duration;
 
@@ -19,18 +19,18 @@ use actix_web::web::{Bytes, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures::StreamExt;
 
-use answer::BODY_MAX;
-pub(super) use answer::Refused;
-use request::{Asked, Endpoint};
+use request::{Endpoint, Parsed};
+use response::BODY_MAX;
+pub(super) use response::Refused;
 
 use super::answers::path;
 use crate::http::Miss;
 use beegate_actors::gateway::Gateway;
 
-/// How long a client may take to send it.
-const BODY_TIME_MAX: Duration = Duration::from_secs(10);
+/// Timeout for receiving a request body.
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The links to the endpoints, as `GET /actuator` names them.
+/// The links to the endpoints, as `GET /actuator` lists them.
 pub(super) const LINKS: &[(&str, &str, bool)] = &[
     ("backups", "/backups", false),
     ("backups-id", "/backups/{id}", true),
@@ -42,7 +42,7 @@ pub(super) const LINKS: &[(&str, &str, bool)] = &[
     ("exporting", "/exporting", false),
 ];
 
-/// Answers a request for a management endpoint; `None` for any other path.
+/// Handles a request for a management endpoint; `None` for any other path.
 pub(super) async fn handle(
     request: &HttpRequest,
     payload: Payload,
@@ -73,33 +73,33 @@ async fn respond(
         return Err(Refused::Miss(Miss::Method { allowed: allowed.to_vec() }));
     }
     let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok());
-    if let Some(takes) = endpoint.takes(method)
+    if let Some(consumes) = endpoint.consumes(method)
         && !media_type.is_some_and(|given| endpoint.accepts(given))
     {
-        return Err(Refused::Miss(Miss::MediaType { consumes: takes }));
+        return Err(Refused::Miss(Miss::MediaType { consumes }));
     }
     let body = body(payload).await?;
-    let Asked { operation, shown_as } = endpoint.asked(method, request.query_string(), &body)?;
+    let Parsed { operation, format } = endpoint.parse(method, request.query_string(), &body)?;
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
     let result = gateway.manage(operation.clone(), peer).await;
-    let outcome = result.map_err(|error| Refused::Failed { error, shown_as })?;
-    Ok(answer::outcome(&operation, shown_as, &outcome))
+    let outcome = result.map_err(|error| Refused::Failed { error, format })?;
+    Ok(response::outcome(&operation, format, &outcome))
 }
 
-/// The body of a request that changes something.
+/// Reads a request body within the size and time limits.
 pub(super) async fn body(payload: Payload) -> Result<Bytes, Refused> {
-    let body = tokio::time::timeout(BODY_TIME_MAX, read(payload));
+    let body = tokio::time::timeout(BODY_TIMEOUT, read(payload));
     body.await.unwrap_or(Err(Refused::TooSlow))
 }
 
 async fn read(mut payload: Payload) -> Result<Bytes, Refused> {
     let mut body = Vec::new();
-    while let Some(piece) = payload.next().await {
-        let piece = piece.map_err(|error| Refused::bad(format!("unreadable body: {error}")))?;
-        if body.len() + piece.len() > BODY_MAX {
+    while let Some(chunk) = payload.next().await {
+        let chunk = chunk.map_err(|error| Refused::bad(format!("unreadable body: {error}")))?;
+        if body.len() + chunk.len() > BODY_MAX {
             return Err(Refused::TooLarge);
         }
-        body.extend_from_slice(&piece);
+        body.extend_from_slice(&chunk);
     }
     Ok(body.into())
 }

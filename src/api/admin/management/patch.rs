@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::answer::Refused;
+use super::response::Refused;
 use beegate_model::MemberId;
 use beegate_model::management::ConfigurationRequest;
 
@@ -29,13 +29,13 @@ struct Partitions {
     replication_factor: Option<u32>,
 }
 
-/// Ids as members have them.
+/// Converts broker ids to member ids.
 pub(super) fn members(numbers: &[i32]) -> Vec<MemberId> {
     numbers.iter().map(|number| MemberId::new(number.to_string())).collect()
 }
 
 impl Patch {
-    /// What it asks for.
+    /// The configuration request that the body describes.
     pub(super) fn request(
         self,
         dry_run: bool,

@@ -1,34 +1,34 @@
-//! From path, query and body to the operation they ask for (monitoring §5).
+//! Parses path, query and body into a management operation (monitoring §5).
 
 use actix_web::http::Method;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::answer::{Refused, ShownAs};
+use super::response::{Format, Refused};
 use super::{flow_control, patch};
 use crate::admin::actors::decoded;
 use crate::admin::answers::ACTUATOR;
 use beegate_model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
 use beegate_model::{Key, MemberId};
 
-/// What a request asks for.
+/// A parsed request.
 #[derive(Debug)]
-pub(super) struct Asked {
+pub(super) struct Parsed {
     /// The operation.
     pub(super) operation: ManagementOperation,
-    /// How its outcome is worded.
-    pub(super) shown_as: ShownAs,
+    /// How its outcome is presented.
+    pub(super) format: Format,
 }
 
-/// What the parts of a path under `/actuator` name.
+/// An endpoint under `/actuator`, with its path parameters.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Endpoint {
     Cluster,
-    /// All of a kind.
+    /// A collection.
     Resources(Resource),
-    /// One of a kind.
+    /// One item of a collection.
     Resource(Resource, String),
-    /// A broker's replica of a partition, from either side.
+    /// A broker's replica of a partition; the path may name either first.
     Replica {
         broker: MemberId,
         partition: i32,
@@ -36,7 +36,7 @@ pub(super) enum Endpoint {
     Exporters,
     EnableExporter(String),
     DisableExporter(String),
-    Exporting(ExportingWord),
+    Exporting(ExportingAction),
     Rebalance,
     Banning(i64),
     FlowControl,
@@ -44,7 +44,7 @@ pub(super) enum Endpoint {
     Backup(i64),
 }
 
-/// What a cluster consists of.
+/// The collections under `/actuator/cluster`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Resource {
     Brokers,
@@ -53,26 +53,26 @@ pub(super) enum Resource {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ExportingWord {
+pub(super) enum ExportingAction {
     Pause,
     Resume,
 }
 
 impl Resource {
-    fn named(word: &str) -> Result<Self, Refused> {
-        match word {
+    fn named(segment: &str) -> Result<Self, Refused> {
+        match segment {
             "brokers" => Ok(Self::Brokers),
             "partitions" => Ok(Self::Partitions),
             "changes" => Ok(Self::Changes),
             other => {
-                Err(Refused::bad(format!("'{other}' is none of brokers, partitions, changes")))
+                Err(Refused::bad(format!("'{other}' is not one of brokers, partitions, changes")))
             }
         }
     }
 }
 
 impl Endpoint {
-    /// The endpoint of a path; `None` for other paths, an error where the path begins like one.
+    /// The endpoint of a path: `None` for unrelated paths, an error for invalid path parameters.
     pub(super) fn find(path: &str) -> Option<Result<Self, Refused>> {
         let parts = path.strip_prefix("/actuator/")?.split('/');
         let parts: Option<Vec<String>> = parts.map(decoded).collect();
@@ -88,10 +88,10 @@ impl Endpoint {
             ["exporters"] => Ok(Self::Exporters),
             ["exporters", id, "enable"] => Ok(Self::EnableExporter(id.to_owned())),
             ["exporters", id, "disable"] => Ok(Self::DisableExporter(id.to_owned())),
-            ["exporting", "pause"] => Ok(Self::Exporting(ExportingWord::Pause)),
-            ["exporting", "resume"] => Ok(Self::Exporting(ExportingWord::Resume)),
+            ["exporting", "pause"] => Ok(Self::Exporting(ExportingAction::Pause)),
+            ["exporting", "resume"] => Ok(Self::Exporting(ExportingAction::Resume)),
             ["exporting", other] => {
-                Err(Refused::bad(format!("'{other}' is none of pause, resume")))
+                Err(Refused::bad(format!("'{other}' is not one of pause, resume")))
             }
             ["rebalance"] => Ok(Self::Rebalance),
             ["banning", key] => number("processInstanceKey", key).map(Self::Banning),
@@ -106,14 +106,14 @@ impl Endpoint {
         let (broker, partition) = match (Resource::named(kind)?, Resource::named(inner)?) {
             (Resource::Brokers, Resource::Partitions) => (id, inner_id),
             (Resource::Partitions, Resource::Brokers) => (inner_id, id),
-            _ => return Err(Refused::NoSuchThing),
+            _ => return Err(Refused::NotFound),
         };
         let broker: i32 = number("broker", broker)?;
         let broker = MemberId::new(broker.to_string());
         Ok(Self::Replica { broker, partition: number("partition", partition)? })
     }
 
-    /// The methods it exists with.
+    /// The methods that it supports.
     pub(super) fn methods(&self) -> &'static [Method] {
         match self {
             Self::Cluster => &[Method::PATCH, Method::GET],
@@ -131,8 +131,8 @@ impl Endpoint {
         }
     }
 
-    /// The media types it takes with this method; `None` where it does not look.
-    pub(super) fn takes(&self, method: &Method) -> Option<&'static str> {
+    /// The media types that it requires with this method; `None` if it does not check.
+    pub(super) fn consumes(&self, method: &Method) -> Option<&'static str> {
         const BACKUPS: &str = "application/vnd.spring-boot.actuator.v3+json, \
             application/vnd.spring-boot.actuator.v2+json, application/json";
         match self {
@@ -143,41 +143,48 @@ impl Endpoint {
         }
     }
 
-    /// Whether it takes a body of this media type, where it looks.
+    /// Whether it accepts a body of this media type.
     pub(super) fn accepts(&self, media_type: &str) -> bool {
         let bare = media_type.split(';').next().unwrap_or_default().trim();
         bare.eq_ignore_ascii_case("application/json")
             || (*self == Self::Backups && bare.eq_ignore_ascii_case(ACTUATOR))
     }
 
-    /// What a request with one of its methods asks for.
-    pub(super) fn asked(self, method: &Method, query: &str, body: &[u8]) -> Result<Asked, Refused> {
+    /// Parses a request that has one of its methods.
+    pub(super) fn parse(
+        self,
+        method: &Method,
+        query: &str,
+        body: &[u8],
+    ) -> Result<Parsed, Refused> {
         let query = Query::read(query)?;
         let operation = match self {
             Self::Exporters => {
                 let operation = ManagementOperation::Configuration(ConfigurationRequest::Query);
-                return Ok(Asked { operation, shown_as: ShownAs::Exporters });
+                return Ok(Parsed { operation, format: Format::Exporters });
             }
             Self::Backups | Self::Backup(_) => {
                 let operation = self.backups(method, body)?;
-                return Ok(Asked { operation, shown_as: ShownAs::Actuator });
+                return Ok(Parsed { operation, format: Format::Actuator });
             }
-            Self::Exporting(ExportingWord::Resume) => {
+            Self::Exporting(ExportingAction::Resume) => {
                 ManagementOperation::Exporting(ExportingMode::Resumed)
             }
-            Self::Exporting(ExportingWord::Pause) if query.soft => {
+            Self::Exporting(ExportingAction::Pause) if query.soft => {
                 ManagementOperation::Exporting(ExportingMode::SoftPaused)
             }
-            Self::Exporting(ExportingWord::Pause) => {
+            Self::Exporting(ExportingAction::Pause) => {
                 ManagementOperation::Exporting(ExportingMode::Paused)
             }
             Self::Rebalance => ManagementOperation::Rebalance,
             Self::Banning(key) => ManagementOperation::BanInstance(Key(key)),
             Self::FlowControl if *method == Method::GET => ManagementOperation::FlowControl,
-            Self::FlowControl => ManagementOperation::SetFlowControl(flow_control::filled(body)?),
+            Self::FlowControl => {
+                ManagementOperation::SetFlowControl(flow_control::with_defaults(body)?)
+            }
             _ => ManagementOperation::Configuration(self.configuration(method, &query, body)?),
         };
-        Ok(Asked { operation, shown_as: ShownAs::Plain })
+        Ok(Parsed { operation, format: Format::Plain })
     }
 
     fn backups(self, method: &Method, body: &[u8]) -> Result<ManagementOperation, Refused> {
@@ -228,7 +235,7 @@ impl Endpoint {
                 let initialize_from = body.initialize_from;
                 ConfigurationRequest::EnableExporter { exporter, initialize_from, dry_run }
             }
-            // The others have operations of their own.
+            // `parse` handles the other endpoints.
             _ => ConfigurationRequest::Query,
         })
     }
@@ -273,8 +280,8 @@ impl Resource {
                 Err(Refused::NotSupported("Dry run is not supported for cancelling changes"))
             }
             Self::Changes => {
-                let wrong = |_| Refused::Invalid("Change id must be a number".to_owned());
-                Ok(ConfigurationRequest::CancelChange(id.parse().map_err(wrong)?))
+                let invalid = |_| Refused::Invalid("Change id must be a number".to_owned());
+                Ok(ConfigurationRequest::CancelChange(id.parse().map_err(invalid)?))
             }
             Self::Brokers => {
                 let brokers = vec![MemberId::new(id)];
@@ -301,7 +308,7 @@ struct EnableExporter {
     initialize_from: Option<String>,
 }
 
-/// The parameters after the `?`; others are passed over.
+/// The query parameters; unknown ones are ignored.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Query {
     dry_run: bool,
@@ -311,14 +318,14 @@ struct Query {
 }
 
 impl Query {
-    fn read(text: &str) -> Result<Self, Refused> {
+    fn read(input: &str) -> Result<Self, Refused> {
         let mut query = Self::default();
-        for pair in text.split('&').filter(|pair| !pair.is_empty()) {
+        for pair in input.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             match name {
-                "dryRun" => query.dry_run = truth(name, value)?,
-                "force" => query.force = truth(name, value)?,
-                "soft" => query.soft = truth(name, value)?,
+                "dryRun" => query.dry_run = boolean(name, value)?,
+                "force" => query.force = boolean(name, value)?,
+                "soft" => query.soft = boolean(name, value)?,
                 "replicationFactor" => query.replication_factor = Some(number(name, value)?),
                 _ => {}
             }
@@ -327,8 +334,8 @@ impl Query {
     }
 }
 
-/// The words of the JVM's web framework.
-fn truth(name: &str, value: &str) -> Result<bool, Refused> {
+/// Parses a boolean as Spring does.
+fn boolean(name: &str, value: &str) -> Result<bool, Refused> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "on" | "yes" | "1" => Ok(true),
         "false" | "off" | "no" | "0" | "" => Ok(false),
@@ -338,9 +345,9 @@ fn truth(name: &str, value: &str) -> Result<bool, Refused> {
 
 fn number<T: std::str::FromStr<Err = std::num::ParseIntError>>(
     name: &str,
-    text: &str,
+    input: &str,
 ) -> Result<T, Refused> {
-    text.parse().map_err(|error| Refused::bad(format!("{name}: '{text}': {error}")))
+    input.parse().map_err(|error| Refused::bad(format!("{name}: '{input}': {error}")))
 }
 
 fn json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refused> {

@@ -1,21 +1,22 @@
-// The gateways beside this one.
+// The gateways of this fleet.
 
 import { $, code, num, rows, state, text } from './dom.js';
 import { NONE, count, span } from './format.js';
 import { show } from './gateway.js';
 
-function mood(member) {
-  if (member.suspect) return state('bad', 'does not answer');
-  if (member.draining) return state('warn', 'leaving');
+function status(member) {
+  if (member.suspect) return state('bad', 'unreachable');
+  if (member.draining) return state('warn', 'draining');
   if (member.stale) return state('warn', 'load is stale');
-  return state('good', member.own ? 'this gateway' : 'serves');
+  return state('good', member.own ? 'this gateway' : 'serving');
 }
 
 function note({ cluster_id: id, members, internal_load_balancing: internal, ignored }) {
   if (!id) return 'This gateway is in no fleet (fleet.cluster_id is empty).';
-  const left = Object.entries(ignored).filter(([, number]) => number > 0).map(([why, number]) => `${number} ${why}`);
-  const balancing = internal ? 'Clients are told of each gateway.' : 'Clients are told of the advertised listener only.';
-  return `Fleet ${id}, ${members.length} gateways. ${balancing}${left.length ? ` Left out: ${left.join(', ')}.` : ''}`;
+  const left = Object.entries(ignored).filter(([, number]) => number > 0)
+    .map(([reason, number]) => `${number} ${reason === 'unproven' ? 'unauthenticated' : reason}`);
+  const balancing = internal ? 'Clients receive the address of each gateway.' : 'Clients receive only the advertised listener.';
+  return `Fleet ${id}, ${members.length} gateways. ${balancing}${left.length ? ` Ignored: ${left.join(', ')}.` : ''}`;
 }
 
 function fleet(view) {
@@ -24,11 +25,11 @@ function fleet(view) {
   rows($('fleet-rows'), view.members.map((member) => ({
     key: member.member_id,
     cells: [
-      code(member.member_id), mood(member), code(member.rack || NONE), code(member.grpc), code(member.rest || NONE), member.version,
+      code(member.member_id), status(member), code(member.rack || NONE), code(member.grpc), code(member.rest || NONE), member.version,
       num(count(member.load.connections)), num(count(member.load.streams)), num(count(member.load.polls)), num(count(member.load.in_flight)),
-      num(member.own ? NONE : `${span(member.heard_ms_ago)} ago`),
+      num(member.own ? NONE : `${span(member.age_ms)} ago`),
     ],
-  })), 'no gateway serves yet');
+  })), 'no gateway is serving yet');
   rows($('mapping-rows'), view.mapping.map((one) => ({
     key: one.partition,
     cells: [`Partition ${one.partition}`, one.broker === null ? state('bad', 'none') : `Broker ${one.broker}`, code(one.gateway)],

@@ -1,4 +1,4 @@
-//! Outcomes and refusals as responses.
+//! HTTP responses for the outcomes and errors of management operations.
 
 use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder};
@@ -12,14 +12,14 @@ use beegate_actors::gateway::{ManagementError, Refusal};
 use beegate_model::ErrorCode;
 use beegate_model::management::{ManagementOperation, ManagementOutcome};
 
-/// Largest request body: lists of broker ids and limits are far smaller.
+/// Maximum size of a request body; lists of broker ids and limits are far smaller.
 pub(super) const BODY_MAX: usize = 64 * 1024;
 const JSON: &str = "application/json";
 
-/// How the endpoint words what came out.
+/// How an endpoint presents its outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::admin) enum ShownAs {
-    /// As it is.
+pub(in crate::admin) enum Format {
+    /// As plain JSON.
     Plain,
     /// Only the exporters of a configuration.
     Exporters,
@@ -27,7 +27,7 @@ pub(in crate::admin) enum ShownAs {
     Actuator,
 }
 
-impl ShownAs {
+impl Format {
     fn media_type(self) -> &'static str {
         match self {
             Self::Plain | Self::Exporters => JSON,
@@ -39,17 +39,17 @@ impl ShownAs {
 /// Why a request has no outcome.
 #[derive(Debug)]
 pub(in crate::admin) enum Refused {
-    /// It reaches no endpoint.
+    /// It matches no endpoint.
     Miss(Miss),
-    /// It is of the wrong shape; what is wrong.
+    /// It is malformed; the message says how.
     Bad(String),
-    /// A message as the JVM gateway words it.
+    /// It is invalid; the message is the JVM gateway's.
     Invalid(String),
-    /// The same, from the backups.
+    /// Like `Invalid`, for the backup endpoints.
     InvalidBackup(&'static str),
-    /// The path exists, what it names does not.
-    NoSuchThing,
-    /// Something the endpoints are not for.
+    /// The path is valid, but the resource does not exist.
+    NotFound,
+    /// The operation is not supported on this path.
     NotSupported(&'static str),
     /// The body is too large.
     TooLarge,
@@ -57,39 +57,39 @@ pub(in crate::admin) enum Refused {
     TooSlow,
     /// The operation failed.
     Failed {
-        /// Why.
+        /// The cause.
         error: ManagementError,
-        /// How the endpoint answers.
-        shown_as: ShownAs,
+        /// The endpoint's format.
+        format: Format,
     },
 }
 
 impl Refused {
-    /// The request is of the wrong shape.
-    pub(in crate::admin) fn bad(what: impl Into<String>) -> Self {
-        Self::Bad(what.into())
+    /// A malformed request.
+    pub(in crate::admin) fn bad(detail: impl Into<String>) -> Self {
+        Self::Bad(detail.into())
     }
 
     /// The response.
     pub(in crate::admin) fn response(self, request: &HttpRequest) -> HttpResponse {
         match self {
             Self::Miss(miss) => miss.response(request),
-            Self::Bad(what) => framework(request, StatusCode::BAD_REQUEST, &what),
+            Self::Bad(detail) => framework(request, StatusCode::BAD_REQUEST, &detail),
             Self::TooLarge => {
-                let what = format!("the body is larger than {BODY_MAX} bytes");
-                framework(request, StatusCode::PAYLOAD_TOO_LARGE, &what)
+                let detail = format!("the body is larger than {BODY_MAX} bytes");
+                framework(request, StatusCode::PAYLOAD_TOO_LARGE, &detail)
             }
             Self::InvalidBackup(message) => failed(StatusCode::BAD_REQUEST, ACTUATOR, message),
             Self::TooSlow => {
                 framework(request, StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time")
             }
             Self::Invalid(message) => failed(StatusCode::BAD_REQUEST, JSON, &message),
-            Self::NoSuchThing => HttpResponse::NotFound().finish(),
-            Self::NotSupported(text) => build(StatusCode::NOT_IMPLEMENTED)
+            Self::NotFound => HttpResponse::NotFound().finish(),
+            Self::NotSupported(message) => build(StatusCode::NOT_IMPLEMENTED)
                 .content_type("text/plain;charset=UTF-8")
-                .body(text),
-            Self::Failed { error, shown_as } => {
-                failed(status(&error), shown_as.media_type(), &error.to_string())
+                .body(message),
+            Self::Failed { error, format } => {
+                failed(status(&error), format.media_type(), &error.to_string())
             }
         }
     }
@@ -98,26 +98,26 @@ impl Refused {
 /// The response to an operation that succeeded.
 pub(super) fn outcome(
     operation: &ManagementOperation,
-    shown_as: ShownAs,
+    format: Format,
     outcome: &ManagementOutcome,
 ) -> HttpResponse {
-    let ok = |body: String| HttpResponse::Ok().content_type(shown_as.media_type()).body(body);
+    let ok = |body: String| HttpResponse::Ok().content_type(format.media_type()).body(body);
     match outcome {
         ManagementOutcome::Done => done(operation),
-        ManagementOutcome::Configuration(configuration) => match shown_as {
-            ShownAs::Exporters => ok(text(&exporters::of(configuration))),
-            ShownAs::Plain | ShownAs::Actuator => ok(text(configuration)),
+        ManagementOutcome::Configuration(configuration) => match format {
+            Format::Exporters => ok(to_json(&exporters::of(configuration))),
+            Format::Plain | Format::Actuator => ok(to_json(configuration)),
         },
         ManagementOutcome::Change(change) => {
-            HttpResponse::Accepted().content_type(JSON).body(text(change))
+            HttpResponse::Accepted().content_type(JSON).body(to_json(change))
         }
         ManagementOutcome::FlowControl(limits) => {
-            // The brokers' JSON was read once already, so it is well-formed.
-            let members = limits.iter().map(|(partition, json)| format!("\"{partition}\":{json}"));
-            ok(format!("{{{}}}", members.collect::<Vec<_>>().join(",")))
+            // The brokers' JSON has already been parsed, so it is well-formed.
+            let fields = limits.iter().map(|(partition, json)| format!("\"{partition}\":{json}"));
+            ok(format!("{{{}}}", fields.collect::<Vec<_>>().join(",")))
         }
-        ManagementOutcome::Backup(backup) => ok(text(backup)),
-        ManagementOutcome::Backups(backups) => ok(text(backups)),
+        ManagementOutcome::Backup(backup) => ok(to_json(backup)),
+        ManagementOutcome::Backups(backups) => ok(to_json(backups)),
     }
 }
 
@@ -183,14 +183,14 @@ fn failed(status: StatusCode, media_type: &str, message: &str) -> HttpResponse {
     build(status).content_type(media_type).body(body)
 }
 
-/// What the JVM's web framework answers by itself, with a member that says what is wrong.
-fn framework(request: &HttpRequest, status: StatusCode, what: &str) -> HttpResponse {
+/// An error in the format of Spring's default handler, plus a `message` that explains it.
+fn framework(request: &HttpRequest, status: StatusCode, detail: &str) -> HttpResponse {
     let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.3f+00:00").to_string();
     let body = json!({
         "timestamp": now,
         "status": status.as_u16(),
         "error": status.canonical_reason().unwrap_or_default(),
-        "message": what,
+        "message": detail,
         "path": request.path(),
     });
     build(status).content_type(JSON).body(body.to_string())
@@ -206,6 +206,6 @@ fn build(status: StatusCode) -> HttpResponseBuilder {
     response
 }
 
-fn text(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("maps with text keys are always writable")
+fn to_json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("maps with string keys always serialize")
 }
