@@ -22,7 +22,7 @@ use beegate_actors::gateway::Shutdown;
 use beegate_actors::gateway::{FleetHandle, Gateway, MemberOptions, StartError};
 use beegate_api::admin::{
     AuthMetrics, EVENTS, Lifecycle, Observation, TestBroker, Time, serve_admin,
-    serve_monitoring_in_force,
+    serve_monitoring_reloadable,
 };
 use beegate_api::grpc::{self, GrpcServer};
 use beegate_api::http::{self, Listening};
@@ -342,7 +342,7 @@ impl Frontends {
             )),
             false => None,
         };
-        let monitoring = serve_monitoring_in_force(
+        let monitoring = serve_monitoring_reloadable(
             live,
             gateway.clone(),
             lifecycle.clone(),

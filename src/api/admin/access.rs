@@ -7,7 +7,7 @@ use actix_web::http::{Method, StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use ring::hmac;
 
-use super::answers::problem;
+use super::responses::problem;
 use super::tap;
 use crate::pages::Pages;
 use beegate_config as config;

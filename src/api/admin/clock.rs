@@ -6,8 +6,8 @@ use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::answers::{ACTUATOR, path};
 use super::management::{Refused, body};
+use super::responses::{ACTUATOR, path};
 use super::testing::Time;
 use crate::http::Miss;
 use beegate_model::Millis;

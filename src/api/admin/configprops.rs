@@ -9,7 +9,7 @@ use actix_web::http::header::{CONTENT_DISPOSITION, HeaderValue};
 use actix_web::{HttpResponse, http::StatusCode};
 use serde_json::{Map, Value, json};
 
-use super::answers::{actuator, path};
+use super::responses::{actuator, path};
 use beegate_config::{Config, LiveConfig};
 use beegate_runtime::clock::iso_duration;
 

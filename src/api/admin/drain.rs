@@ -4,7 +4,7 @@ use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
-use super::answers::problem;
+use super::responses::problem;
 use crate::lifecycle::Lifecycle;
 use beegate_actors::gateway::Gateway;
 use beegate_config::Drain;

@@ -4,7 +4,7 @@ use actix_web::http::{StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::answers::{json as json_response, problem};
+use super::responses::{json as json_response, problem};
 use crate::fleet::{Fleet, FleetQuery};
 use beegate_actors::gateway::Gateway;
 use beegate_fleet::FleetMember;

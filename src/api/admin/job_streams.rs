@@ -6,7 +6,7 @@ use actix_web::http::header;
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::answers::path;
+use super::responses::path;
 use beegate_actors::gateway::Gateway;
 use beegate_runtime::clock::iso_duration;
 

@@ -9,8 +9,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::actors::decoded;
-use super::answers::{ACTUATOR, path};
 use super::management::{Refused, body};
+use super::responses::{ACTUATOR, path};
 use crate::http::Miss;
 use beegate_logging::{Levels, level, logger};
 use beegate_metrics::{Exposition, Kind};

@@ -1,14 +1,13 @@
-//! What operators look at: the admin port (9601) with the state of every actor and of the cluster,
-//! and the monitoring port (9600) with health and metrics.
+//! The operators' endpoints: the admin port (9601) with the state of every actor and of the
+//! cluster, and the monitoring port (9600) with health checks and metrics.
 //!
-//! What they show is what the actors published; it never waits for an actor. Only the management
-//! operations under `/actuator` do, each by its own deadline. `docs/admin.md`
+//! They read the snapshots that actors publish and never wait for an actor. The exception is the
+//! management operations under `/actuator`, which have their own deadlines. `docs/admin.md`
 //! describes the JSON.
 
 mod access;
 mod actors;
 mod aliases;
-mod answers;
 mod auth_metrics;
 mod clock;
 mod cluster;
@@ -28,6 +27,7 @@ mod page;
 mod partitions;
 mod process;
 mod requests;
+mod responses;
 mod sessions;
 mod tap;
 mod testing;
@@ -44,7 +44,7 @@ use serde_json::json;
 
 pub use aliases::FIELD_ALIASES;
 pub use auth_metrics::AuthMetrics;
-pub use monitoring::{serve as serve_monitoring, serve_reloadable as serve_monitoring_in_force};
+pub use monitoring::{serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable};
 
 pub use tap::EVENTS;
 pub use testing::{Purge, TestBroker, Time};
@@ -54,9 +54,9 @@ use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 pub use crate::lifecycle::{Lifecycle, Phase};
 use aliases::with_aliases;
-use answers::{json, problem};
 use beegate_actors::gateway::Gateway;
 use beegate_config::{Config, SlowLog};
+use responses::{json, problem};
 
 /// Binds the admin endpoints to `admin.host` and `admin.port`.
 ///
@@ -71,12 +71,12 @@ pub fn serve_admin(
     let registry = gateway.metrics().clone();
     let overview = overview::Overview::new(config);
     let (slow_log, tap_payloads) = (config.slow_log.clone(), config.admin.tap_payloads);
-    let times = config.drain.clone();
+    let drain = config.drain.clone();
     let fleet = Fleet::new(config, &gateway);
     let admin = Data::new(Admin {
         gateway: gateway.clone(),
         lifecycle,
-        times,
+        drain,
         observations,
         slow_log,
         tap_payloads,
@@ -93,36 +93,36 @@ pub fn serve_admin(
     listen::serve(application, address, tls, &gateway)
 }
 
-/// Something else in the process that can be looked at, under a path of its own.
+/// An extra endpoint that exposes another part of the process.
 pub struct Observation {
     path: &'static str,
-    shows: &'static str,
-    gives: Gives,
+    description: &'static str,
+    body: Body,
 }
 
-/// What somebody gets who asks.
-enum Gives {
+/// The source of an endpoint's response.
+enum Body {
     State(Box<dyn Fn() -> serde_json::Value + Send + Sync>),
     Lines(Box<dyn Fn() -> BoxStream<'static, String> + Send + Sync>),
 }
 
 impl Observation {
-    /// Shows what `state` gives under `path`. It is called on the admin's own thread.
+    /// Serves the result of `state` at `path`. It is called on the admin thread.
     pub fn new(
         path: &'static str,
-        shows: &'static str,
+        description: &'static str,
         state: impl Fn() -> serde_json::Value + Send + Sync + 'static,
     ) -> Self {
-        Self { path, shows, gives: Gives::State(Box::new(state)) }
+        Self { path, description, body: Body::State(Box::new(state)) }
     }
 
-    /// Gives the lines of `open` under `path`, as they come.
+    /// Streams the lines of `open` at `path`.
     pub fn live(
         path: &'static str,
-        shows: &'static str,
+        description: &'static str,
         open: impl Fn() -> BoxStream<'static, String> + Send + Sync + 'static,
     ) -> Self {
-        Self { path, shows, gives: Gives::Lines(Box::new(open)) }
+        Self { path, description, body: Body::Lines(Box::new(open)) }
     }
 }
 
@@ -136,7 +136,7 @@ impl std::fmt::Debug for Observation {
 struct Admin {
     gateway: Gateway,
     lifecycle: Lifecycle,
-    times: beegate_config::Drain,
+    drain: beegate_config::Drain,
     observations: Vec<Observation>,
     slow_log: SlowLog,
     tap_payloads: bool,
@@ -146,30 +146,30 @@ struct Admin {
 
 impl Admin {
     fn drain(&self) -> drain::State {
-        drain::State::of(&self.gateway, &self.lifecycle, &self.times)
+        drain::State::of(&self.gateway, &self.lifecycle, &self.drain)
     }
 }
 
-/// What there is to see.
+/// The endpoints that `/` lists.
 const INDEX: &[(&str, &str)] = &[
     ("/actors", "every actor with its state"),
-    ("/actors/{name}", "one actor; its name percent-encoded"),
+    ("/actors/{name}", "one actor, by percent-encoded name"),
     ("/actuator/…", "management operations of the JVM gateway: see docs/admin.md"),
-    ("/gateway", "this process: version, uptime, limits and what is in use of them"),
+    ("/gateway", "this process: version, uptime, limits and their usage"),
     ("/partitions", "each partition: leader, requests in flight, latency, errors"),
-    ("/sessions", "clients' connections with what they wait for, the busiest first"),
+    ("/sessions", "client connections with their open requests, busiest first"),
     ("/sessions/{id}", "DELETE ends this session and closes its connection"),
-    ("/quotas", "what clients and tenants use of their quotas, who is refused most first"),
+    ("/quotas", "quota usage of clients and tenants, most refused first"),
     ("/cluster", "members, partitions and leaders, each with the age and source of the fact"),
-    ("/cluster/gateways", "the fleet as clients are told: ?client=, ?rack=, ?format=plain"),
-    ("/fleet", "the gateways of this fleet, who is left out, and the mapping"),
-    ("/drain", "whether the gateway leaves; POST: it does, as after SIGTERM"),
-    ("/loggers", "levels of the log; PUT or POST {\"configuredLevel\":…} to one changes it"),
-    ("/requests/tap", "requests as they end, live; filters: see docs/admin.md"),
-    ("/requests/slow", "the slowest requests of the last hour, and the last slow ones"),
+    ("/cluster/gateways", "the fleet as clients discover it: ?client=, ?rack=, ?format=plain"),
+    ("/fleet", "the gateways of this fleet, ignored peers, and the mapping"),
+    ("/drain", "the shutdown state; POST starts a shutdown, like SIGTERM"),
+    ("/loggers", "log levels; PUT or POST {\"configuredLevel\":…} to one changes it"),
+    ("/requests/tap", "finished requests, live; filters: see docs/admin.md"),
+    ("/requests/slow", "the slowest requests of the last hour, and the most recent slow ones"),
 ];
 
-/// Answers a request that may be answered; the page is for everybody.
+/// Applies access control, then handles the request.
 async fn guarded(
     request: HttpRequest,
     payload: web::Payload,
@@ -205,7 +205,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
     }
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         let detail =
-            format!("{} {path} is not possible; here all is read with GET", request.method());
+            format!("{} {path} is not allowed; this endpoint supports only GET", request.method());
         let mut response =
             problem(path, StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed", detail);
         response.headers_mut().insert(header::ALLOW, header::HeaderValue::from_static("GET, HEAD"));
@@ -215,21 +215,23 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         return page;
     }
     if let Some(other) = observations.iter().find(|other| other.path == path) {
-        return match &other.gives {
-            Gives::State(state) => json(&with_aliases(path, state())),
-            Gives::Lines(open) => tap::live(open()),
+        return match &other.body {
+            Body::State(state) => json(&with_aliases(path, state())),
+            Body::Lines(open) => tap::live(open()),
         };
     }
     match path {
         "/" | "/index.json" => {
-            let entry = |(path, shows): &(&'static str, &'static str)| Entry { path, shows };
-            let more = observations.iter().map(|o| Entry { path: o.path, shows: o.shows });
+            let entry =
+                |(path, description): &(&'static str, &'static str)| Entry { path, description };
+            let more =
+                observations.iter().map(|o| Entry { path: o.path, description: o.description });
             let entries: Vec<_> = INDEX.iter().map(entry).chain(more).collect();
             json(&with_aliases("/", json!(entries)))
         }
         tap::PATH => tap::tap(&request, gateway, *tap_payloads),
         "/actors" => json(&with_aliases(path, json!(actors::all(gateway, request.query_string())))),
-        "/gateway" => json(&overview.shown(gateway)),
+        "/gateway" => json(&overview.snapshot(gateway)),
         "/partitions" => json(&partitions::all(gateway)),
         "/sessions" => json(&sessions::all(gateway)),
         "/quotas" => json(&gateway.quotas()),
@@ -241,9 +243,9 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         _ => match path.strip_prefix("/actors/").and_then(actors::decoded) {
             Some(name) => match actors::one(gateway, &name) {
                 Some(actor) => json(&with_aliases("/actors", json!(actor))),
-                None => missing(path, format!("no actor has the name '{name}'")),
+                None => not_found(path, format!("no actor has the name '{name}'")),
             },
-            None => missing(path, "see / for what is here".to_owned()),
+            None => not_found(path, "GET / lists the endpoints".to_owned()),
         },
     }
 }
@@ -251,9 +253,10 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
 #[derive(Serialize)]
 struct Entry {
     path: &'static str,
-    shows: &'static str,
+    #[serde(rename = "shows")]
+    description: &'static str,
 }
 
-fn missing(path: &str, detail: String) -> HttpResponse {
+fn not_found(path: &str, detail: String) -> HttpResponse {
     problem(path, StatusCode::NOT_FOUND, "Not Found", detail)
 }

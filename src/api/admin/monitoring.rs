@@ -13,8 +13,8 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 use serde_json::json;
 
-use super::answers::{actuator, path};
 use super::health::{Facts, Health};
+use super::responses::{actuator, path};
 use super::testing::{self, TestBroker, Time};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
 use crate::call::topology::gateway_version;

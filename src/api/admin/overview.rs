@@ -1,4 +1,4 @@
-//! `/gateway`: what this process is and how much of its limits is in use.
+//! `/gateway`: version, uptime, resources and limits of this process.
 
 use std::time::Instant;
 
@@ -9,7 +9,7 @@ use crate::call::topology::gateway_version;
 use beegate_actors::gateway::Gateway;
 use beegate_config::Config;
 
-/// What does not change while the process runs.
+/// The facts that do not change at runtime.
 #[derive(Debug)]
 pub(super) struct Overview {
     started: Instant,
@@ -20,11 +20,11 @@ pub(super) struct Overview {
 }
 
 impl Overview {
-    /// Of a gateway that starts now.
+    /// Starts the uptime now.
     pub(super) fn new(config: &Config) -> Self {
         let mode = if config.embedded_broker() { "embedded-broker" } else { "cluster" };
         let rest = &config.rest;
-        // Of a port that the system chooses nobody knows here.
+        // A port that the system chose is not known here.
         let has_page = rest.enabled && rest.port != 0 && !config.compatibility.exact;
         let page = json!({
             "tls": rest.tls.enabled,
@@ -40,12 +40,13 @@ impl Overview {
         }
     }
 
-    /// The document.
-    pub(super) fn shown(&self, gateway: &Gateway) -> Value {
+    /// The response body.
+    pub(super) fn snapshot(&self, gateway: &Gateway) -> Value {
         let topology = gateway.actors_of(|kind| kind == "topology").pop();
         let member = topology.map(|actor| actor.observed["own_id"].clone());
         let view = gateway.view();
-        let led = view.partitions.iter().filter(|partition| partition.leader.is_some()).count();
+        let with_leader =
+            view.partitions.iter().filter(|partition| partition.leader.is_some()).count();
         let limits = gateway.limits().map(|one| {
             json!({ "key": one.key, "limit": one.limit, "used": one.used, "refused": one.refused })
         });
@@ -61,7 +62,7 @@ impl Overview {
             "stopping": gateway.is_stopping(),
             "brokers": view.brokers.len(),
             "partitions": view.partitions_count,
-            "partitions_with_leader": led,
+            "partitions_with_leader": with_leader,
             "resident_bytes": process::resident_bytes(),
             "memory_limit_bytes": process::memory_limit_bytes(),
             "cpu_seconds": process::cpu_seconds(),

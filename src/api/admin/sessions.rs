@@ -6,7 +6,7 @@ use actix_web::http::{Method, StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
-use super::answers::problem;
+use super::responses::problem;
 use beegate_actors::gateway::Gateway;
 use beegate_model::{ActorSnapshot, Frontend};
 use beegate_request_log::{Client, Headers, Operation, Status};

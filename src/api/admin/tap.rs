@@ -9,7 +9,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt as _};
 
-use super::answers::problem;
+use super::responses::problem;
 use beegate_actors::gateway::Gateway;
 use beegate_request_log::{Event, Filter, Tapped};
 

@@ -10,7 +10,7 @@ use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::json;
 
-use super::answers::{ACTUATOR, path};
+use super::responses::{ACTUATOR, path};
 use crate::http::Miss;
 use beegate_model::Millis;
 

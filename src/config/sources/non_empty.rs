@@ -98,6 +98,7 @@ mod tests {
         "rest.base_path",
         "rest.forward_paths",
         "rest.host",
+        "rest.id_pattern",
         "rest.keys",
         "rest.proxy_protocol",
         "rest.reads_from",

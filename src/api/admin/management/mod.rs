@@ -23,7 +23,7 @@ use request::{Endpoint, Parsed};
 use response::BODY_MAX;
 pub(super) use response::Refused;
 
-use super::answers::path;
+use super::responses::path;
 use crate::http::Miss;
 use beegate_actors::gateway::Gateway;
 

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use super::response::{Format, Refused};
 use super::{flow_control, patch};
 use crate::admin::actors::decoded;
-use crate::admin::answers::ACTUATOR;
+use crate::admin::responses::ACTUATOR;
 use beegate_model::management::{ConfigurationRequest, ExportingMode, ManagementOperation};
 use beegate_model::{Key, MemberId};
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::exporters;
-use crate::admin::answers::ACTUATOR;
+use crate::admin::responses::ACTUATOR;
 use crate::http::Miss;
 use beegate_actors::gateway::{ManagementError, Refusal};
 use beegate_model::ErrorCode;
