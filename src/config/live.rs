@@ -214,7 +214,8 @@ fn log_outcome(outcome: &Reloaded, state: &State, cause: &str) {
 pub(super) fn is_secret(key: &str) -> bool {
     let name = key.rsplit_once('.').map_or(key, |(_, name)| name).to_ascii_lowercase();
     // File paths are not secret.
-    let is_place = ["file", "path", "url", "cache", "claim"].iter().any(|end| name.ends_with(end));
+    let is_harmless =
+        ["file", "path", "url", "cache", "claim"].iter().any(|end| name.ends_with(end));
     let words = [
         "pass",
         "secret",
@@ -225,7 +226,7 @@ pub(super) fn is_secret(key: &str) -> bool {
         "accountkey",
         "connectionstring",
     ];
-    !is_place && words.iter().any(|word| name.replace(['_', '-'], "").contains(word))
+    !is_harmless && words.iter().any(|word| name.replace(['_', '-'], "").contains(word))
 }
 
 /// An address without its user and password.

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 use super::histogram::{Bounds, Distribution, Histogram};
-use super::{Exposition, Kind, Local, PerThread, Source};
+use super::per_thread::{Local, PerThread};
+use super::text::{Exposition, Kind, Source};
 
 /// Latency bucket bounds, as labels and in microseconds.
 const BOUNDS: Bounds = &[

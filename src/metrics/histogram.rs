@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::Exposition;
+use super::text::Exposition;
 
 /// Upper bucket bounds, as labels and in microseconds.
 pub type Bounds = &'static [(&'static str, u64)];

@@ -4,8 +4,9 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use super::histogram::Distribution;
-use super::{Exposition, Histogram, Kind, PerThread, Source};
+use super::histogram::{Distribution, Histogram};
+use super::per_thread::PerThread;
+use super::text::{Exposition, Kind, Source};
 
 /// Statuses with their own series; all others share the last slot.
 const STATUSES: [u16; 19] =

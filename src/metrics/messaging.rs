@@ -9,8 +9,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use super::histogram::{Bounds, Distribution};
-use super::{Exposition, Histogram, Kind, Local, PerThread, Source};
+use super::histogram::{Bounds, Distribution, Histogram};
+use super::per_thread::{Local, PerThread};
+use super::text::{Exposition, Kind, Source};
 
 const REQUESTS: &str = "zeebe_messaging_request_count_total";
 const RESPONSES: &str = "zeebe_messaging_response_count_total";

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::{Exposition, Kind, Local, PerThread, Source};
+use super::per_thread::{Local, PerThread};
+use super::text::{Exposition, Kind, Source};
 
 const QUEUED: &str = "zeebe_long_polling_queued_current";
 /// Maximum number of job types with their own series.

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use super::histogram::Distribution;
-use super::{Exposition, Histogram, Kind, Local, PerThread, Source};
+use super::histogram::{Distribution, Histogram};
+use super::per_thread::{Local, PerThread};
+use super::text::{Exposition, Kind, Source};
 use beegate_error::GatewayError;
 use beegate_model::{CommandKind, ErrorCode, PartitionId};
 

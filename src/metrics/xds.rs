@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use super::{Exposition, Kind, Source};
+use super::text::{Exposition, Kind, Source};
 
 /// The number of resource types.
 const TYPES: usize = 4;

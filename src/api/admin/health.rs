@@ -1,7 +1,7 @@
-//! The health tree of the JVM gateway (monitoring §2), as a pure function of what is known, and
-//! the delayed views its liveness is made of.
+//! The JVM gateway's health tree (monitoring §2), computed as a pure function of the gateway's
+//! state, and the delayed indicators behind its liveness.
 //!
-//! Left out: `diskSpace`, because this gateway keeps nothing on disk.
+//! There is no `diskSpace` component, because the gateway stores nothing on disk.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use beegate_config::Monitoring;
 use beegate_model::{ClusterView, Millis, PartitionHealth, PartitionView};
 use beegate_runtime::clock::whole_millis;
 
-/// A status; the order is from worst to best.
+/// A health status, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(super) enum Status {
@@ -39,10 +39,10 @@ impl Status {
     }
 }
 
-/// A condition that counts as lost only after it was lost for a while.
+/// A condition that counts as down only after it has been down for a while.
 #[derive(Clone, Copy, Debug)]
 struct Delayed {
-    /// How long it stays up after what it watches went down.
+    /// How long it stays up after the underlying condition goes down.
     max_downtime: Millis,
     last: Option<bool>,
     last_up: Option<Millis>,
@@ -54,7 +54,7 @@ impl Delayed {
     }
 
     fn observe(&mut self, now: Millis, up: bool) {
-        // Each change is observed, so what was up has been up until now.
+        // Every change is observed, so a condition that was up has been up until now.
         if self.last.replace(up) == Some(true) || up {
             self.last_up = Some(now);
         }
@@ -72,39 +72,39 @@ impl Delayed {
         let mut details = Map::new();
         details.insert("derivedFrom".to_owned(), derived_from.into());
         details.insert("wasEverUp".to_owned(), self.last_up.is_some().into());
-        details.insert("maxDowntime".to_owned(), shown(self.max_downtime).into());
+        details.insert("maxDowntime".to_owned(), iso_millis(self.max_downtime).into());
         let seen = Status::of(self.last.unwrap_or_default());
         details.insert("lastSeenDelegateHealthStatus".to_owned(), json!({ "status": seen }));
         if let (Some(false), Some(up)) = (self.last, self.last_up) {
-            details.insert("downTime".to_owned(), shown(now - up).into());
+            details.insert("downTime".to_owned(), iso_millis(now - up).into());
         }
         Component { status: self.status(now), details: Some(details) }
     }
 }
 
-/// A span in ISO 8601, as the JVM gateway shows it.
-fn shown(span: Millis) -> String {
+/// A duration in ISO 8601, as the JVM gateway formats it.
+fn iso_millis(span: Millis) -> String {
     jiff::SignedDuration::from_millis(span.0).to_string()
 }
 
-/// What health is made of.
+/// The inputs of a health check.
 #[derive(Debug)]
 pub(super) struct Facts<'a> {
     pub(super) now: Millis,
     pub(super) phase: Phase,
     pub(super) view: &'a ClusterView,
-    /// Part of the memory that is free, where that is known.
+    /// The fraction of memory that is free, if known.
     pub(super) memory_free: Option<f64>,
-    /// Contact points that do not answer, each with the reason.
-    pub(super) unanswered: Vec<String>,
+    /// Unreachable contact points, each with the reason.
+    pub(super) unreachable: Vec<String>,
 }
 
-/// The memory of the delayed views, and what counts as alive.
+/// The state of the delayed indicators, and the liveness thresholds.
 #[derive(Debug)]
 pub(super) struct Health {
     brokers: Delayed,
     leaders: Delayed,
-    /// Part of the memory that must be free.
+    /// The fraction of memory that must be free.
     memory_threshold: f64,
 }
 
@@ -116,7 +116,7 @@ pub(super) struct Component {
     details: Option<Map<String, Value>>,
 }
 
-/// A group, or the whole.
+/// The health of a group, or of the whole gateway.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
     pub(super) status: Status,
@@ -148,7 +148,7 @@ const LIVENESS: [&str; 3] = [
     "livenessMemory",
 ];
 const READINESS: [&str; 1] = ["gatewayStarted"];
-/// Stricter than the JVM gateway's readiness, under a path of our own.
+/// The components of `/ready`, which is stricter than the JVM gateway's readiness.
 const READY: [&str; 2] = ["gatewayPartitionLeaderAwareness", "gatewayStarted"];
 
 fn plain(status: Status) -> Component {
@@ -188,7 +188,7 @@ fn cluster_health(view: &ClusterView) -> Component {
 }
 
 impl Health {
-    /// Nothing is known yet.
+    /// The initial state, before any broker was seen.
     pub(super) fn new(settings: &Monitoring) -> Self {
         Self {
             brokers: Delayed::new(settings.brokers_max_downtime),
@@ -197,7 +197,7 @@ impl Health {
         }
     }
 
-    /// Takes note of the cluster, so that the delayed views know since when something is lost.
+    /// Records the cluster's state, so that the delayed indicators know when it was lost.
     pub(super) fn observe(&mut self, now: Millis, view: &ClusterView) {
         self.brokers.observe(now, !view.brokers.is_empty());
         self.leaders.observe(now, any_leader(view));
@@ -247,8 +247,8 @@ impl Health {
         }
     }
 
-    /// Everything.
-    pub(super) fn whole(&self, facts: &Facts<'_>) -> Report {
+    /// The report of all components.
+    pub(super) fn overall(&self, facts: &Facts<'_>) -> Report {
         let groups = Some(["liveness", "readiness", "startup"]);
         Report { groups, ..self.report(&COMPONENTS, facts) }
     }
@@ -266,24 +266,25 @@ impl Health {
     /// Whether a command sent now can reach a partition.
     pub(super) fn ready(&self, facts: &Facts<'_>) -> Report {
         let mut report = self.report(&READY, facts);
-        if report.status.is_ok() && facts.view.awaits_configuration {
-            report.status = Status::Down;
-            report.because = Some("the cluster configuration has not arrived yet".to_owned());
-            return report;
-        }
-        let because = match facts.phase {
+        let reason = match facts.phase {
+            _ if report.status.is_ok() && facts.view.awaits_configuration => {
+                report.status = Status::Down;
+                Some("the cluster configuration has not arrived yet".to_owned())
+            }
             _ if report.status.is_ok() => None,
-            Phase::Starting => Some("the gateway starts".to_owned()),
-            Phase::Announcing | Phase::Draining => Some("the gateway leaves".to_owned()),
+            Phase::Starting => Some("the gateway is starting".to_owned()),
+            Phase::Announcing | Phase::Draining => Some("the gateway is shutting down".to_owned()),
             Phase::Started if !facts.view.brokers.is_empty() => {
                 Some("no partition has a leader".to_owned())
             }
-            Phase::Started if facts.unanswered.is_empty() => {
+            Phase::Started if facts.unreachable.is_empty() => {
                 Some("no broker was found yet".to_owned())
             }
-            Phase::Started => Some(format!("no broker was found: {}", facts.unanswered.join("; "))),
+            Phase::Started => {
+                Some(format!("no broker was found: {}", facts.unreachable.join("; ")))
+            }
         };
-        Report { reason: because.clone(), because, ..report }
+        Report { because: reason.clone(), reason, ..report }
     }
 }
 
@@ -321,7 +322,7 @@ mod tests {
 
     fn facts(view: &ClusterView, now: i64) -> Facts<'_> {
         let (phase, memory_free) = (Phase::Started, Some(0.5));
-        Facts { now: Millis(now), phase, view, memory_free, unanswered: Vec::new() }
+        Facts { now: Millis(now), phase, view, memory_free, unreachable: Vec::new() }
     }
 
     #[test]
@@ -345,7 +346,7 @@ mod tests {
         assert_eq!(group("startup"), Status::Up);
         assert_eq!(group("readiness"), Status::Up);
         assert_eq!(group("liveness"), Status::Down);
-        assert_eq!(health.whole(&facts).status, Status::Down);
+        assert_eq!(health.overall(&facts).status, Status::Down);
         assert_eq!(health.ready(&facts).status, Status::Down);
         assert!(health.group("status", &facts).is_none());
     }
@@ -379,16 +380,19 @@ mod tests {
         assert!(!Status::OutOfService.is_ok() && Status::Degraded.is_ok());
     }
     #[test]
-    fn who_is_not_ready_says_why() {
-        let (nobody, health) =
+    fn not_ready_has_a_reason() {
+        let (empty, health) =
             (ClusterView::default(), Health::new(&beegate_config::Config::defaults().monitoring));
         let because = |facts: &Facts<'_>| health.ready(facts).because.unwrap_or_default();
         let refused = vec!["zeebe-0:26502: connection refused".to_owned()];
-        let lost = Facts { unanswered: refused, ..facts(&nobody, 0) };
+        let lost = Facts { unreachable: refused, ..facts(&empty, 0) };
         assert_eq!(because(&lost), "no broker was found: zeebe-0:26502: connection refused");
         assert_eq!(json!(health.ready(&lost))["reason"], because(&lost));
-        assert_eq!(because(&facts(&nobody, 0)), "no broker was found yet");
-        assert_eq!(because(&Facts { phase: Phase::Draining, ..lost }), "the gateway leaves");
+        assert_eq!(because(&facts(&empty, 0)), "no broker was found yet");
+        assert_eq!(
+            because(&Facts { phase: Phase::Draining, ..lost }),
+            "the gateway is shutting down"
+        );
         let healthy = view(&[Some(PartitionHealth::Healthy)]);
         assert_eq!(because(&facts(&healthy, 0)), "");
         let unconfigured = ClusterView { awaits_configuration: true, ..healthy };

@@ -180,7 +180,7 @@ impl Monitoring {
             }
             "/actuator/prometheus" | "/metrics" => Some(self.metrics()),
             "/health" | "/actuator/health" => {
-                self.probe(request, |health, facts| health.whole(facts).to_response())
+                self.probe(request, |health, facts| health.overall(facts).to_response())
             }
             "/ready" => self.probe(request, |health, facts| health.ready(facts).to_response()),
             "/startup" => self.group(request, "startup"),
@@ -213,7 +213,7 @@ impl Monitoring {
             phase: self.lifecycle.phase(),
             view: &view,
             memory_free,
-            unanswered: match view.brokers.is_empty() {
+            unreachable: match view.brokers.is_empty() {
                 true => self.gateway.unreachable_contact_points(),
                 false => Vec::new(),
             },

@@ -292,9 +292,9 @@ fn glob_matches(pattern: &[u8], text: &[u8]) -> bool {
                 read += 1;
             }
             _ => {
-                let Some((place, from)) = star else { return false };
-                star = Some((place, from + 1));
-                (at, read) = (place + 1, from + 1);
+                let Some((star_at, from)) = star else { return false };
+                star = Some((star_at, from + 1));
+                (at, read) = (star_at + 1, from + 1);
             }
         }
     }
@@ -405,8 +405,11 @@ mod tests {
     fn a_fleet_without_a_secret_causes_a_warning() {
         let mut config = Config::defaults();
         config.fleet.cluster_id = "orders".to_owned();
-        let told = config.cautions().join("\n");
-        assert!(told.contains("fleet.secret is empty") && !told.contains("idempotency"), "{told}");
+        let warnings = config.cautions().join("\n");
+        assert!(
+            warnings.contains("fleet.secret is empty") && !warnings.contains("idempotency"),
+            "{warnings}"
+        );
         config.idempotency.enabled = true;
         assert!(config.cautions()[0].contains("do not share idempotency keys"));
         config.fleet.secret = "0123456789abcdef".to_owned();

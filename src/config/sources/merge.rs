@@ -9,10 +9,10 @@ use toml::{Table, Value};
 
 use super::key_aliases::{self, KEY_ALIASES};
 use super::non_empty;
-use super::security::SecuritySettings;
 use crate::config::{Config, DEFAULTS};
 use crate::error::{ConfigError, Source};
 use crate::jvm::names;
+use crate::jvm::security::SecuritySettings;
 use crate::nearest::nearest;
 
 /// The merged configuration so far. Each setting is checked when it is applied.

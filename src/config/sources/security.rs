@@ -1,56 +1,13 @@
 //! Derives the authentication mode from a cluster's settings (`camunda.security.*`), so that
 //! beegate is not open in front of a cluster that is known to be secured.
 
-use std::collections::BTreeMap;
-
 use super::merge::Merge;
 use crate::config::Config;
 use crate::error::{ConfigError, Source};
-use crate::jvm::spelling::canonical;
+use crate::jvm::security::{METHOD, SecuritySettings};
 use crate::sections::authentication::AuthenticationMode;
 
 const MODE: &str = "authentication.mode";
-const METHOD: &str = "camundasecurityauthenticationmethod";
-const UNPROTECTED: &str = "camundasecurityauthenticationunprotectedapi";
-const AUTHORIZATIONS: &str = "camundasecurityauthorizationsenabled";
-const TENANT_CHECKS: &str = "camundasecuritymultitenancychecksenabled";
-
-/// What the JVM settings reveal about the cluster's security.
-#[derive(Default)]
-pub(super) struct SecuritySettings {
-    /// The settings that say that the cluster is secured, by canonical name: source and spelling.
-    secured: BTreeMap<String, (Source, String)>,
-    /// The source of `unprotected-api = true`, which overrides them.
-    unprotected: Option<Source>,
-    /// The first setting of a gateway of 8.8 or later. Those are secured by default.
-    secured_by_default: Option<(Source, String)>,
-}
-
-impl SecuritySettings {
-    /// Takes note of a known JVM setting.
-    pub(super) fn observe(&mut self, at: &Source, name: &str, value: &str) {
-        let (key, value) = (canonical(name), value.trim().to_ascii_lowercase());
-        let is_true = matches!(value.as_str(), "true" | "on" | "yes" | "1");
-        let secures = match key.as_str() {
-            METHOD => matches!(value.as_str(), "basic" | "oidc"),
-            AUTHORIZATIONS | TENANT_CHECKS => is_true,
-            UNPROTECTED => {
-                self.unprotected = is_true.then(|| at.clone());
-                !is_true
-            }
-            key if key.starts_with("camundaapi") || key.starts_with("camundacluster") => {
-                self.secured_by_default.get_or_insert_with(|| (at.clone(), name.to_owned()));
-                false
-            }
-            _ => false,
-        };
-        if secures {
-            self.secured.insert(key, (at.clone(), name.to_owned()));
-        } else {
-            self.secured.remove(&key);
-        }
-    }
-}
 
 impl Merge {
     /// From 8.8 on, the authentication method has no effect if the API is unprotected.
