@@ -4,6 +4,7 @@ mod admin;
 mod bad_input;
 mod base_path;
 mod deliveries;
+mod fields;
 mod fleet;
 mod forwarding;
 mod grpc;

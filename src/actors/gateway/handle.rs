@@ -18,11 +18,12 @@ use crate::session::actor::Message;
 use crate::session::handle::SessionHandle;
 use crate::session::registry::Sessions;
 use crate::session::shedding;
+use crate::shared::BrokerEvent;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_metrics as metrics;
 use beegate_model::management::{ManagementOperation, ManagementOutcome};
-use beegate_model::{ActorSnapshot, ClusterView, Millis, PartitionId};
+use beegate_model::{ActorSnapshot, BrokerId, ClusterView, Millis, PartitionId};
 use beegate_net::{Handlers, Membership};
 use beegate_request_log::RequestLog;
 use beegate_routing::management::ManagementError;
@@ -287,6 +288,11 @@ impl Gateway {
     /// Publishes the view of another partition group than the default one.
     pub fn publish_group(&self, group: &str, view: ClusterView) {
         self.common.paths.publish(&group.into(), Arc::new(view));
+    }
+
+    /// Notifies the actors of a gateway without gossip that a broker of its view has joined.
+    pub fn announce_broker(&self, broker: BrokerId) {
+        self.path.shared.publish_broker_event(&BrokerEvent::Added(broker));
     }
 }
 

@@ -1,0 +1,275 @@
+//! No request field is dropped silently: each one reaches the cluster, has a visible effect in the
+//! gateway, or is refused by name. The fields are those of Camunda's own definitions of 8.10.
+
+mod cluster;
+mod records;
+mod table;
+mod validation;
+mod walk;
+
+use std::collections::BTreeSet;
+
+use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
+use beegate::api::grpc::proto::{self as pb, gateway_client::GatewayClient};
+use beegate::model::{ClusterView, MemberId, MemberState, MemberView, Millis};
+use harness::soon;
+use prost_reflect::Kind;
+use serde_json::{Value, json};
+
+use crate::http::{Request, Response};
+use cluster::Cluster;
+use table::Table;
+
+/// A key of partition 2.
+const KEY: i64 = (2 << 51) + 9;
+
+impl Cluster {
+    async fn rest(&self, method: &str, path: &str, body: Value) -> Response {
+        Request::new(method, path).json(&body.to_string()).send(self.surfaces.rest).await
+    }
+
+    async fn grpc(&self) -> GatewayClient<tonic::transport::Channel> {
+        GatewayClient::new(self.surfaces.channel().await)
+    }
+}
+
+fn names(lists: &[&[&str]]) -> BTreeSet<String> {
+    lists.concat().into_iter().map(str::to_owned).collect()
+}
+
+/// No broker of 8.10 has a property for it.
+const NEVER: &[&str] = &["processDefinitionVersionTag"];
+// The fields of older operations that the definitions mark as added in 8.10 and 8.9.
+const SINCE_8_10: &[&str] = &["businessId", "jobLeaseToken", "priority", "withLease"];
+const SINCE_8_9: &[&str] =
+    &["deleteHistory", "moveInstructions", "tenantFilter", "terminateInstructions.elementId"];
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
+    for (version, served, refused) in [
+        ("8.10.0", 87, names(&[NEVER])),
+        ("8.9.0", 84, names(&[NEVER, SINCE_8_10, &["kind", "metadata", "scopeKey"]])),
+        ("8.8.0", 73, {
+            let of_8_9 = ["kind", "metadata", "scopeKey", "resourcePropertyName"];
+            names(&[NEVER, SINCE_8_10, SINCE_8_9, &of_8_9])
+        }),
+    ] {
+        let report = walk::rest(&Cluster::start(version, |_| ()).await).await;
+        assert_eq!(report.dropped, [""; 0], "{version}");
+        assert_eq!(report.refused, refused, "{version}");
+        assert_eq!((report.served, report.forwarded), (served, 244 - 87), "{version}");
+        assert!(report.arrived > 250, "{version}: {report:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_grpc_field_reaches_the_broker_or_is_refused_by_name() {
+    for (version, served, refused) in [
+        ("8.10.0", 24, names(&[])),
+        ("8.9.0", 22, names(&[SINCE_8_10])),
+        ("8.8.0", 21, names(&[SINCE_8_10, SINCE_8_9])),
+    ] {
+        let report = walk::grpc(&Cluster::start(version, |_| ()).await).await;
+        assert_eq!(report.dropped, [""; 0], "{version}");
+        assert_eq!((report.served, &report.refused), (served, &refused), "{version}");
+        assert!(report.arrived > 90, "{version}: {report:?}");
+    }
+}
+
+/// The walk encodes requests with beegate's proto, so that has to equal the official one.
+#[test]
+fn the_proto_has_every_rpc_field_and_constant_of_the_official_one() {
+    let (table, service) = (Table::grpc(), walk::service());
+    let rpcs = service.methods().map(|rpc| {
+        let messages = json!({ "request": rpc.input().name(), "response": rpc.output().name() });
+        (rpc.name().to_owned(), messages)
+    });
+    assert_eq!(&rpcs.collect::<serde_json::Map<_, _>>(), table.operations());
+    let pool = service.parent_pool();
+    let messages = pool.all_messages().map(|message| {
+        let fields = message.fields().map(|field| {
+            let kind = match field.kind() {
+                Kind::Message(message) => message.name().to_owned(),
+                Kind::Enum(constants) => constants.name().to_owned(),
+                scalar => format!("{scalar:?}"),
+            };
+            let kind = if field.is_list() { format!("[{kind}]") } else { kind };
+            (field.name().to_owned(), json!([field.number(), kind]))
+        });
+        (message.name().to_owned(), fields.collect::<Value>())
+    });
+    let enums = pool.all_enums().map(|constants| {
+        let values = constants.values().map(|it| (it.name().to_owned(), json!(it.number())));
+        (constants.name().to_owned(), values.collect::<Value>())
+    });
+    let ours: Value = messages.chain(enums).collect();
+    for (name, official) in table.types() {
+        assert_eq!(&ours[name], official, "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn request_timeouts_end_the_wait() {
+    let cluster = Cluster::start("8.10.0", |_| ()).await;
+    cluster.received.lock().unwrap().idle = true;
+    let poll = json!({"type": "t", "timeout": 1, "maxJobsToActivate": 1, "requestTimeout": 50});
+    let polled = cluster.rest("POST", "/v2/jobs/activation", poll).await;
+    assert_eq!(polled.json(), json!({ "jobs": [] }));
+    let creation = json!({
+        "processDefinitionId": "p", "tenantId": "a", "awaitCompletion": true, "requestTimeout": 50
+    });
+    assert_eq!(cluster.rest("POST", "/v2/process-instances", creation).await.status, 504);
+
+    let mut client = cluster.grpc().await;
+    let poll = pb::ActivateJobsRequest { request_timeout: 50, ..activation() };
+    let mut jobs = soon(client.activate_jobs(poll)).await.unwrap().into_inner();
+    assert_eq!(soon(jobs.message()).await.unwrap(), None);
+    let request = pb::CreateProcessInstanceRequest { tenant_id: "a".into(), ..Default::default() };
+    let creation = pb::CreateProcessInstanceWithResultRequest {
+        request: Some(request),
+        request_timeout: 50,
+        ..Default::default()
+    };
+    let status = soon(client.create_process_instance_with_result(creation)).await.unwrap_err();
+    assert_eq!(status.code(), tonic::Code::DeadlineExceeded);
+}
+
+fn activation() -> pb::ActivateJobsRequest {
+    pb::ActivateJobsRequest {
+        r#type: "t".into(),
+        timeout: 1,
+        max_jobs_to_activate: 1,
+        tenant_ids: vec!["a".into()],
+        ..Default::default()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn properties_that_no_field_maps_to_are_set() {
+    let cluster = Cluster::start("8.10.0", |_| ()).await;
+    let sent = async |method: &str, path: &str, body: Value| {
+        let response = cluster.rest(method, path, body).await;
+        assert!(response.status < 300, "{response:?}");
+        cluster.take_commands().remove(0)
+    };
+    for _ in 0..3 {
+        let expression = json!({ "expression": "=1", "scopeKey": KEY.to_string() });
+        assert_eq!(sent("POST", "/v2/expression/evaluation", expression).await["@partition"], 2);
+    }
+    for (field, value, matcher) in [
+        ("resourceId", "*", "ANY"),
+        ("resourceId", "a", "ID"),
+        ("resourcePropertyName", "a", "PROPERTY"),
+    ] {
+        let mut body = validation::authorization();
+        body[field] = json!(value);
+        assert_eq!(sent("POST", "/v2/authorizations", body).await["resourceMatcher"], matcher);
+    }
+    let deletion = sent("DELETE", "/v2/authorizations/5", Value::Null).await;
+    assert_eq!(
+        (&deletion["resourceMatcher"], &deletion["@key"]),
+        (&json!("UNSPECIFIED"), &json!(5))
+    );
+    for (members, entity_type) in [
+        ("users", "USER"),
+        ("groups", "GROUP"),
+        ("roles", "ROLE"),
+        ("clients", "CLIENT"),
+        ("mapping-rules", "MAPPING_RULE"),
+    ] {
+        let path = format!("/v2/tenants/t/{members}/m");
+        assert_eq!(sent("PUT", &path, Value::Null).await["entityType"], entity_type);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn responses_have_the_values_that_8_9_and_8_10_added() {
+    let cluster = Cluster::start("8.10.0", |_| ()).await;
+    let variable =
+        json!({"name": "n", "value": {"a": 1}, "kind": "SECRET_REFERENCE", "metadata": {"m": 2}});
+    let expected = json!({
+        "name": "n", "value": r#"{"a":1}"#, "scope": "GLOBAL", "tenantId": null,
+        "kind": "SECRET_REFERENCE", "metadata": {"m": 2}
+    });
+    assert_eq!(
+        cluster.rest("POST", "/v2/cluster-variables/global", variable).await.json(),
+        expected
+    );
+    let evaluated =
+        cluster.rest("POST", "/v2/expression/evaluation", json!({"expression": "=1"})).await;
+    assert_eq!(evaluated.json()["warnings"], json!([{ "message": "careful" }]));
+    let listener = json!({ "id": "l", "type": "t", "eventTypes": ["all"] });
+    assert_eq!(
+        cluster.rest("POST", "/v2/global-task-listeners", listener).await.json()["source"],
+        "API"
+    );
+
+    let mut client = cluster.grpc().await;
+    let mut jobs = client.activate_jobs(activation()).await.unwrap().into_inner();
+    let job = jobs.message().await.unwrap().expect("a job").jobs.remove(0);
+    assert_eq!((&*job.business_id, &*job.physical_tenant_id), ("order", "default"));
+    let deletion = pb::DeleteResourceRequest { resource_key: KEY, ..Default::default() };
+    let deleted = client.delete_resource(deletion).await.unwrap().into_inner();
+    let batch = deleted.batch_operation.expect("a batch operation");
+    assert_eq!((deleted.resource_key, &*batch.batch_operation_key), (KEY.to_string(), "7"));
+    assert_eq!(batch.batch_operation_type().as_str_name(), "DELETE_PROCESS_INSTANCE");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn both_topologies_report_version_cluster_id_and_zone() {
+    for exact in [false, true] {
+        let cluster = Cluster::start("8.9.4", |config| config.compatibility.exact = exact).await;
+        let view = ClusterView::clone(&cluster.gateway.view());
+        let member = MemberView {
+            id: MemberId::new("eu_west_0"),
+            address: view.brokers[0].internal_address.clone(),
+            state: MemberState::Alive,
+            incarnation: 1,
+            version: None,
+            is_broker: true,
+            last_seen: Millis(1),
+        };
+        let (members, cluster_id) = (vec![member], Some("c-1".into()));
+        cluster.gateway.publish(ClusterView { version: 2, members, cluster_id, ..view });
+
+        let rest = Request::new("GET", "/v2/topology").send(cluster.surfaces.rest).await.json();
+        let rest =
+            json!([rest["gatewayVersion"], rest["clusterId"], rest["brokers"][0]["brokerId"]]);
+        let grpc =
+            cluster.grpc().await.topology(pb::TopologyRequest {}).await.unwrap().into_inner();
+        let broker = &grpc.brokers[0];
+        let grpc = [&grpc.gateway_version, &grpc.cluster_id, &broker.broker_id, &broker.zone];
+        if exact {
+            assert_eq!(rest, json!(["8.6.0", null, null]));
+            assert_eq!(grpc, ["8.6.0", "", "", ""]);
+        } else {
+            assert_eq!(rest, json!(["8.9.4", "c-1", "eu_west_0"]));
+            assert_eq!(grpc, ["8.9.4", "c-1", "eu_west_0", "eu_west"]);
+        }
+    }
+}
+
+#[test]
+fn the_admin_and_monitoring_ports_report_the_gateway_version() {
+    for (exact, expected) in [(false, "8.9.4"), (true, "8.6.0")] {
+        actix_rt::System::new().block_on(async {
+            let mut config = crate::rest::config();
+            config.compatibility.exact = exact;
+            let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
+            view.brokers[0].version = "8.9.4".to_owned();
+            let (gateway, _shutdown) = crate::rest::gateway(&config, view);
+            let admin = serve_admin(&config, gateway.clone(), Lifecycle::default(), Vec::new());
+            let monitoring = serve_monitoring(&config, gateway, Lifecycle::default());
+            for (port, path, pointer) in [
+                (admin.unwrap(), "/gateway", "/gateway_version"),
+                (monitoring.unwrap(), "/actuator/info", "/build/gatewayVersion"),
+            ] {
+                let (address, handle) = (port.addresses[0], port.server.handle());
+                actix_rt::spawn(port.server);
+                let body = Request::new("GET", path).send(address).await.json();
+                assert_eq!(body.pointer(pointer), Some(&json!(expected)), "{path}");
+                handle.stop(false).await;
+            }
+        });
+    }
+}

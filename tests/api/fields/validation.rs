@@ -1,0 +1,108 @@
+//! Values that only the gateway checks. Rules and messages are those of the JVM gateway's validators.
+
+use beegate::api::grpc::proto as pb;
+use serde_json::{Value, json};
+
+use super::KEY;
+use super::cluster::Cluster;
+
+/// A valid authorization, except that it names no resource.
+pub fn authorization() -> Value {
+    json!({"ownerId": "o", "ownerType": "USER", "resourceType": "USER_TASK", "permissionTypes": ["READ"]})
+}
+
+fn authorization_with(field: &str, value: Value) -> Value {
+    let mut body = authorization();
+    body["resourceId"] = json!("*");
+    body[field] = value;
+    body
+}
+
+#[rustfmt::skip]
+fn invalid_requests() -> Vec<(&'static str, String, Value, &'static str)> {
+    let (long, none) = ("x".repeat(257), Value::Null);
+    let instance = format!("/v2/process-instances/{KEY}");
+    let completion = format!("/v2/jobs/{KEY}/completion");
+    let moved = |source: Value, ancestor: Value| json!({"moveInstructions": [
+        {"sourceElementInstruction": source, "targetElementId": "t", "ancestorScopeInstruction": ancestor}
+    ]});
+    vec![
+        ("POST", "/v2/tenants".into(), json!({"tenantId": "x".repeat(32), "name": "n"}),
+            "The provided tenantId exceeds the limit of 31 characters."),
+        ("POST", "/v2/tenants".into(), json!({"tenantId": "a@b", "name": "n"}),
+            r"The provided tenantId contains illegal characters. It must match the pattern '^[\w\.-]{1,31}$'."),
+        ("POST", "/v2/groups".into(), json!({"groupId": long, "name": "n"}),
+            "The provided groupId exceeds the limit of 256 characters."),
+        ("POST", "/v2/groups".into(), json!({"groupId": "a b", "name": "n"}),
+            "The provided groupId contains illegal characters. It must match the pattern '^[a-zA-Z0-9_~@.+-]+$'."),
+        ("POST", "/v2/roles".into(), json!({"roleId": "ä", "name": "n"}), "roleId contains illegal"),
+        ("POST", "/v2/mapping-rules".into(), json!({"mappingRuleId": " "}), "No mappingRuleId provided"),
+        ("PUT", "/v2/groups/a%20b".into(), json!({"name": "n"}), "groupId contains illegal"),
+        ("PUT", "/v2/roles/r/users/a%7Cb".into(), none.clone(), "username contains illegal"),
+        ("PUT", format!("/v2/roles/r/groups/{long}"), none.clone(), "groupId exceeds"),
+        ("PUT", "/v2/tenants/a~b/clients/c".into(), none.clone(), "tenantId contains illegal"),
+        ("POST", "/v2/global-task-listeners".into(), json!({"id": "a/b"}), "id contains illegal"),
+        ("DELETE", "/v2/cluster-variables/tenants/a~b/n".into(), none.clone(), "tenantId contains illegal"),
+        ("POST", "/v2/cluster-variables/global".into(), json!({"name": long, "value": 1}), "name exceeds"),
+        ("POST", "/v2/cluster-variables/global".into(), json!({"name": "n", "value": 1, "kind": "X"}), "kind is 'X'"),
+        ("PUT", "/v2/cluster-variables/global/n".into(), json!({"value": 1, "metadata": {"a": []}}), "values of metadata"),
+        ("POST", "/v2/authorizations".into(), authorization(), "No resourceId provided"),
+        ("POST", "/v2/authorizations".into(), authorization_with("resourcePropertyName", json!("a")), "Only one of"),
+        ("POST", "/v2/authorizations".into(), authorization_with("ownerId", json!(long)), "ownerId exceeds"),
+        ("POST", "/v2/authorizations".into(), authorization_with("ownerType", json!("X")), "ownerType is 'X'"),
+        ("POST", "/v2/authorizations".into(), authorization_with("permissionTypes", json!(["X"])), "permissionTypes is 'X'"),
+        ("POST", "/v2/expression/evaluation".into(), json!({"expression": "=1", "tenantId": "ä"}), "illegal characters"),
+        ("POST", format!("{instance}/business-id-assignment"), json!({"businessId": long}), "businessId exceeds the limit of 256"),
+        ("POST", completion.clone(), json!({"businessId": ""}), "No businessId provided"),
+        ("POST", completion, json!({"result": {"type": "X"}}), "result.type is 'X'"),
+        ("POST", format!("{instance}/modification"), moved(json!({"sourceType": "X"}), none), "sourceType is 'X'"),
+        ("POST", format!("{instance}/modification"), moved(json!({}), json!({"ancestorScopeType": "X"})), "ancestorScopeType is 'X'"),
+        ("POST", "/v2/process-instances".into(),
+            json!({"processDefinitionId": "p", "tenantId": "a", "runtimeInstructions": [{"type": "X"}]}),
+            "runtimeInstructions.type is 'X'"),
+    ]
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn invalid_values_are_refused_by_name_and_reach_no_broker() {
+    let cluster = Cluster::start("8.10.0", |_| ()).await;
+    for (method, path, body, message) in invalid_requests() {
+        let response = cluster.rest(method, &path, body).await;
+        assert_eq!(response.status, 400, "{path}: {}", response.body);
+        let detail = response.json()["detail"].as_str().expect("a detail").to_owned();
+        assert!(detail.contains(message), "{path}: {detail}");
+    }
+    let mut client = cluster.grpc().await;
+    let (business_id, tenant_id) = (Some("x".repeat(257)), "a".to_owned());
+    let message = pb::PublishMessageRequest { business_id, tenant_id, ..Default::default() };
+    let priority = pb::UpdateJobPriorityRequest { job_key: KEY, ..Default::default() };
+    let poll = pb::ActivateJobsRequest { tenant_filter: 7, ..super::activation() };
+    let assignment = pb::AssignProcessInstanceBusinessIdRequest::default();
+    for (status, message) in [
+        (client.publish_message(message).await.unwrap_err(), "exceeds the limit of 256"),
+        (client.update_job_priority(priority).await.unwrap_err(), "priority must be provided"),
+        (client.activate_jobs(poll).await.unwrap_err(), "Unrecognized tenantFilter"),
+        (
+            client.assign_process_instance_business_id(assignment).await.unwrap_err(),
+            "no business id",
+        ),
+    ] {
+        assert_eq!(status.code(), tonic::Code::InvalidArgument, "{status}");
+        assert!(status.message().contains(message), "{status}");
+    }
+    assert_eq!(cluster.take_commands(), [Value::Null; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ids_that_the_cluster_allows_are_accepted() {
+    let pattern = "[a-z0-9|]+".to_owned().try_into().expect("a pattern");
+    let cluster = Cluster::start("8.10.0", |config| config.rest.id_pattern = pattern).await;
+    for (method, path, status) in [
+        ("PUT", "/v2/roles/r/users/auth0%7C1", 204),
+        ("PUT", "/v2/roles/r/users/Upper", 400),
+        ("PUT", "/v2/tenants/%3Cdefault%3E/groups/Any%20Name", 204),
+        ("DELETE", "/v2/groups/Created%20Earlier", 204),
+    ] {
+        assert_eq!(cluster.rest(method, path, Value::Null).await.status, status, "{path}");
+    }
+}
