@@ -1,4 +1,4 @@
-//! The messages and services of the `.proto` files here. `tests/protos.rs` writes their code.
+//! The messages and services of the `.proto` files here. `tests/protos.rs` generates their code.
 
 /// Zeebe's API, from `gateway.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
@@ -9,7 +9,7 @@ pub mod gateway {
     pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/gateway_descriptor.bin");
 }
 
-/// What clients ask of a fleet, from `fleet.proto`.
+/// The fleet service, from `fleet.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
 pub mod fleet {
     include!("generated/beegate.fleet.v1.rs");
@@ -18,7 +18,7 @@ pub mod fleet {
     pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/fleet_descriptor.bin");
 }
 
-/// What gRPC's xDS clients speak, from `envoy/`.
+/// The xDS API that gRPC clients use, from `envoy/`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
 pub mod xds {
     include!("generated/xds.rs");

@@ -1,5 +1,5 @@
-//! The Rust code of `proto/` is kept beside it, so that nobody who builds beegate has to compile a
-//! protobuf compiler first. After a change of a `.proto` file, or of the libraries that write the code:
+//! Checks the generated code of `proto/`. It is committed, so that building beegate does not need a
+//! protobuf compiler. To regenerate it after changing a `.proto` file or the generators:
 //!
 //! ```text
 //! BEEGATE_PROTOS=write cargo test --test protos
@@ -24,7 +24,7 @@ const XDS: [&str; 7] = [
 
 fn gateway(out: &Path) {
     let descriptors = compile(["proto/gateway.proto"], ["proto"]).expect("a valid definition");
-    fs::write(out.join("gateway_descriptor.bin"), descriptors.encode_to_vec()).expect("room");
+    fs::write(out.join("gateway_descriptor.bin"), descriptors.encode_to_vec()).expect("writable");
     tonic_prost_build::configure()
         .build_server(false)
         .bytes(".gateway_protocol.Resource.content")
@@ -36,11 +36,11 @@ fn gateway(out: &Path) {
 
 fn fleet(out: &Path) {
     let descriptors = compile(["proto/fleet.proto"], ["proto"]).expect("a valid definition");
-    fs::write(out.join("fleet_descriptor.bin"), descriptors.encode_to_vec()).expect("room");
+    fs::write(out.join("fleet_descriptor.bin"), descriptors.encode_to_vec()).expect("writable");
     tonic_prost_build::configure().out_dir(out).compile_fds(descriptors).expect("code");
 }
 
-/// Of the Envoy API, what gRPC's xDS clients speak; its packages become modules of one file.
+/// The part of the Envoy API that gRPC's xDS clients use. Its packages become modules of one file.
 fn xds(out: &Path) {
     let descriptors = compile(XDS, ["proto"]).expect("valid definitions");
     let config = tonic_prost_build::configure().include_file("xds.rs").out_dir(out);
@@ -55,7 +55,7 @@ fn cluster(out: &Path) {
     config.btree_map(["."]).out_dir(out).compile_fds(descriptors).expect("code");
 }
 
-/// What `write` writes, by name.
+/// The files that `write` generates, by name.
 fn written_by(write: impl Fn(&Path)) -> BTreeMap<String, Vec<u8>> {
     let folder = tempfile::tempdir().expect("a folder");
     write(folder.path());
@@ -71,24 +71,30 @@ fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
 }
 
 fn check(folder: &str, write: impl Fn(&Path)) {
-    let (folder, wanted) = (Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), written_by(write));
-    if env::var_os("BEEGATE_PROTOS").is_some_and(|wish| wish == "write") {
+    let (folder, expected) =
+        (Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), written_by(write));
+    if env::var_os("BEEGATE_PROTOS").is_some_and(|mode| mode == "write") {
         fs::remove_dir_all(&folder).ok();
         fs::create_dir_all(&folder).expect("a folder");
-        for (name, content) in &wanted {
-            fs::write(folder.join(name), content).expect("room");
+        for (name, content) in &expected {
+            fs::write(folder.join(name), content).expect("writable");
         }
     }
-    let kept = files(&folder);
-    assert!(kept.keys().eq(wanted.keys()), "{:?} instead of {:?}", kept.keys(), wanted.keys());
-    for (name, content) in wanted {
-        let is_current = kept.get(&name) == Some(&content);
-        assert!(is_current, "{name} is not what the definitions say; tests/protos.rs writes it");
+    let committed = files(&folder);
+    assert!(
+        committed.keys().eq(expected.keys()),
+        "{:?} instead of {:?}",
+        committed.keys(),
+        expected.keys()
+    );
+    for (name, content) in expected {
+        let is_current = committed.get(&name) == Some(&content);
+        assert!(is_current, "{name} is out of date; tests/protos.rs regenerates it");
     }
 }
 
 #[test]
-fn code_is_what_the_definitions_of_the_api_say() {
+fn generated_api_code_is_current() {
     check("proto/generated", |out| {
         gateway(out);
         fleet(out);
@@ -97,6 +103,6 @@ fn code_is_what_the_definitions_of_the_api_say() {
 }
 
 #[test]
-fn code_is_what_the_definition_of_the_cluster_says() {
+fn generated_cluster_code_is_current() {
     check("src/wire/proto/generated", cluster);
 }

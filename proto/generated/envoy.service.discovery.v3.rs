@@ -31,10 +31,10 @@ pub struct DiscoveryResponse {
         super::super::super::config::core::v3::ControlPlane,
     >,
 }
-/// Nothing of it is read.
+/// beegate reads none of its fields.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeltaDiscoveryRequest {}
-/// It is never sent.
+/// beegate never sends it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeltaDiscoveryResponse {}
 /// Generated client implementations.

@@ -1,25 +1,25 @@
-//! What the admin endpoint shows of an actor.
+//! Actor snapshots for the admin port.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-/// Label of actors and metrics that belong to another physical tenant than the default one.
+/// The label on actors and metrics of a physical tenant other than the default one.
 pub const PHYSICAL_TENANT: &str = "physical_tenant";
 
-/// Where an actor is in its life.
+/// The lifecycle state of an actor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ActorState {
-    /// Being started.
+    /// Starting.
     Starting,
-    /// Working.
+    /// Running.
     Running,
     /// Failed; waiting to be restarted.
     BackingOff,
-    /// Ended as intended.
+    /// Stopped normally.
     Stopped,
-    /// Failed too often; will not come back.
+    /// Failed too often, and will not be restarted.
     Failed,
 }
 
@@ -32,27 +32,27 @@ pub struct RestartCounts {
     pub error: u64,
 }
 
-/// One actor at one moment. Reading it never waits for the actor.
+/// The state of one actor at one moment. Reading it never waits for the actor.
 #[derive(Clone, Debug, Serialize)]
 pub struct ActorSnapshot {
     /// Unique name: kind and labels, for example `leader-connection[partition=3]`.
     pub name: String,
     /// Kind, for example `leader-connection`.
     pub kind: &'static str,
-    /// What tells it from others of its kind.
+    /// The labels that distinguish it from other actors of its kind.
     pub labels: BTreeMap<String, String>,
-    /// Where it is in its life.
+    /// Its lifecycle state.
     pub state: ActorState,
-    /// Whether there is work for it but it has not run for 5 s: it, or another actor on its thread,
-    /// blocks.
+    /// Whether it has work but has not run for 5 s, because it or another actor on its thread is
+    /// blocking.
     pub stalled: bool,
     /// Restarts so far.
     pub restarts: RestartCounts,
-    /// Text of the last panic, if any.
+    /// The message of the last panic, if any.
     pub last_panic: Option<String>,
     /// Messages handled.
     pub messages_in: u64,
-    /// Messages or commands it passed on.
+    /// Messages or commands that it forwarded.
     pub messages_out: u64,
     /// Messages waiting for it.
     pub depth: u64,
@@ -60,12 +60,12 @@ pub struct ActorSnapshot {
     pub age_ms: u64,
     /// Time since it last ran, milliseconds.
     pub idle_ms: u64,
-    /// Its own observable state, as it last published it.
+    /// The state that it last published.
     pub observed: serde_json::Value,
 }
 
 impl ActorSnapshot {
-    /// The physical tenant that it works for, if that is not the default one.
+    /// The physical tenant that it serves, unless that is the default one.
     #[must_use]
     pub fn physical_tenant(&self) -> Option<&str> {
         self.labels.get(PHYSICAL_TENANT).map(String::as_str)

@@ -1,16 +1,16 @@
-//! Who gives way when not all commands can be taken. Each command names its class in the table of
-//! [`CommandKind`](super::CommandKind).
+//! Priority classes for load shedding. The table of [`CommandKind`](super::command::CommandKind)
+//! assigns a class to each command.
 
-/// How important a command is when not all can be taken: the later it stands here, the more.
+/// The priority of a command under overload, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Asks for work.
+    /// Polls for work.
     Poll,
-    /// Begins work.
+    /// Starts new work.
     Creation,
-    /// Moves work on.
+    /// Advances existing work.
     Progress,
-    /// Ends work, or keeps it from being done twice: what a worker says of its job.
+    /// A worker's report on its job, which ends work or prevents it from being done twice.
     Completion,
 }
 
@@ -25,7 +25,7 @@ impl Class {
         }
     }
 
-    /// How much of a limit commands of this class and lower ones may fill.
+    /// The part of a limit that commands of this class and lower ones may fill.
     #[must_use]
     pub fn share(self, limit: usize) -> usize {
         (limit / 8 * self.eighths() + limit % 8 * self.eighths() / 8).max(1)

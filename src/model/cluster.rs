@@ -1,4 +1,4 @@
-//! The cluster as the gateway sees it: an immutable snapshot, published anew on every change.
+//! The gateway's view of the cluster: an immutable snapshot that is republished on every change.
 
 use std::sync::{Arc, OnceLock};
 
@@ -12,7 +12,7 @@ use super::time::Millis;
 /// Everything known about the cluster at one moment (command-api §6.1).
 #[derive(Clone, Debug, Serialize)]
 pub struct ClusterView {
-    /// Grows with every published change.
+    /// Incremented with every published change.
     pub version: u64,
     /// Number of brokers; -1 until a broker or a cluster configuration was seen.
     pub cluster_size: i32,
@@ -22,39 +22,39 @@ pub struct ClusterView {
     pub replication_factor: i32,
     /// Partition count that the correlation-key hash uses, when the cluster configuration names one.
     pub correlation_partitions: Option<u32>,
-    /// Sorted partitions that take commands without a key, when the cluster configuration names
-    /// them; otherwise all do.
+    /// The partitions that accept commands without a key, sorted. `None` if the cluster
+    /// configuration does not list them, in which case all do.
     pub active_partitions: Option<Vec<PartitionId>>,
     /// The id of the cluster, when the cluster configuration has one.
     pub cluster_id: Option<Arc<str>>,
     /// Whether the cluster configuration has yet to arrive. Until then, messages may be hashed over
     /// the wrong number of partitions, so the gateway is not ready.
     pub awaits_configuration: bool,
-    /// Brokers of the cluster configuration, by the order of their ids as text; empty until known.
+    /// The brokers in the cluster configuration, sorted by id as strings; empty until known.
     pub configured_members: Vec<MemberId>,
-    /// How far the cluster configuration is; none until one was seen.
+    /// Version and change status of the cluster configuration; `None` until one was received.
     pub configuration: Option<ConfigurationView>,
-    /// Partitions in the order they were discovered. They stay when their brokers leave.
+    /// Partitions in the order of discovery. They remain when their brokers leave.
     pub partitions: Vec<PartitionView>,
     /// Brokers in the order they were discovered.
     pub brokers: Vec<BrokerView>,
     /// All members of the gossip cluster, this gateway included.
     pub members: Vec<MemberView>,
-    /// Made at the first look-up, so partitions and brokers must be complete by then.
+    /// Built on the first lookup, so partitions and brokers must be complete by then.
     #[serde(skip)]
     pub index: ViewIndex,
 }
 
-/// What each call looks up in a view, so that its cost does not grow with the cluster.
+/// Caches the per-call lookups in a view, so that their cost does not grow with the cluster.
 #[derive(Debug, Default)]
 pub struct ViewIndex {
-    /// Of partitions in their list, by their numbers.
-    places: OnceLock<Box<[Option<u32>]>>,
-    /// A partition, and the place of its leader.
+    /// Indices into `partitions`, by partition number.
+    indices: OnceLock<Box<[Option<u32>]>>,
+    /// The oldest leader: a partition that it leads, and its index in `brokers`.
     oldest_leader: OnceLock<Option<(PartitionId, usize)>>,
 }
 
-/// A copy of a view is made to be changed, so it begins without one.
+/// A view is cloned in order to be changed, so the clone starts without an index.
 impl Clone for ViewIndex {
     fn clone(&self) -> Self {
         Self::default()
@@ -82,35 +82,35 @@ impl Default for ClusterView {
     }
 }
 
-/// The cluster configuration in numbers, and the change that is under way.
+/// The version of the cluster configuration, and the change in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct ConfigurationView {
-    /// Grows with each finished change.
+    /// Incremented with each finished change.
     pub version: i64,
-    /// Number of the last change that ended; 0 before the first.
+    /// The id of the last finished change; 0 before the first.
     pub last_change: i64,
-    /// Number of the change under way; 0 without one.
+    /// The id of the change in progress; 0 if there is none.
     pub change: i64,
-    /// Grows with each step of it; 0 without one.
+    /// Incremented with each step of that change; 0 if there is none.
     pub change_version: i32,
-    /// How far it is.
+    /// The status of the change.
     pub status: ChangeStatus,
-    /// Its steps that are still to be done.
+    /// The number of pending steps.
     pub pending: usize,
-    /// Those that are done.
+    /// The number of completed steps.
     pub completed: usize,
 }
 
-/// How a change of the cluster configuration stands.
+/// The status of a change to the cluster configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum ChangeStatus {
-    /// It is under way.
+    /// It is in progress.
     InProgress,
-    /// It is done, or there is none.
+    /// It has completed, or there is none.
     Completed,
     /// It failed.
     Failed,
-    /// It was given up.
+    /// It was cancelled.
     Cancelled,
 }
 
@@ -123,13 +123,13 @@ pub struct PartitionView {
     pub leader: Option<BrokerId>,
     /// Highest leader term seen.
     pub term: i64,
-    /// Brokers that follow.
+    /// Its followers.
     pub followers: Vec<BrokerId>,
-    /// Brokers that are members but take no part.
+    /// Brokers that are members of the partition but inactive.
     pub inactive: Vec<BrokerId>,
-    /// When the leader was last learnt or confirmed, and from where.
+    /// The source from which the leader was last learnt or confirmed.
     pub leader_source: &'static str,
-    /// Time of that.
+    /// When that was.
     pub leader_seen: Millis,
 }
 
@@ -142,13 +142,13 @@ pub struct BrokerView {
     pub command_address: String,
     /// Internal (gossip, job streams) address, `host:port`.
     pub internal_address: String,
-    /// Version text.
+    /// The version string.
     pub version: String,
-    /// What it does for each of its partitions.
+    /// Its role and health in each of its partitions.
     pub replicas: Vec<ReplicaView>,
 }
 
-/// A broker's part in a partition.
+/// A broker's replica of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct ReplicaView {
     /// The partition.
@@ -159,14 +159,14 @@ pub struct ReplicaView {
     pub health: PartitionHealth,
 }
 
-/// Opinion about a member's liveness.
+/// A member's liveness, as seen by this gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub enum MemberState {
-    /// Answers probes.
+    /// Responds to probes.
     Alive,
-    /// Failed probes; declared dead unless it refutes in time.
+    /// Failed probes; declared dead unless it refutes the suspicion in time.
     Suspect,
-    /// Gone.
+    /// Declared dead.
     Dead,
 }
 
@@ -177,20 +177,20 @@ pub struct MemberView {
     pub id: MemberId,
     /// Advertised address, `host:port`.
     pub address: String,
-    /// Our opinion of it.
+    /// Its liveness.
     pub state: MemberState,
     /// Its incarnation number.
     pub incarnation: i64,
-    /// Program version, if it told one.
+    /// Its version, if it advertised one.
     pub version: Option<String>,
     /// Whether it carries broker info.
     pub is_broker: bool,
-    /// When we last heard of it.
+    /// When we last received a message from it.
     pub last_seen: Millis,
 }
 
 impl BrokerView {
-    /// The release it is of.
+    /// The release that it runs.
     #[must_use]
     pub fn release(&self) -> Release {
         Release::of(&self.version)
@@ -198,47 +198,47 @@ impl BrokerView {
 }
 
 impl ClusterView {
-    /// The leader of the lowest release, and a partition that it leads: what it does not know some
-    /// partition cannot do.
+    /// The leader with the lowest release, and a partition that it leads. A feature that it lacks
+    /// is unavailable on at least that partition.
     #[must_use]
     pub fn oldest_leader(&self) -> Option<(PartitionId, &BrokerView)> {
         let find = || {
-            let leaders = self.brokers.iter().enumerate().filter_map(|(place, broker)| {
+            let leaders = self.brokers.iter().enumerate().filter_map(|(index, broker)| {
                 let led = self.partitions.iter().find(|one| one.leader == Some(broker.id))?;
-                Some((broker.release(), led.id, place))
+                Some((broker.release(), led.id, index))
             });
-            leaders.min().map(|(_, partition, place)| (partition, place))
+            leaders.min().map(|(_, partition, index)| (partition, index))
         };
-        let (partition, place) = (*self.index.oldest_leader.get_or_init(find))?;
-        Some((partition, self.brokers.get(place)?))
+        let (partition, index) = (*self.index.oldest_leader.get_or_init(find))?;
+        Some((partition, self.brokers.get(index)?))
     }
 
     /// The partition with this number, if it was ever seen.
     #[must_use]
     pub fn partition(&self, number: i64) -> Option<&PartitionView> {
-        let places = self.index.places.get_or_init(|| {
+        let indices = self.index.indices.get_or_init(|| {
             let numbers = self.partitions.iter().map(|partition| usize::from(partition.id.0));
-            let mut places = vec![None; numbers.clone().max().map_or(0, |last| last + 1)];
-            numbers.zip(0..).for_each(|(number, place)| places[number] = Some(place));
-            places.into()
+            let mut indices = vec![None; numbers.clone().max().map_or(0, |last| last + 1)];
+            numbers.zip(0..).for_each(|(number, index)| indices[number] = Some(index));
+            indices.into()
         });
-        self.partitions.get((*places.get(usize::try_from(number).ok()?)?)? as usize)
+        self.partitions.get((*indices.get(usize::try_from(number).ok()?)?)? as usize)
     }
 
-    /// Number of partitions that take commands without a key.
+    /// The number of partitions that accept commands without a key.
     #[must_use]
     pub fn active_partition_count(&self) -> u64 {
         let named = self.active_partitions.as_ref().map(|active| active.len() as u64);
         named.unwrap_or_else(|| self.partitions_count.try_into().unwrap_or(0))
     }
 
-    /// Which of them has this turn; they take turns for ever.
+    /// The active partition for this turn of a round robin.
     #[must_use]
     pub fn nth_active_partition(&self, turn: u64) -> Option<PartitionId> {
-        let place = turn.checked_rem(self.active_partition_count())?;
+        let index = turn.checked_rem(self.active_partition_count())?;
         match &self.active_partitions {
-            Some(active) => active.get(usize::try_from(place).ok()?).copied(),
-            None => u16::try_from(place + 1).ok().map(PartitionId),
+            Some(active) => active.get(usize::try_from(index).ok()?).copied(),
+            None => u16::try_from(index + 1).ok().map(PartitionId),
         }
     }
 
@@ -260,7 +260,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn partitions_are_found_in_any_order_and_anew_in_a_copy() {
+    fn partitions_are_found_in_any_order_and_a_clone_is_indexed_again() {
         let partition = |id| PartitionView {
             id: PartitionId(id),
             leader: None,

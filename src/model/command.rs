@@ -1,4 +1,4 @@
-//! A command on its way to a partition leader, and the reply.
+//! Commands for partition leaders, and their replies.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ macro_rules! command_kinds {
                 match self { $(Self::$kind => stringify!($intent),)* }
             }
 
-            /// The first release whose brokers know the command; `None` if all do.
+            /// The first release that supports the command; `None` if all do.
             #[must_use]
             pub fn since(self) -> Option<Release> {
                 match self { $(Self::$kind => [$(Release::$since)?].first().copied(),)* }
@@ -64,7 +64,7 @@ command_kinds! {
     Deploy = Deployment, deployment::CREATE, Progress;
     /// Start a process instance.
     CreateProcessInstance = ProcessInstanceCreation, process_instance_creation::CREATE, Creation;
-    /// Start a process instance and answer when it ended.
+    /// Start a process instance and respond when it has completed.
     CreateProcessInstanceWithResult =
         ProcessInstanceCreation, process_instance_creation::CREATE_WITH_AWAITING_RESULT, Creation;
     /// Cancel a process instance.
@@ -75,7 +75,7 @@ command_kinds! {
     MigrateProcessInstance = ProcessInstanceMigration, process_instance_migration::MIGRATE, Progress;
     /// Publish a message.
     PublishMessage = Message, message::PUBLISH, Creation;
-    /// Correlate a message and answer with the instance it reached.
+    /// Correlate a message and respond with the instance that it reached.
     CorrelateMessage = MessageCorrelation, message_correlation::CORRELATE, Progress since V8_6;
     /// Broadcast a signal.
     BroadcastSignal = Signal, signal::BROADCAST, Creation;
@@ -111,16 +111,16 @@ command_kinds! {
     CompleteUserTask = UserTask, user_task::COMPLETE, Progress;
     /// Pin the brokers' clock.
     PinClock = Clock, clock::PIN, Progress since V8_6;
-    /// Let the brokers' clock run again.
+    /// Reset the brokers' clock to the system time.
     ResetClock = Clock, clock::RESET, Progress since V8_6;
     /// Suspend a process instance.
     SuspendProcessInstance = ProcessInstance, process_instance::SUSPEND, Progress since V8_10;
     /// Resume a process instance.
     ResumeProcessInstance = ProcessInstance, process_instance::RESUME, Progress since V8_10;
-    /// Give a process instance its business id.
+    /// Assign a business id to a process instance.
     AssignBusinessId =
         ProcessInstanceBusinessId, process_instance_business_id::ASSIGN, Progress since V8_10;
-    /// Start what conditional start events of the root level wait for.
+    /// Evaluate root-level conditional start events.
     EvaluateConditional =
         ConditionalEvaluation, conditional_evaluation::EVALUATE, Creation since V8_9;
     /// Evaluate a FEEL expression.
@@ -141,59 +141,59 @@ command_kinds! {
         batch_operation_lifecycle_management::RESUME, Progress since V8_8;
     /// Create a cluster variable.
     CreateClusterVariable = ClusterVariable, cluster_variable::CREATE, Progress since V8_9;
-    /// Change a cluster variable.
+    /// Update a cluster variable.
     UpdateClusterVariable = ClusterVariable, cluster_variable::UPDATE, Progress since V8_9;
     /// Delete a cluster variable.
     DeleteClusterVariable = ClusterVariable, cluster_variable::DELETE, Progress since V8_9;
-    /// Create a listener of all user tasks.
+    /// Create a global task listener.
     CreateGlobalListener = GlobalListener, global_listener::CREATE, Progress since V8_9;
-    /// Change such a listener.
+    /// Update a global task listener.
     UpdateGlobalListener = GlobalListener, global_listener::UPDATE, Progress since V8_9;
-    /// Delete such a listener.
+    /// Delete a global task listener.
     DeleteGlobalListener = GlobalListener, global_listener::DELETE, Progress since V8_9;
     /// Delete a user.
     DeleteUser = User, user::DELETE, Progress since V8_8;
     /// Create a group of users.
     CreateGroup = Group, group::CREATE, Progress since V8_8;
-    /// Change a group.
+    /// Update a group.
     UpdateGroup = Group, group::UPDATE, Progress since V8_8;
     /// Delete a group.
     DeleteGroup = Group, group::DELETE, Progress since V8_8;
     /// Add a member to a group.
     AddToGroup = Group, group::ADD_ENTITY, Progress since V8_8;
-    /// Take a member out of a group.
+    /// Remove a member from a group.
     RemoveFromGroup = Group, group::REMOVE_ENTITY, Progress since V8_8;
     /// Create a role.
     CreateRole = Role, role::CREATE, Progress since V8_8;
-    /// Change a role.
+    /// Update a role.
     UpdateRole = Role, role::UPDATE, Progress since V8_8;
     /// Delete a role.
     DeleteRole = Role, role::DELETE, Progress since V8_8;
-    /// Give somebody a role.
+    /// Assign a role to a member.
     AddToRole = Role, role::ADD_ENTITY, Progress since V8_8;
-    /// Take a role from somebody.
+    /// Unassign a role from a member.
     RemoveFromRole = Role, role::REMOVE_ENTITY, Progress since V8_8;
     /// Create a tenant.
     CreateTenant = Tenant, tenant::CREATE, Progress since V8_8;
-    /// Change a tenant.
+    /// Update a tenant.
     UpdateTenant = Tenant, tenant::UPDATE, Progress since V8_8;
     /// Delete a tenant.
     DeleteTenant = Tenant, tenant::DELETE, Progress since V8_8;
-    /// Let somebody into a tenant.
+    /// Add a member to a tenant.
     AddToTenant = Tenant, tenant::ADD_ENTITY, Progress since V8_8;
-    /// Take somebody out of a tenant.
+    /// Remove a member from a tenant.
     RemoveFromTenant = Tenant, tenant::REMOVE_ENTITY, Progress since V8_8;
-    /// Create a rule that maps claims of tokens.
+    /// Create a mapping rule.
     CreateMappingRule = MappingRule, mapping_rule::CREATE, Progress since V8_8;
-    /// Change such a rule.
+    /// Update a mapping rule.
     UpdateMappingRule = MappingRule, mapping_rule::UPDATE, Progress since V8_8;
-    /// Delete such a rule.
+    /// Delete a mapping rule.
     DeleteMappingRule = MappingRule, mapping_rule::DELETE, Progress since V8_8;
-    /// Allow an owner something.
+    /// Create an authorization.
     CreateAuthorization = Authorization, authorization::CREATE, Progress since V8_8;
-    /// Change what an owner is allowed.
+    /// Update an authorization.
     UpdateAuthorization = Authorization, authorization::UPDATE, Progress since V8_8;
-    /// Allow an owner something no more.
+    /// Delete an authorization.
     DeleteAuthorization = Authorization, authorization::DELETE, Progress since V8_8;
 }
 
@@ -215,59 +215,59 @@ pub enum Route {
     Partition(PartitionId),
     /// The partition in the upper bits of this key.
     Key(Key),
-    /// The partition that the hash of this correlation key gives, or of this business id.
+    /// The partition selected by the hash of this correlation key or business id.
     CorrelationKey(Bytes),
-    /// Next partition with a leader, by the counter all such commands share.
+    /// The next partition with a leader, by a counter that all such commands share.
     RoundRobin,
-    /// Next partition with a leader, by the counter of instance creation; on a failure that proves
-    /// the command was not executed it moves on to the partition after it (command-api §3.4).
+    /// The next partition with a leader, by a counter for instance creation. After a failure that
+    /// proves that the command was not executed, the following partition is tried (command-api
+    /// §3.4).
     Creation,
 }
 
 /// A command, ready to be sent once a partition is chosen.
 #[derive(Clone, Debug)]
 pub struct Command {
-    /// What is asked for.
+    /// The kind of command.
     pub kind: CommandKind,
     /// Key of the addressed entity, or [`Key::NONE`].
     pub key: Key,
-    /// Where it goes.
+    /// How its partition is chosen.
     pub route: Route,
     /// The client's reference, echoed by the broker in its log.
     pub operation_reference: Option<i64>,
     /// The MsgPack record.
     pub value: Bytes,
-    /// Who it is for.
+    /// The caller on whose behalf it is sent.
     pub authorization: Authorization,
     /// Whether to wait for a leader and resend when the command provably did not reach one: gRPC
     /// does, REST does not (command-api §3.6).
     pub transport_retry: bool,
-    /// Limit for the answer; `None` takes the configured request timeout.
+    /// The response timeout; `None` uses the configured request timeout.
     pub timeout: Option<Duration>,
 }
 
 impl Command {
-    /// The command with the client's reference. Its 64 bits are copied as they are
-    /// (gateway-behaviour §3).
+    /// Sets the client's operation reference, whose 64 bits are copied unchanged (gateway-behaviour
+    /// §3).
     #[must_use]
     pub fn with_reference(self, reference: Option<u64>) -> Self {
         Self { operation_reference: reference.map(u64::cast_signed), ..self }
     }
 }
 
-/// Where a command went, and how long each part of the way took: what its caller learns beside the
-/// answer.
+/// Routing and timing of a command, reported to its caller along with the result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DispatchInfo {
-    /// The partition it was last meant for, if one was chosen.
+    /// The partition that was last chosen for it, if any.
     pub partition: Option<PartitionId>,
     /// The broker it was last written to.
     pub broker: Option<BrokerId>,
-    /// How often it was given to a partition's connection.
+    /// How often it was handed to a leader connection.
     pub attempts: u32,
-    /// From its admission until it was last written; all of its time, if it never was.
+    /// The time from admission until it was last written; the total time if it never was.
     pub queue: Option<Duration>,
-    /// From then until the reply was read, or until it was given up.
+    /// The time from that write until the reply was read or the command was abandoned.
     pub broker_time: Option<Duration>,
 }
 

@@ -1,4 +1,4 @@
-//! Identifiers, each a type of its own so that two of them cannot be swapped.
+//! Identifiers. Each has its own type, so that they cannot be swapped.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub struct PartitionId(pub u16);
 
 impl PartitionId {
-    /// The partition that takes every deployment (command-api §3.2).
+    /// The partition that receives every deployment (command-api §3.2).
     pub const DEPLOYMENT: PartitionId = PartitionId(1);
 }
 
@@ -27,7 +27,7 @@ impl fmt::Display for PartitionId {
 pub struct Key(pub i64);
 
 impl Key {
-    /// "No key": what a command carries that addresses no existing entity.
+    /// The key of a command that addresses no existing entity.
     pub const NONE: Key = Key(-1);
 
     const COUNTER_BITS: u32 = 51;
@@ -39,8 +39,8 @@ impl Key {
         Key(((partition.0 as i64) << Self::COUNTER_BITS) | local as i64)
     }
 
-    /// The partition number in the key, by arithmetic shift: small keys give 0, negative keys a
-    /// negative number. Whether such a partition exists is for the router to say.
+    /// The partition number in the key, by arithmetic shift: 0 for small keys, negative for
+    /// negative ones. The router checks whether that partition exists.
     #[must_use]
     pub const fn partition_number(self) -> i64 {
         self.0 >> Self::COUNTER_BITS
@@ -59,14 +59,14 @@ impl fmt::Display for Key {
     }
 }
 
-/// A broker: its node id, as in its member id `"0"`. Brokers of different zones may share one; what is
-/// above [`BrokerId::NODES`] tells them apart.
+/// Identifies a broker by its node id. Brokers in different zones may share a node id; multiples of
+/// [`BrokerId::NODES`] are added to distinguish them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct BrokerId(pub i32);
 
 impl BrokerId {
-    /// More than any node id: they have 16 bits.
+    /// An upper bound of node ids, which have 16 bits.
     pub const NODES: i32 = 1 << 16;
 
     /// Its node id.
@@ -75,7 +75,7 @@ impl BrokerId {
         self.0 % Self::NODES
     }
 
-    /// This one, and others with the same node id.
+    /// All ids that have this node id.
     pub fn namesakes(self) -> impl Iterator<Item = Self> {
         (self.node()..i32::MAX).step_by(Self::NODES as usize).map(Self)
     }
@@ -87,18 +87,19 @@ impl fmt::Display for BrokerId {
     }
 }
 
-/// Identity of a cluster member in gossip; a broker's is its node id in decimal.
+/// The id of a cluster member in gossip. A broker's is its node id in decimal, prefixed with its
+/// zone if it has one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MemberId(pub Arc<str>);
 
 impl MemberId {
-    /// A member id with this text.
+    /// Wraps a string.
     #[must_use]
     pub fn new(id: impl Into<Arc<str>>) -> Self {
         Self(id.into())
     }
 
-    /// The id's text.
+    /// The id as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

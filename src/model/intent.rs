@@ -1,4 +1,4 @@
-//! Intents: what a command asks for, or what an event says happened (command-api §1.4).
+//! Intents: the action that a command requests or an event reports (command-api §1.4).
 //!
 //! An intent is a number whose meaning depends on the value type, so each value type has a module.
 

@@ -1,10 +1,10 @@
-//! What a client asks for when it wants jobs.
+//! Client requests for jobs: polls and streams.
 
 use bytes::Bytes;
 
 use super::authorization::Authorization;
 
-/// Which frontend a request came through; some rules differ (command-api §4).
+/// The frontend that received a request; some rules differ by frontend (command-api §4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Frontend {
     /// gRPC.
@@ -16,7 +16,7 @@ pub enum Frontend {
 /// A poll for jobs.
 #[derive(Clone, Debug)]
 pub struct ActivateJobs {
-    /// Where it came from.
+    /// The frontend that received it.
     pub frontend: Frontend,
     /// Job type.
     pub job_type: String,
@@ -26,30 +26,32 @@ pub struct ActivateJobs {
     pub timeout_ms: i64,
     /// At most this many jobs.
     pub max_jobs: i32,
-    /// Properties of the command that only newer brokers know.
+    /// Additional record properties for brokers newer than 8.6.
     pub newer: Vec<(&'static str, Bytes)>,
-    /// Names of the variables wanted; empty means all.
+    /// The names of the variables to fetch; empty means all.
     pub fetch_variables: Vec<String>,
-    /// Tenants to take jobs from.
+    /// The tenants to activate jobs for.
     pub tenant_ids: Vec<String>,
-    /// Long-polling time in milliseconds: 0 takes the configured one, negative disables long polling.
+    /// The long-polling timeout in milliseconds: 0 uses the configured one, and a negative value
+    /// disables long polling.
     pub request_timeout_ms: i64,
-    /// Who polls.
+    /// The caller.
     pub authorization: Authorization,
-    /// Largest answer the frontend can send, in bytes; `None` where there is no limit.
+    /// The largest response that the frontend can send, in bytes; `None` if there is no limit.
     pub max_response_bytes: Option<usize>,
 }
 
 impl ActivateJobs {
-    /// The same, waiting for at most so many milliseconds; `usual` is what 0 stands for.
+    /// Limits the long-polling timeout to `max_ms`. A timeout of 0 stands for `default_ms`.
     #[must_use]
-    pub fn within(self, longest_ms: i64, usual_ms: i64) -> Self {
-        let wanted = match self.request_timeout_ms {
-            0 => usual_ms,
+    pub fn within(self, max_ms: i64, default_ms: i64) -> Self {
+        let requested = match self.request_timeout_ms {
+            0 => default_ms,
             given => given,
         };
-        // A poll that does not wait stays one, and 0 would stand for the usual time.
-        Self { request_timeout_ms: wanted.min(longest_ms.max(1)), ..self }
+        // A negative timeout stays negative. The limit must not be 0, which would mean the
+        // default.
+        Self { request_timeout_ms: requested.min(max_ms.max(1)), ..self }
     }
 }
 
@@ -62,12 +64,12 @@ pub struct StreamJobs {
     pub worker: String,
     /// How long the jobs stay locked, milliseconds.
     pub timeout_ms: i64,
-    /// Names of the variables wanted, in order; empty means all.
+    /// The names of the variables to fetch, in order; empty means all.
     pub fetch_variables: Vec<String>,
-    /// Properties that only newer brokers know.
+    /// Additional metadata properties for brokers newer than 8.6.
     pub newer: Vec<(&'static str, Bytes)>,
-    /// Tenants to take jobs from.
+    /// The tenants to activate jobs for.
     pub tenant_ids: Vec<String>,
-    /// Who wants them.
+    /// The caller.
     pub authorization: Authorization,
 }

@@ -1,6 +1,6 @@
-//! Values that every module speaks: identifiers, protocol enums, commands, the cluster view.
+//! Types that all crates share: identifiers, protocol enums, commands and the cluster view.
 //!
-//! Plain data. Nothing here does IO, reads a clock or knows a byte layout.
+//! They are plain data. Nothing here does IO, reads a clock or depends on a byte layout.
 
 pub mod actor;
 pub mod authorization;
@@ -37,10 +37,11 @@ pub use time::Millis;
 /// Name of the tenant that exists without multi-tenancy (command-api §2.6).
 pub const DEFAULT_TENANT: &str = "<default>";
 
-/// Stands for all tenants in what the gateway tells the embedded broker of a caller.
+/// Stands for all tenants in the claims that the gateway sends to the embedded broker.
 pub const ANY_TENANT: &str = "*";
 
-/// By this header the embedded broker learns which tenants may be read: names, joined by commas.
+/// The header that lists, separated by commas, the tenants that a search of the embedded broker may
+/// read.
 pub const TENANTS_HEADER: &str = "beegate-tenants";
 
 /// Partition group of all brokers before 8.10, and of calls that name no physical tenant.

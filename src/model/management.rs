@@ -1,7 +1,7 @@
-//! Operations on a running cluster, and what comes back: changing its brokers, pausing exporters,
-//! backups, flow control (monitoring §5).
+//! Management operations and their results: scaling, pausing exporters, backups and flow control
+//! (monitoring §5).
 //!
-//! What is serialised here has the JSON shape of the JVM gateway's management endpoints.
+//! The serialized types have the JSON shape of the JVM gateway's management endpoints.
 
 use std::collections::BTreeMap;
 
@@ -10,16 +10,16 @@ use serde::Serialize;
 use super::ids::{Key, MemberId, PartitionId};
 use super::protocol::BackupStatusCode;
 
-/// What an operator asks for.
+/// An operation that an operator requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ManagementOperation {
     /// Reads or changes the cluster configuration.
     Configuration(ConfigurationRequest),
-    /// Sets what the exporters of all replicas do.
+    /// Sets the exporting mode of all replicas.
     Exporting(ExportingMode),
     /// Leaders that are not the preferred ones step down.
     Rebalance,
-    /// Ends all processing of a process instance.
+    /// Bans a process instance from all further processing.
     BanInstance(Key),
     /// Reads the limits of each leader.
     FlowControl,
@@ -35,46 +35,46 @@ pub enum ManagementOperation {
     DeleteBackup(i64),
 }
 
-/// What exporters do.
+/// The mode of the exporters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExportingMode {
     /// Export.
     Resumed,
     /// Neither export nor allow the log to be compacted.
     Paused,
-    /// Export, but do not tell how far: the log is not compacted.
+    /// Export, but do not acknowledge positions, so that the log is not compacted.
     SoftPaused,
 }
 
-/// A request to the broker that coordinates the cluster configuration (cluster-protocol §5.4).
-/// With `dry_run` the change is planned but not begun.
+/// A request to the broker that coordinates the cluster configuration (cluster-protocol §5.4). With
+/// `dry_run` the change is planned but not started.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields' names say it")]
+#[allow(missing_docs, reason = "the field names are self-explanatory")]
 pub enum ConfigurationRequest {
-    /// Reads it.
+    /// Reads the configuration.
     Query,
     /// Adds brokers without partitions.
     AddBrokers { brokers: Vec<MemberId>, dry_run: bool },
     /// Removes brokers that have no partitions.
     RemoveBrokers { brokers: Vec<MemberId>, dry_run: bool },
-    /// Spreads the partitions over exactly these brokers.
+    /// Distributes the partitions over exactly these brokers.
     ScaleBrokers { brokers: Vec<MemberId>, replication_factor: Option<u32>, dry_run: bool },
-    /// The same, without consent of the others, which may be dead.
+    /// Scales down without the consent of the removed brokers, which may be dead.
     ForceScaleDown { brokers: Vec<MemberId>, replication_factor: Option<u32>, dry_run: bool },
     /// Makes a broker a replica of a partition.
     JoinPartition { broker: MemberId, partition: i32, priority: i32, dry_run: bool },
-    /// Ends that.
+    /// Removes a broker's replica of a partition.
     LeavePartition { broker: MemberId, partition: i32, dry_run: bool },
-    /// Gives up the change in progress.
+    /// Cancels the change in progress.
     CancelChange(i64),
-    /// Changes the numbers that are given.
+    /// Changes those counts of the cluster that are set.
     ScaleCluster {
         brokers: Option<u32>,
         partitions: Option<u32>,
         replication_factor: Option<u32>,
         dry_run: bool,
     },
-    /// Adds and removes brokers, and changes the numbers that are given.
+    /// Adds and removes brokers, and changes those counts that are set.
     PatchCluster {
         add: Vec<MemberId>,
         remove: Vec<MemberId>,
@@ -84,9 +84,9 @@ pub enum ConfigurationRequest {
     },
     /// Removes brokers without their consent.
     ForceRemoveBrokers { brokers: Vec<MemberId>, dry_run: bool },
-    /// Stops an exporter on all partitions.
+    /// Disables an exporter on all partitions.
     DisableExporter { exporter: String, dry_run: bool },
-    /// Starts one, from the position of another where that is given.
+    /// Enables an exporter, optionally from the position of another.
     EnableExporter { exporter: String, initialize_from: Option<String>, dry_run: bool },
 }
 
@@ -110,7 +110,7 @@ impl ManagementOperation {
         }
     }
 
-    /// Whether it changes something.
+    /// Whether it changes the cluster.
     #[must_use]
     pub fn changes(&self) -> bool {
         !matches!(
@@ -145,14 +145,14 @@ impl ConfigurationRequest {
     }
 }
 
-/// What an operation resulted in.
+/// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ManagementOutcome {
-    /// It is done; there is nothing to tell.
+    /// It succeeded and has no result.
     Done,
     /// The cluster configuration.
     Configuration(ClusterConfiguration),
-    /// The change that was planned and, without dry run, begun.
+    /// The change that was planned and, unless it was a dry run, started.
     Change(PlannedChange),
     /// The limits of each partition's leader, as the JSON it sent.
     FlowControl(BTreeMap<PartitionId, String>),
@@ -166,9 +166,9 @@ pub enum ManagementOutcome {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterConfiguration {
-    /// Grows with each finished change.
+    /// Incremented with each finished change.
     pub version: i64,
-    /// Brokers, by number.
+    /// The brokers, sorted by id.
     pub brokers: Vec<ConfiguredBroker>,
     /// The last finished change.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -176,7 +176,7 @@ pub struct ClusterConfiguration {
     /// The change in progress.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pending_change: Option<PendingChange>,
-    /// How messages and instances are spread over partitions.
+    /// How messages and instances are distributed over partitions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub routing: Option<Box<Routing>>,
 }
@@ -185,11 +185,11 @@ pub struct ClusterConfiguration {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfiguredBroker {
-    /// Its number.
+    /// Its node id.
     pub id: i32,
-    /// How far it has joined or left: `ACTIVE`, `JOINING`, `LEAVING`, `LEFT`, `UNKNOWN`.
+    /// Its membership state: `ACTIVE`, `JOINING`, `LEAVING`, `LEFT` or `UNKNOWN`.
     pub state: &'static str,
-    /// Grows with each change of the broker.
+    /// Incremented with each change of the broker.
     pub version: i64,
     /// When it last changed, ISO 8601.
     pub last_updated_at: String,
@@ -203,7 +203,7 @@ pub struct ConfiguredBroker {
 pub struct ConfiguredPartition {
     /// The partition.
     pub id: i32,
-    /// How far it has joined or left.
+    /// Its membership state.
     pub state: &'static str,
     /// Priority in leader elections.
     pub priority: i32,
@@ -221,7 +221,7 @@ pub struct PartitionConfiguration {
 /// The exporters of a replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Exporting {
-    /// By id.
+    /// Sorted by id.
     pub exporters: Vec<Exporter>,
 }
 
@@ -234,11 +234,11 @@ pub struct Exporter {
     pub state: &'static str,
 }
 
-/// A change that ended.
+/// A finished change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FinishedChange {
-    /// Its number.
+    /// Its id.
     pub id: i64,
     /// `COMPLETED`, `FAILED`, `CANCELLED` or `UNKNOWN`.
     pub status: &'static str,
@@ -252,13 +252,13 @@ pub struct FinishedChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PendingChange {
-    /// Its number.
+    /// Its id.
     pub id: i64,
     /// `IN_PROGRESS`, and those of [`FinishedChange`].
     pub status: &'static str,
-    /// Steps that are done.
+    /// The completed steps.
     pub completed: Vec<ChangeStep>,
-    /// Steps to do, in order.
+    /// The pending steps, in order.
     pub pending: Vec<ChangeStep>,
 }
 
@@ -266,9 +266,9 @@ pub struct PendingChange {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ChangeStep {
-    /// What is done: `PARTITION_JOIN` and others; `UNKNOWN` for what this version does not know.
+    /// The operation, such as `PARTITION_JOIN`; `UNKNOWN` if this version does not recognise it.
     pub operation: &'static str,
-    /// The broker that does it.
+    /// The broker that executes it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker_id: Option<i32>,
     /// The partition.
@@ -282,55 +282,55 @@ pub struct ChangeStep {
     /// The exporter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exporter_id: Option<String>,
-    /// When it was done, ISO 8601.
+    /// When it completed, ISO 8601.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub completed_at: Option<String>,
 }
 
-/// How messages and instances are spread over partitions.
+/// How messages and instances are distributed over partitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Routing {
-    /// Grows with each change.
+    /// Incremented with each change.
     pub version: i64,
-    /// Partitions that take commands without a key, as brokers before 8.7 list them.
+    /// The partitions that accept commands without a key, as brokers before 8.7 list them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_partitions: Option<Vec<i32>>,
-    /// The same as newer brokers describe it.
+    /// Those partitions as brokers from 8.7 on describe them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_handling: Option<RequestHandling>,
-    /// How a message finds its partition.
+    /// How a message's partition is chosen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message_correlation: Option<MessageCorrelation>,
 }
 
-/// Which partitions take commands without a key.
+/// The partitions that accept commands without a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "strategy", rename_all_fields = "camelCase")]
 pub enum RequestHandling {
-    /// All up to this.
+    /// All partitions.
     AllPartitions {
-        /// The highest.
+        /// The number of partitions.
         partition_count: i32,
     },
-    /// Some, while their number changes.
+    /// A subset, while the number of partitions changes.
     ActivePartitions {
-        /// All up to this,
+        /// The partitions from 1 to this number are active.
         base_partition_count: i32,
-        /// these,
+        /// Further active partitions.
         additional_active_partitions: Vec<i32>,
-        /// and not yet these.
+        /// Partitions that are not active yet.
         inactive_partitions: Vec<i32>,
     },
 }
 
-/// How a message finds its partition.
+/// How a message's partition is chosen.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MessageCorrelation {
     /// `HashMod`: by hash of the correlation key.
     pub strategy: &'static str,
-    /// Modulo this.
+    /// The modulus of the hash.
     pub partition_count: i32,
 }
 
@@ -338,13 +338,13 @@ pub struct MessageCorrelation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedChange {
-    /// Its number; 0 where nothing is to do.
+    /// Its id; 0 if there is nothing to do.
     pub change_id: i64,
-    /// Brokers before it.
+    /// The brokers before the change.
     pub current_topology: Vec<ConfiguredBroker>,
     /// Its steps.
     pub planned_changes: Vec<ChangeStep>,
-    /// Brokers after it.
+    /// The brokers after the change.
     pub expected_topology: Vec<ConfiguredBroker>,
 }
 
@@ -375,7 +375,7 @@ pub struct Backup {
     /// Why it failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure_reason: Option<String>,
-    /// By partition.
+    /// The state on each partition.
     pub details: Vec<PartitionBackup>,
 }
 
@@ -397,7 +397,7 @@ pub struct PartitionBackup {
     /// ISO 8601.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_updated_at: Option<String>,
-    /// The snapshot it begins with.
+    /// The snapshot that it starts from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_id: Option<String>,
     /// Log position of its checkpoint.

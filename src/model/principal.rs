@@ -1,18 +1,19 @@
-//! Who a client proved to be.
+//! The identity in a client certificate.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A client's name in the certificate that it showed on connecting.
+/// The name in the certificate that a client presented when it connected.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Principal {
-    /// The name: plain text without control characters, of bounded length.
+    /// The name: a string of bounded length without control characters.
     pub name: Arc<str>,
-    /// Where it stands.
+    /// The part of the certificate that it comes from.
     pub source: PrincipalSource,
 }
 
-/// Where in a certificate a name stands. Equal names from different places are different principals.
+/// The part of a certificate that a name comes from. Equal names from different parts are different
+/// principals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PrincipalSource {
     /// A URI among the alternative names, for example a SPIFFE id.
@@ -21,12 +22,12 @@ pub enum PrincipalSource {
     Dns,
     /// The common name of the subject.
     CommonName,
-    /// Nowhere: it is the hash of the certificate, which has no name.
+    /// The hash of a certificate that has no name.
     Fingerprint,
 }
 
 impl PrincipalSource {
-    /// For logs and JSON.
+    /// The name in logs and JSON.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

@@ -8,7 +8,7 @@ macro_rules! wire_enum {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
         pub enum $name {
             $($(#[$vmeta])* #[doc = concat!("`", $text, "`, number ", $number, " on the wire.")] $variant,)*
-            /// A number this version does not know; newer brokers may send it.
+            /// A number that this version does not recognise; newer brokers may send it.
             Unknown(u8),
         }
 
@@ -41,7 +41,7 @@ macro_rules! wire_enum {
 }
 
 wire_enum! {
-    /// What kind of thing a record is about.
+    /// The type of a record's value.
     ValueType {
         Job = 0 => "JOB",
         Deployment = 4 => "DEPLOYMENT",
@@ -97,7 +97,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Whether a record states what happened, asks for something, or refuses it.
+    /// Whether a record is an event, a command or a rejection.
     RecordType {
         Event = 0 => "EVENT",
         Command = 1 => "COMMAND",
@@ -106,7 +106,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// Why a broker refused a command.
+    /// Why a broker rejected a command.
     RejectionType {
         InvalidArgument = 0 => "INVALID_ARGUMENT",
         NotFound = 1 => "NOT_FOUND",
@@ -137,7 +137,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// What a broker does for a partition.
+    /// A broker's role in a partition.
     PartitionRole {
         Leader = 0 => "LEADER",
         Follower = 1 => "FOLLOWER",
@@ -155,7 +155,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// What a management request asks of a partition (command-api §1.3, schema 1).
+    /// The type of a management request to a partition (command-api §1.3, schema 1).
     AdminRequestType {
         StepDownIfNotPrimary = 0 => "STEP_DOWN_IF_NOT_PRIMARY",
         PauseExporting = 1 => "PAUSE_EXPORTING",
@@ -168,7 +168,7 @@ wire_enum! {
 }
 
 wire_enum! {
-    /// What a backup request asks of a partition (command-api §1.3, schema 1).
+    /// The type of a backup request to a partition (command-api §1.3, schema 1).
     BackupRequestType {
         TakeBackup = 0 => "TAKE_BACKUP",
         QueryStatus = 1 => "QUERY_STATUS",

@@ -1,4 +1,4 @@
-//! Releases of Zeebe, for what differs between them on the wire.
+//! Zeebe releases, for handling their differences on the wire.
 
 use std::fmt;
 
@@ -10,25 +10,25 @@ pub struct Release {
 }
 
 impl Release {
-    /// First with job UPDATE, message correlation and clock commands.
+    /// The first with job UPDATE, message correlation and clock commands.
     pub const V8_6: Self = Self::new(8, 6);
-    /// First that describes in its cluster configuration which partitions take commands without a
-    /// key; older ones list them.
+    /// The first whose cluster configuration describes the partitions that accept commands without
+    /// a key, instead of listing them.
     pub const V8_7: Self = Self::new(8, 7);
-    /// First that checks itself who sends a command.
+    /// The first whose brokers authorize commands themselves.
     pub const V8_8: Self = Self::new(8, 8);
-    /// First with business ids and cluster variables.
+    /// The first with business ids and cluster variables.
     pub const V8_9: Self = Self::new(8, 9);
-    /// First whose names of subjects begin with the partition group's.
+    /// The first whose subject names are prefixed with the partition group.
     pub const V8_10: Self = Self::new(8, 10);
-    /// What a program counts as whose version is unknown.
+    /// The release that an unknown version counts as.
     pub const NEWEST: Self = Self::new(u32::MAX, 0);
 
     const fn new(major: u32, minor: u32) -> Self {
         Self { major, minor }
     }
 
-    /// The release of a version text such as `8.6.0` or `8.10.0-SNAPSHOT`.
+    /// The release of a version string such as `8.6.0` or `8.10.0-SNAPSHOT`.
     #[must_use]
     pub fn of(version: &str) -> Self {
         let mut numbers = version.split('.').map(str::parse);

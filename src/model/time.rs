@@ -1,11 +1,11 @@
-//! Time as the sans-IO cores see it: a number handed in by the caller.
+//! Time for the sans-IO cores: a number that the caller passes in.
 
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// A point in time or a span, in milliseconds. Points count from the Unix epoch.
+/// A point in time or a duration, in milliseconds. Points count from the Unix epoch.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

@@ -1,4 +1,4 @@
-//! The gRPC frontend with a real client, the real actors and a broker that answers from recordings.
+//! The gRPC frontend with a real client, the real actors and a broker that replays recordings.
 
 pub mod broker;
 mod embedded;
@@ -73,7 +73,7 @@ impl Drop for Stage {
     }
 }
 
-/// Message bytes as they are.
+/// A codec that passes message bytes through unchanged.
 #[derive(Clone, Copy, Default)]
 pub struct Raw;
 
@@ -117,8 +117,8 @@ async fn call(channel: &Channel, path: &'static str, message: Bytes) -> Result<B
     client.ready().await.map_err(|e| Status::unavailable(e.to_string()))?;
     let path = http::uri::PathAndQuery::from_static(path);
     let call = client.unary(Request::new(message), path, Raw);
-    let answer = tokio::time::timeout(PATIENCE, call).await.expect("answered in time");
-    answer.map(tonic::Response::into_inner)
+    let response = tokio::time::timeout(PATIENCE, call).await.expect("a response in time");
+    response.map(tonic::Response::into_inner)
 }
 
 /// Replaces `{"$file": f}` by the file's content in base64.
@@ -129,20 +129,20 @@ fn inline_files(value: &mut Value) {
     }
     match value {
         Value::Array(items) => items.iter_mut().for_each(inline_files),
-        Value::Object(members) => members.values_mut().for_each(inline_files),
+        Value::Object(fields) => fields.values_mut().for_each(inline_files),
         _ => {}
     }
 }
 
-/// Removes what 8.6 clients do not know.
+/// Removes the fields that 8.6 does not have.
 fn without_newer_fields(value: &mut Value) {
-    if let Value::Object(members) = value {
-        members.remove("decisionEvaluationKey");
+    if let Value::Object(fields) = value {
+        fields.remove("decisionEvaluationKey");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_recorded_call_gets_its_recorded_answer() {
+async fn every_recorded_call_gets_its_recorded_response() {
     let stage = stage(|_| ()).await;
     let file = beegate::api::grpc::proto::FILE_DESCRIPTOR_SET;
     let pool = DescriptorPool::decode(file).unwrap();
@@ -170,10 +170,10 @@ async fn every_recorded_call_gets_its_recorded_answer() {
         let expected = &exchange["result"];
         match (expected["status"].as_str().unwrap(), result) {
             ("OK", Ok(bytes)) => {
-                let answer = DynamicMessage::decode(method.output(), bytes).unwrap();
-                let mut answer = serde_json::to_value(&answer).unwrap();
-                without_newer_fields(&mut answer);
-                assert_eq!(answer, expected["response"], "{name}");
+                let response = DynamicMessage::decode(method.output(), bytes).unwrap();
+                let mut response = serde_json::to_value(&response).unwrap();
+                without_newer_fields(&mut response);
+                assert_eq!(response, expected["response"], "{name}");
             }
             ("OK", Err(status)) => panic!("{name}: {status}"),
             (_, Ok(_)) => panic!("{name}: must fail"),
@@ -190,17 +190,17 @@ async fn every_recorded_call_gets_its_recorded_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn topology_tells_the_view() {
+async fn topology_reports_the_view() {
     let stage = stage(|_| ()).await;
-    let answer = stage.client().topology(pb::TopologyRequest {}).await.unwrap().into_inner();
-    assert_eq!(answer.gateway_version, "8.6.0");
-    assert_eq!((answer.cluster_size, answer.partitions_count), (1, 3));
-    assert_eq!(answer.brokers[0].port, i32::from(stage.broker.address.port));
-    assert_eq!(answer.brokers[0].partitions.len(), 3);
+    let response = stage.client().topology(pb::TopologyRequest {}).await.unwrap().into_inner();
+    assert_eq!(response.gateway_version, "8.6.0");
+    assert_eq!((response.cluster_size, response.partitions_count), (1, 3));
+    assert_eq!(response.brokers[0].port, i32::from(stage.broker.address.port));
+    assert_eq!(response.brokers[0].partitions.len(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn failures_of_the_transport_read_as_recorded() {
+async fn transport_errors_match_the_recordings() {
     let stage = stage(|_| ()).await;
     let channel = &stage.channel;
     let refused = |result: Result<Bytes, Status>| {
@@ -208,31 +208,31 @@ async fn failures_of_the_transport_read_as_recorded() {
         (status.code(), status.message().to_owned())
     };
     let unknown = call(channel, "/gateway_protocol.Gateway/Nope", Bytes::new()).await;
-    let text = "Method not found: gateway_protocol.Gateway/Nope".to_owned();
-    assert_eq!(refused(unknown), (Code::Unimplemented, text));
+    let message = "Method not found: gateway_protocol.Gateway/Nope".to_owned();
+    assert_eq!(refused(unknown), (Code::Unimplemented, message));
     let reflection = call(channel, "/grpc.reflection.v1.ServerReflection/X", Bytes::new()).await;
-    let text = "Method not found: grpc.reflection.v1.ServerReflection/X".to_owned();
-    assert_eq!(refused(reflection), (Code::Unimplemented, text));
+    let message = "Method not found: grpc.reflection.v1.ServerReflection/X".to_owned();
+    assert_eq!(refused(reflection), (Code::Unimplemented, message));
     let publish = "/gateway_protocol.Gateway/PublishMessage";
     let malformed = call(channel, publish, Bytes::from_static(&[0x0a, 0xff])).await;
-    let text = "Application error processing RPC".to_owned();
-    assert_eq!(refused(malformed), (Code::Unknown, text));
+    let message = "Application error processing RPC".to_owned();
+    assert_eq!(refused(malformed), (Code::Unknown, message));
     let big = call(channel, publish, Bytes::from(vec![0; 5_000_000])).await;
-    let text = "gRPC message exceeds maximum size 4194304: 5000000".to_owned();
-    assert_eq!(refused(big), (Code::ResourceExhausted, text));
+    let message = "gRPC message exceeds maximum size 4194304: 5000000".to_owned();
+    assert_eq!(refused(big), (Code::ResourceExhausted, message));
     // The connection survived all of that.
     assert!(stage.client().topology(pb::TopologyRequest {}).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn gzip_requests_are_read_and_answers_are_not_compressed() {
+async fn gzip_requests_are_accepted_and_responses_are_not_compressed() {
     let stage = stage(|_| ()).await;
     let mut client = stage
         .client()
         .send_compressed(CompressionEncoding::Gzip)
         .accept_compressed(CompressionEncoding::Gzip);
-    let answer = client.topology(pb::TopologyRequest {}).await.unwrap();
-    let encoding = answer.metadata().get("grpc-encoding").unwrap();
+    let response = client.topology(pb::TopologyRequest {}).await.unwrap();
+    let encoding = response.metadata().get("grpc-encoding").unwrap();
     assert_eq!(encoding, "identity");
     let bad = pb::CompleteJobRequest {
         job_key: 1 << 51,
@@ -241,7 +241,7 @@ async fn gzip_requests_are_read_and_answers_are_not_compressed() {
     };
     let refused = client.complete_job(bad).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
-    // Small on the wire, too large when it is unpacked.
+    // Small on the wire, too large when decompressed.
     let bomb = pb::CompleteJobRequest {
         job_key: 1 << 51,
         variables: " ".repeat(8 << 20),
@@ -314,7 +314,7 @@ async fn poll(
         }
         Ok(messages)
     };
-    tokio::time::timeout(PATIENCE, all).await.expect("ends in time")
+    tokio::time::timeout(PATIENCE, all).await.expect("the poll completes in time")
 }
 
 const NO_VARIABLES: Bytes = Bytes::from_static(&[0x80]);
@@ -338,16 +338,16 @@ async fn a_poll_gets_one_message_per_partition_with_jobs() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn polls_end_as_the_protocol_says() {
+async fn polls_end_as_the_protocol_specifies() {
     let stage = stage(|_| ()).await;
     assert_eq!(poll(&stage, activation(-1)).await.unwrap(), []);
     let begin = Instant::now();
     assert_eq!(poll(&stage, activation(300)).await.unwrap(), []);
     assert!(begin.elapsed() >= Duration::from_millis(300));
-    let asked = stage.broker.state().activations;
+    let before = stage.broker.state().activations;
     let none = pb::ActivateJobsRequest { max_jobs_to_activate: 0, ..activation(-1) };
     assert_eq!(poll(&stage, none).await.unwrap(), []);
-    assert_eq!(stage.broker.state().activations, asked);
+    assert_eq!(stage.broker.state().activations, before);
     let rejected = pb::ActivateJobsRequest { timeout: 0, ..activation(-1) };
     let rejected = poll(&stage, rejected).await.unwrap_err();
     assert_eq!(rejected.code(), Code::InvalidArgument);
@@ -376,9 +376,9 @@ async fn a_waiting_poll_is_woken_by_a_new_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn jobs_that_do_not_fit_the_message_are_given_back() {
+async fn jobs_that_do_not_fit_the_message_are_returned() {
     let stage = stage(|config| config.grpc.max_message_size = 1000).await;
-    // {"a": "xxx…"}: 300 bytes of text.
+    // {"a": "xxx…"}: 300 bytes of string.
     let mut variables = vec![0x81, 0xa1, b'a', 0xda, 0x01, 0x2c];
     variables.extend([b'x'; 300]);
     let variables = Bytes::from(variables);
@@ -390,7 +390,7 @@ async fn jobs_that_do_not_fit_the_message_are_given_back() {
     let delivered: Vec<i64> =
         messages.iter().flat_map(|message| message.jobs.iter().map(|job| job.key)).collect();
     assert_eq!(delivered, keys[..2]);
-    eventually("given back", || stage.broker.state().failed.len() == 1).await;
+    eventually("the job is returned", || stage.broker.state().failed.len() == 1).await;
     let failed = stage.broker.state().failed.clone();
     let reason = "the response is bigger than the maximum allowed message size 1000".to_owned();
     assert_eq!(failed, [(keys[2], 3, reason)]);
@@ -405,12 +405,12 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_a_pause() {
             config.compatibility.exact = exact;
         })
         .await;
-        // {"a": "xxx…"}: 1000 bytes of text.
+        // {"a": "xxx…"}: 1000 bytes of string.
         let mut variables = vec![0x81, 0xa1, b'a', 0xda, 0x03, 0xe8];
         variables.extend([b'x'; 1000]);
         let key = stage.broker.state().add_job(1, &Bytes::from(variables));
-        let answer = poll(&stage, activation(300)).await;
-        assert_eq!(answer.unwrap(), [], "it waits and ends as if empty");
+        let response = poll(&stage, activation(300)).await;
+        assert_eq!(response.unwrap(), [], "it waits and ends as if empty");
         let state = stage.broker.state();
         let [(failed, retries, reason)] = &state.failed[..] else { panic!("{:?}", state.failed) };
         assert_eq!((*failed, &state.pauses[..]), (key, &[10_000][..]));
@@ -434,7 +434,7 @@ async fn a_second_request_message_is_refused() {
         let messages = tokio_stream::iter(vec![Bytes::new(); count]);
         let path = http::uri::PathAndQuery::from_static("/gateway_protocol.Gateway/Topology");
         let call = client.client_streaming(Request::new(messages), path, Raw);
-        tokio::time::timeout(PATIENCE, call).await.expect("answered in time")
+        tokio::time::timeout(PATIENCE, call).await.expect("a response in time")
     };
     assert!(send(1).await.is_ok());
     let refused = send(2).await.unwrap_err();
@@ -442,24 +442,31 @@ async fn a_second_request_message_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn jobs_of_a_client_that_went_away_are_given_back() {
+async fn jobs_that_arrive_after_their_client_left_are_returned() {
     let stage = stage(|_| ()).await;
-    // The client gives up while the broker has not answered; the answer comes with jobs.
     stage.gateway.publish(stage.broker.view(1));
+    let key = {
+        let mut state = stage.broker.state();
+        state.held = Some(Vec::new());
+        state.add_job(1, &NO_VARIABLES)
+    };
     let request = pb::ActivateJobsRequest { max_jobs_to_activate: 1, ..activation(60_000) };
     let mut client = stage.client();
     let waiting = tokio::spawn(async move { client.activate_jobs(request).await.map(|_| ()) });
-    eventually("asked", || stage.broker.state().activations == 1).await;
+    eventually("the broker activates the job", || stage.broker.state().activations == 1).await;
     waiting.abort();
-    assert!(waiting.await.is_err());
-    let key = stage.broker.state().add_job(3, &NO_VARIABLES);
-    stage.gateway.publish(stage.broker.view(3));
-    // Either nobody asks any more, or the job comes back with its retries.
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    let waiting_jobs = stage.broker.state().jobs[&3].len();
-    let failed = stage.broker.state().failed.clone();
-    assert_eq!(waiting_jobs + failed.len(), 1, "{failed:?}");
-    assert!(failed.iter().all(|(failed, retries, _)| (*failed, *retries) == (key, 3)));
+    eventually("the gateway closes the poll", || {
+        let actors = stage.gateway.actors();
+        let polls = actors.iter().find(|actor| actor.kind == "job-activation").unwrap();
+        polls.observed["questions"] == 1 && polls.observed["open"] == 0
+    })
+    .await;
+    let held = stage.broker.state().held.take().expect("replies are held");
+    held.into_iter().for_each(|(responder, reply)| responder.reply(reply));
+    eventually("the job is returned", || !stage.broker.state().failed.is_empty()).await;
+    let state = stage.broker.state();
+    let [(returned, retries, _)] = state.failed[..] else { panic!("{:?}", state.failed) };
+    assert_eq!((returned, retries, &state.pauses[..]), (key, 3, &[0][..]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -482,7 +489,7 @@ async fn job_streams_open_without_brokers_and_check_their_request() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn health_is_told_until_the_end() {
+async fn health_is_reported_until_shutdown() {
     let mut stage = stage(|_| ()).await;
     let mut client = HealthClient::new(stage.channel.clone());
     for service in ["", "gateway_protocol.Gateway"] {

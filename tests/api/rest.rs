@@ -1,4 +1,4 @@
-//! A gateway with a REST frontend on a port of the system's choice.
+//! A gateway with a REST frontend on an ephemeral port.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use beegate::model::ClusterView;
 use beegate::net::{Endpoint, EndpointOptions};
 use beegate::wire::Address;
 
-/// The defaults, on ports of the system's choice.
+/// The defaults, on ephemeral ports.
 pub fn config() -> Config {
     let mut config = Config::defaults();
     for (host, port) in [
@@ -29,7 +29,7 @@ pub fn config() -> Config {
     config
 }
 
-/// A gateway that knows this cluster and no gossip.
+/// A gateway with this cluster view and without gossip.
 pub fn gateway(config: &Config, view: ClusterView) -> (Gateway, Shutdown) {
     let options =
         EndpointOptions { connect_timeout: Duration::from_secs(1), frame_bytes_max: 1 << 20 };
@@ -38,7 +38,7 @@ pub fn gateway(config: &Config, view: ClusterView) -> (Gateway, Shutdown) {
     Gateway::detached(config.clone(), endpoint, view, fatal).expect("a gateway")
 }
 
-/// Runs `test` against the REST frontend of a gateway that knows no broker.
+/// Runs `test` against the REST frontend of a gateway without brokers.
 pub fn without_brokers<F: Future<Output = ()>>(
     config: Config,
     test: impl FnOnce(SocketAddr, Gateway) -> F,
@@ -66,7 +66,7 @@ mod bad_input {
     }
 
     #[test]
-    fn whatever_is_in_a_body_there_is_an_answer() {
+    fn every_malformed_body_gets_a_response() {
         without_brokers(config(), |to, _| async move {
             let deep = format!("{}1{}", "[".repeat(5000), "]".repeat(5000));
             let deep = format!(r#"{{"processDefinitionId":"a","variables":{{"x":{deep}}}}}"#);
@@ -91,7 +91,7 @@ mod bad_input {
     }
 
     #[test]
-    fn pipelined_requests_with_bodies_are_all_answered() {
+    fn pipelined_requests_with_bodies_all_get_a_response() {
         without_brokers(config(), |to, _| async move {
             let last = Request::new("POST", "/v2/process-instances").json("{}").bytes();
             let last = String::from_utf8(last).expect("text");
@@ -115,13 +115,13 @@ mod bad_input {
             let chunk = format!("3e9\r\n{}\r\n0\r\n\r\n", "x".repeat(1001));
             let head = "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\nContent-Type: \
                         application/json\r\nTransfer-Encoding: chunked\r\n\r\n";
-            let answer = crate::http::exchange(to, format!("{head}{chunk}").as_bytes()).await;
-            assert_eq!(answer.status, 413, "{answer:?}");
+            let response = crate::http::exchange(to, format!("{head}{chunk}").as_bytes()).await;
+            assert_eq!(response.status, 413, "{response:?}");
         });
     }
 
     #[test]
-    fn sessions_over_the_limit_are_told_to_come_back() {
+    fn sessions_over_the_limit_get_retry_after() {
         let mut config = config();
         config.limits.sessions = 0;
         without_brokers(config, |to, _| async move {
@@ -144,7 +144,7 @@ mod bad_input {
     }
 
     #[test]
-    fn pages_of_other_sites_are_no_clients_unless_they_are_named() {
+    fn pages_of_other_sites_are_refused_unless_allowed() {
         let mut config = config();
         config.rest.allowed_origins = vec!["https://ops.example".to_owned()];
         without_brokers(config, |to, _| async move {
@@ -156,18 +156,18 @@ mod bad_input {
             };
             assert_eq!(from("http://evil.example", "cross-site").send(to).await.status, 403);
             let allowed = from("https://ops.example", "cross-site").send(to).await;
-            assert_eq!(allowed.status, 400, "it is looked at: {allowed:?}");
+            assert_eq!(allowed.status, 400, "it reaches validation: {allowed:?}");
             let origin = allowed.header("access-control-allow-origin");
             assert_eq!(origin, Some("https://ops.example"));
-            let asks = Request::new("OPTIONS", "/v2/process-instances")
+            let preflight = Request::new("OPTIONS", "/v2/process-instances")
                 .header("Origin", "https://ops.example")
                 .header("Access-Control-Request-Method", "POST")
                 .header("Access-Control-Request-Headers", "authorization");
-            let answer = asks.send(to).await;
-            assert_eq!(answer.status, 204, "{answer:?}");
-            assert_eq!(answer.header("access-control-allow-headers"), Some("authorization"));
-            assert_eq!(answer.header("access-control-allow-methods"), Some("POST"));
-            // A name that a stranger pointed to loopback.
+            let response = preflight.send(to).await;
+            assert_eq!(response.status, 204, "{response:?}");
+            assert_eq!(response.header("access-control-allow-headers"), Some("authorization"));
+            assert_eq!(response.header("access-control-allow-methods"), Some("POST"));
+            // DNS rebinding: a public name that points to loopback.
             let rebound =
                 b"GET /v2/topology HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n";
             assert_eq!(crate::http::exchange(to, rebound).await.status, 421);
@@ -175,7 +175,7 @@ mod bad_input {
     }
 
     #[test]
-    fn a_taken_grpc_port_is_an_error_that_says_how_to_have_another() {
+    fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
         without_brokers(config(), |_, gateway| async move {
             let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
             let mut config = config();

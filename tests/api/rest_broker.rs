@@ -119,7 +119,7 @@ fn instances_are_created_awaited_changed_and_cancelled() {
         assert_eq!(deployments[0]["processDefinition"]["processDefinitionId"], "quick");
         assert_eq!(deployments[1]["processDefinition"]["resourceName"], "p.bpmn");
 
-        // Deployments reach the other partitions after the answer.
+        // Deployments reach the other partitions after the response.
         let deadline = Instant::now() + PATIENCE;
         for _ in 0..3 {
             let body = r#"{"processDefinitionId":"quick","awaitCompletion":true,
@@ -165,16 +165,16 @@ fn instances_are_created_awaited_changed_and_cancelled() {
 }
 
 #[test]
-fn what_is_too_large_for_the_broker_is_refused_by_name() {
+fn a_command_too_large_for_the_broker_is_refused_by_name() {
     let mut config = config();
     config.broker.command_port = 0;
     config.broker.internal_port = 0;
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
     let view = view(config.broker.partitions, &broker.command_address().to_string());
     let (head, tail) = (r#"{"processDefinitionId":"quick","variables":{"x":""#, r#""}}"#);
-    // Fits the gateway's limit, but with what the command has besides not the broker's.
-    let room = config.rest.max_body_size - head.len() - tail.len();
-    let body = &[head, &"x".repeat(room), tail].concat();
+    // Fits the gateway's limit, but not the broker's once the rest of the command is added.
+    let capacity = config.rest.max_body_size - head.len() - tail.len();
+    let body = &[head, &"x".repeat(capacity), tail].concat();
     let mut exactly = config.clone();
     exactly.compatibility.exact = true;
     for (config, status, title) in
@@ -192,7 +192,7 @@ fn what_is_too_large_for_the_broker_is_refused_by_name() {
 }
 
 #[test]
-fn what_happened_is_found_by_the_next_request() {
+fn a_search_reflects_the_commands_before_it() {
     let mut config = config();
     config.broker.command_port = 0;
     config.broker.internal_port = 0;
@@ -222,7 +222,7 @@ fn what_happened_is_found_by_the_next_request() {
 }
 
 #[test]
-fn where_nobody_is_authenticated_everybody_may_use_all_tenants() {
+fn without_authentication_every_caller_may_use_all_tenants() {
     let mut config = config();
     config.broker.command_port = 0;
     config.broker.internal_port = 0;
@@ -252,6 +252,34 @@ fn where_nobody_is_authenticated_everybody_may_use_all_tenants() {
 }
 
 #[test]
+fn cluster_variables_keep_their_metadata_and_expressions_see_those_of_their_tenant() {
+    let mut config = config();
+    config.broker.command_port = 0;
+    config.broker.internal_port = 0;
+    config.multi_tenancy.enabled = true;
+    let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
+    config.use_embedded_broker(broker.reads().expect("searches"));
+    let mut view = view(config.broker.partitions, &broker.command_address().to_string());
+    view.brokers[0].version = "8.10.0".to_owned();
+    serve(&config, view, |to, _| async move {
+        let path = "/v2/cluster-variables/tenants/a";
+        let created = post(to, path, r#"{"name":"n","value":[1],"metadata":{"by":"me"}}"#).await;
+        assert_eq!(created.json()["value"], "[1]", "{created:?}");
+        let found = Request::new("GET", &format!("{path}/n")).send(to).await.json();
+        assert_eq!((&found["kind"], &found["metadata"]["by"]), (&"JSON".into(), &"me".into()));
+        let secret = post(to, path, r#"{"name":"s","value":"x","kind":"SECRET_REFERENCE"}"#).await;
+        assert!(secret.status == 400 && secret.body.contains("no secret store"), "{secret:?}");
+        for (tenant, expected) in [("a", "[1]"), ("b", "null")] {
+            let body = format!(r#"{{"expression":"=camunda.vars.env.n","tenantId":"{tenant}"}}"#);
+            let evaluated = post(to, "/v2/expression/evaluation", &body).await;
+            assert_eq!(evaluated.status, 200, "{evaluated:?}");
+            assert_eq!(evaluated.json()["result"].to_string(), expected);
+        }
+    });
+    broker.stop();
+}
+
+#[test]
 fn messages_are_published_once_and_correlated() {
     let mut config = config();
     config.broker.command_port = 0;
@@ -270,7 +298,7 @@ fn messages_are_published_once_and_correlated() {
     broker.stop();
 }
 
-/// Where the JVM gateway sets the clock of one partition and leaves the others behind.
+/// The JVM gateway sets the clock of only one partition.
 #[test]
 fn clocks_are_set_on_every_partition() {
     for exact in [false, true] {
@@ -287,25 +315,25 @@ fn clocks_are_set_on_every_partition() {
             let mut out = beegate::metrics::Exposition::default();
             gateway.metrics().expose(&mut out);
             let text = out.finish();
-            let asked = (1..=3).filter(|partition| {
+            let reached = (1..=3).filter(|partition| {
                 let label = format!("partition=\"{partition}\"");
                 text.lines().any(|line| {
                     line.starts_with("zeebe_gateway_total_requests_total{") && line.contains(&label)
                 })
             });
-            // Two commands in turn meet two partitions.
-            assert_eq!(asked.count(), if exact { 2 } else { 3 }, "{text}");
+            // In exact mode the two commands go to two partitions, by round robin.
+            assert_eq!(reached.count(), if exact { 2 } else { 3 }, "{text}");
         });
         broker.stop();
     }
 }
 
-/// A client that closes its connection gives its request up: nothing waits for the timeout.
+/// A client that closes its connection cancels its request: nothing waits for the timeout.
 #[test]
-fn a_client_that_goes_away_is_noticed() {
+fn a_client_disconnect_cancels_its_request() {
     let config = config();
     actix_rt::System::new().block_on(async {
-        // A broker that accepts connections and never says anything.
+        // A broker that accepts connections and never replies.
         let silent = TcpListener::bind("127.0.0.1:0").await.expect("listens");
         let view = view(1, &silent.local_addr().expect("an address").to_string());
         let (gateway, shutdown) = gateway(&config, view);

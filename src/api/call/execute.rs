@@ -1,4 +1,4 @@
-//! Commands of the call that is being served, with a note of how they fared.
+//! Executes the commands of the current call, and records their outcome in the request log.
 
 use beegate_actors::gateway::SessionHandle;
 use beegate_error::GatewayError;
@@ -6,10 +6,10 @@ use beegate_model::{Command, CommandKind, Key, Reply};
 use beegate_request_log::{Payload, note, principal};
 use beegate_runtime::clock::instant;
 
-/// Header and metadata that name an idempotency key. Both are known to both frontends.
+/// The headers and metadata keys that carry an idempotency key. Both frontends accept both.
 pub(crate) const IDEMPOTENCY_HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
 
-/// Sends a command and waits for its answer.
+/// Sends a command and waits for its reply.
 ///
 /// # Errors
 /// As [`SessionHandle::execute`].
@@ -20,7 +20,7 @@ pub(crate) async fn execute(
     execute_as(session, command, None).await
 }
 
-/// The same for a call that may name an idempotency key. It counts only for creations.
+/// Like [`execute`], with an optional idempotency key. The key applies only to creations.
 ///
 /// # Errors
 /// As [`SessionHandle::execute_once`].
@@ -49,23 +49,23 @@ pub(crate) async fn execute_as(
         kind,
         CommandKind::CreateProcessInstance | CommandKind::CreateProcessInstanceWithResult
     );
-    let (answer, course) = match idempotency_key.filter(|_| creates) {
-        // Boxed, so that calls without a key have no room for it.
+    let (result, dispatch) = match idempotency_key.filter(|_| creates) {
+        // Boxed, so that the future of a call without a key stays small.
         Some(name) => {
             Box::pin(session.execute_once(name, principal().as_deref(), command, tenant)).await
         }
         None => session.execute_traced(command, tenant).await,
     };
     note(|note| {
-        note.dispatch = course;
-        if let (Some(payload), Ok(reply)) = (&mut note.payload, &answer) {
+        note.dispatch = dispatch;
+        if let (Some(payload), Ok(reply)) = (&mut note.payload, &result) {
             payload.with_response(reply.value.clone());
         }
     });
-    answer
+    result
 }
 
-/// Notes the key of what the call created.
+/// Records the key of the created entity in the request log.
 pub(crate) fn created(key: i64) {
     note(|note| note.key = Some(Key(key)));
 }

@@ -1,32 +1,32 @@
-//! What a call asks for. gRPC's methods and REST's endpoints each name it in their one table, and
-//! everything that treats calls differently asks here.
+//! The kinds of calls. Each gRPC method and REST endpoint names its kind in its table, and all code
+//! that treats calls differently depends only on that.
 
 use beegate_actors::gateway::Purpose;
 use beegate_model::CommandKind;
 use beegate_request_log::Operation;
 
-/// What a call asks for, whoever carries it.
+/// The kind of a call, independent of its frontend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallKind {
-    /// That the cluster does something.
+    /// A command for the cluster.
     Command(CommandKind),
-    /// Jobs, once or as they come.
+    /// A poll for jobs, or a job stream.
     Jobs,
-    /// How the cluster and its gateways are.
+    /// A query for the state of the cluster or its gateways.
     State,
-    /// The same, and each change of it.
+    /// A subscription to that state.
     StateChanges,
-    /// To read a document.
+    /// Reading a document.
     ReadDocument,
-    /// To store or delete documents.
+    /// Storing or deleting documents.
     ChangeDocuments,
-    /// Something that the cluster's own REST API answers.
+    /// A request that is forwarded to the cluster's REST API.
     Forwarded { changes: bool },
 }
 
 impl CallKind {
-    /// What the memory of its request is for. A gateway that is full must still take the calls of its
-    /// workers, and must not look dead.
+    /// The priority of its request's memory. A gateway at capacity must still accept its workers'
+    /// calls, and must not appear dead.
     pub(crate) fn purpose(self) -> Purpose {
         match self {
             Self::Command(kind) => Purpose::of(kind),
@@ -37,7 +37,7 @@ impl CallKind {
         }
     }
 
-    /// As the request log knows it, by the name that its frontend gives it.
+    /// The operation in the request log, under the name that its frontend gives it.
     pub(crate) const fn operation(self, verb: &'static str, name: &'static str) -> Operation {
         let waits = matches!(
             self,
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_workers_say_finds_room_in_a_full_gateway() {
+    fn calls_of_workers_have_priority_in_a_full_gateway() {
         for kind in
             [CommandKind::CompleteJob, CommandKind::UpdateJob, CommandKind::UpdateJobTimeout]
         {

@@ -1,4 +1,4 @@
-//! The user task that a task listener's job is about. Brokers tell of it in headers of the job.
+//! The user task of a task listener's job, which brokers describe in the job's headers.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use beegate_wire::DecodeError;
 use beegate_wire::msgpack::{Kind, Reader};
 use beegate_wire::record::JobRecord;
 
-/// What the names of these headers begin with.
+/// The prefix of these headers' names.
 const PREFIX: &str = "io.camunda.zeebe:";
 
-/// See the module. Clients tell what is absent from what is empty.
+/// The properties of the user task. Clients distinguish absent values from empty ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct UserTask {
     pub(crate) action: Option<String>,
@@ -27,35 +27,35 @@ pub(crate) struct UserTask {
 }
 
 impl UserTask {
-    /// `None` for jobs of other kinds.
+    /// Reads the task from a job; `None` unless it is a task listener's job.
     ///
     /// # Errors
-    /// The headers are no map.
+    /// The headers are not a map.
     pub(crate) fn of(job: &JobRecord) -> Result<Option<Self>, DecodeError> {
         if job.job_kind != "TASK_LISTENER" {
             return Ok(None);
         }
         let mut headers = headers(&job.custom_headers.0)?;
-        let mut text = |name: &str| headers.remove(name).map(str::to_owned);
-        let list = |text: Option<String>| {
-            text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+        let mut string = |name: &str| headers.remove(name).map(str::to_owned);
+        let list = |string: Option<String>| {
+            string.and_then(|string| serde_json::from_str(&string).ok()).unwrap_or_default()
         };
         Ok(Some(Self {
-            action: text("action"),
-            assignee: text("assignee"),
-            candidate_groups: list(text("candidateGroups")),
-            candidate_users: list(text("candidateUsers")),
-            changed_attributes: list(text("changedAttributes")),
-            due_date: text("dueDate"),
-            follow_up_date: text("followUpDate"),
-            form_key: text("formKey").and_then(|key| key.parse().ok()),
-            priority: text("priority").and_then(|priority| priority.parse().ok()),
-            user_task_key: text("userTaskKey").and_then(|key| key.parse().ok()),
+            action: string("action"),
+            assignee: string("assignee"),
+            candidate_groups: list(string("candidateGroups")),
+            candidate_users: list(string("candidateUsers")),
+            changed_attributes: list(string("changedAttributes")),
+            due_date: string("dueDate"),
+            follow_up_date: string("followUpDate"),
+            form_key: string("formKey").and_then(|key| key.parse().ok()),
+            priority: string("priority").and_then(|priority| priority.parse().ok()),
+            user_task_key: string("userTaskKey").and_then(|key| key.parse().ok()),
         }))
     }
 }
 
-/// Those that tell of the task, without what their names begin with.
+/// The headers that describe the task, by their names without the prefix.
 fn headers(map: &Bytes) -> Result<BTreeMap<&str, &str>, DecodeError> {
     let mut read = Reader::new(map);
     let mut found = BTreeMap::new();
@@ -76,7 +76,7 @@ mod tests {
     use beegate_wire::record::RawValue;
 
     #[test]
-    fn headers_tell_of_the_task() {
+    fn the_task_is_read_from_the_headers() {
         let headers = r#"{"io.camunda.zeebe:action": "complete", "io.camunda.zeebe:priority": "50",
             "io.camunda.zeebe:candidateUsers": "[\"a\", \"b\"]", "io.camunda.zeebe:userTaskKey": "7",
             "mine": "x"}"#;

@@ -1,5 +1,7 @@
-//! The rpcs of `gateway_protocol.Gateway`: one row each, with how its request and its answer are translated.
+//! The table of the rpcs of `gateway_protocol.Gateway`, with the translation of each request and
+//! response.
 
+use beegate_proto::gateway as pb;
 use bytes::Bytes;
 use prost::Message;
 use tonic::Status;
@@ -7,7 +9,6 @@ use tonic::Status;
 use super::convert::job::StreamRefused;
 use super::convert::{decision, deployment, job, message, process_instance, variable};
 use super::framing::{PREFIX, framed};
-use super::proto as pb;
 use super::status::{method_not_found, status, undecodable};
 use crate::call::{self, CallKind, Caller, VersionedFields};
 use beegate_actors::gateway::Gateway;
@@ -16,7 +17,7 @@ use beegate_error::GatewayError;
 use beegate_model::{ActivateJobs, Command, CommandKind as Kind, Reply, StreamJobs};
 use beegate_request_log::{About, about};
 
-/// What their paths begin with.
+/// The prefix of their paths.
 const PATH: &str = "/gateway_protocol.Gateway/";
 
 pub struct Rpc {
@@ -26,17 +27,17 @@ pub struct Rpc {
 
 #[derive(Clone, Copy)]
 pub enum Action {
-    Command { kind: Kind, translate: Translate, answer: WriteAnswer },
+    Command { kind: Kind, translate: Translate, answer: WriteResponse },
     Poll,
     Stream,
     Topology,
 }
 
 type Translate = fn(&Input<'_>) -> Result<Command, Status>;
-/// Gives the message behind its prefix.
-type WriteAnswer = fn(&Reply, Compatibility) -> Result<Bytes, GatewayError>;
+/// Returns the framed response message.
+type WriteResponse = fn(&Reply, Compatibility) -> Result<Bytes, GatewayError>;
 
-/// The most frequent first.
+/// Ordered by how often they are called.
 static RPCS: &[Rpc] = &[
     command("CompleteJob", Kind::CompleteJob, |input| input.versioned(job::complete), empty),
     command(
@@ -70,7 +71,7 @@ static RPCS: &[Rpc] = &[
         "SetVariables",
         Kind::SetVariables,
         |input| input.command(|request, caller| variable::set(&request, caller)),
-        |reply, _| Ok(encoded(variable::has_set(reply))),
+        |reply, _| Ok(encoded(variable::was_set(reply))),
     ),
     command(
         "UpdateJobRetries",
@@ -170,7 +171,12 @@ static RPCS: &[Rpc] = &[
     ),
 ];
 
-const fn command(name: &'static str, kind: Kind, translate: Translate, answer: WriteAnswer) -> Rpc {
+const fn command(
+    name: &'static str,
+    kind: Kind,
+    translate: Translate,
+    answer: WriteResponse,
+) -> Rpc {
     Rpc { name, action: Action::Command { kind, translate, answer } }
 }
 
@@ -178,7 +184,7 @@ fn encoded(message: impl Message) -> Bytes {
     framed(&message).into()
 }
 
-/// An answer without content.
+/// An empty response.
 fn empty(_: &Reply, _: Compatibility) -> Result<Bytes, GatewayError> {
     Ok(Bytes::from_static(&[0; PREFIX]))
 }
@@ -208,7 +214,7 @@ pub struct Input<'a> {
     pub rpc: &'static str,
     pub message: Bytes,
     pub caller: &'a Caller,
-    /// Leads to the brokers, some of which may be too old for it.
+    /// Provides the brokers' versions.
     pub gateway: &'a Gateway,
     pub compatibility: Compatibility,
 }
@@ -262,7 +268,8 @@ impl Input<'_> {
         fields.properties(&self.gateway.view()).map_err(|e| self.status(&e.for_rpc(self.rpc)))
     }
 
-    /// For an rpc that gateways of 8.6 do not know (gateway-behaviour §16).
+    /// Hides an rpc that 8.6 does not have when `compatibility.exact` is set (gateway-behaviour
+    /// §16).
     fn unless_exact(&self) -> Result<&Self, Status> {
         match self.compatibility.exact {
             true => Err(method_not_found(&format!("{PATH}{}", self.rpc))),
@@ -293,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn find_wants_the_exact_path() {
+    fn find_requires_the_exact_path() {
         for path in ["", "/", PATH, "/gateway_protocol.Gateway/CompleteJobX", "/CompleteJob"] {
             assert!(Rpc::find(path).is_none(), "{path}");
         }

@@ -1,9 +1,9 @@
-//! Failures as gRPC status.
+//! Errors as gRPC statuses.
 //!
-//! The text and `grpc-status-details-bin` travel as headers, of which clients accept 8 KiB: both
-//! together stay below 4 KiB as they are on the wire, or the client would see no error at
-//! all. Unless answers are to be exactly those of 8.6, RESOURCE_EXHAUSTED says in its details why,
-//! as `google.rpc.ErrorInfo`, and when to try again, as `google.rpc.RetryInfo`.
+//! The message and `grpc-status-details-bin` are sent as headers, of which clients accept 8 KiB.
+//! Together they stay below 4 KiB on the wire; otherwise the client might see no error at all.
+//! Unless `compatibility.exact` is set, the details of RESOURCE_EXHAUSTED give the reason, as
+//! `google.rpc.ErrorInfo`, and when to retry, as `google.rpc.RetryInfo`.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ use tonic_types::pb::{ErrorInfo, RetryInfo};
 use beegate_config::Compatibility;
 use beegate_error::{ErrorClass, GatewayError};
 
-/// Most bytes of the two headers together.
+/// The maximum size of the two headers together, in bytes.
 const MAX_HEADERS: usize = 4 * 1024;
 
-/// Most of them for the text, where there is nothing but the text.
-const MAX_TEXT: usize = 3 * 1024;
+/// The maximum size of a message without details.
+const MAX_MESSAGE: usize = 3 * 1024;
 
 const TRUNCATED: &str = "... (truncated)";
 
@@ -28,13 +28,13 @@ const STATUS_TYPE: &str = "type.googleapis.com/google.rpc.Status";
 const ERROR_INFO_TYPE: &str = "type.googleapis.com/google.rpc.ErrorInfo";
 const RETRY_INFO_TYPE: &str = "type.googleapis.com/google.rpc.RetryInfo";
 
-/// The reason of what no limit lets through, here or at a broker.
+/// The reason for a message that exceeds a size limit, in the gateway or in a broker.
 const TOO_LARGE: &str = "MESSAGE_TOO_LARGE";
 
-/// Who gives the reasons.
+/// The domain of the reasons.
 const DOMAIN: &str = "beegate";
 
-/// The status of a failure, with the same code and text again in `grpc-status-details-bin`
+/// The status of an error, with its code and message repeated in `grpc-status-details-bin`
 /// (gateway-behaviour §2).
 #[must_use]
 pub fn status(error: &GatewayError, compatibility: Compatibility) -> Status {
@@ -65,8 +65,8 @@ pub fn status(error: &GatewayError, compatibility: Compatibility) -> Status {
     bounded(code, error.grpc_message(), attempts, reasons)
 }
 
-/// The status of a message over the limit, of which the size may be known. The JVM gateway says it
-/// without details (gateway-behaviour §2).
+/// The status of a message over the size limit; `size` is unknown for compressed ones. The JVM
+/// gateway sends no details with it (gateway-behaviour §2).
 #[must_use]
 pub fn too_large(limit: usize, size: Option<usize>, compatibility: Compatibility) -> Status {
     let text = match size {
@@ -86,7 +86,7 @@ pub fn method_not_found(path: &str) -> Status {
     Status::unimplemented(format!("Method not found: {}", path.strip_prefix('/').unwrap_or(path)))
 }
 
-/// The status of a message that is no protobuf, in the words of the JVM gateway.
+/// The status of a message that is not valid protobuf, in the JVM gateway's wording.
 pub fn undecodable() -> Status {
     Status::unknown("Application error processing RPC")
 }
@@ -107,7 +107,7 @@ fn retry_info(after: Duration) -> Any {
     Any { type_url: RETRY_INFO_TYPE.to_owned(), value: info.encode_to_vec() }
 }
 
-/// What one partition answered, mapped by the same table.
+/// The error of one partition, mapped by the same table.
 fn attempt(error: &GatewayError) -> Any {
     let status = tonic_types::Status {
         code: error.grpc_code() as i32,
@@ -117,9 +117,9 @@ fn attempt(error: &GatewayError) -> Any {
     Any { type_url: STATUS_TYPE.to_owned(), value: status.encode_to_vec() }
 }
 
-/// The status with as much of it as the headers may hold: all of `reasons`, and of `attempts` the
-/// first. Text and details say the same or there are no details, for some clients refuse a status
-/// whose parts differ.
+/// Builds a status that fits into the headers: all `reasons`, and as many `attempts` as fit. The
+/// details repeat the same message or are omitted, because some clients reject a status whose parts
+/// differ.
 fn bounded(code: Code, message: String, mut attempts: Vec<Any>, reasons: Vec<Any>) -> Status {
     let size = |details: &[Any]| details.iter().map(|one| one.encoded_len() + 8).sum::<usize>();
     while !attempts.is_empty() && in_base64(size(&attempts) + size(&reasons)) > MAX_HEADERS / 2 {
@@ -129,7 +129,7 @@ fn bounded(code: Code, message: String, mut attempts: Vec<Any>, reasons: Vec<Any
     let mut rich = tonic_types::Status { code: code as i32, message, details: attempts };
     if in_base64(rich.encoded_len()) + on_wire(&rich.message) > MAX_HEADERS {
         if rich.details.is_empty() {
-            return Status::new(code, truncated(rich.message, MAX_TEXT));
+            return Status::new(code, truncated(rich.message, MAX_MESSAGE));
         }
         rich.message = truncated(rich.message, MAX_HEADERS / 5);
     }
@@ -141,7 +141,7 @@ fn in_base64(bytes: usize) -> usize {
     bytes.div_ceil(3) * 4
 }
 
-/// Bytes of a text as it stands in `grpc-message`, where some are escaped as three.
+/// The size of a string in `grpc-message`, where some bytes are percent-encoded.
 fn on_wire(text: &str) -> usize {
     text.bytes().map(cost).sum()
 }
@@ -151,19 +151,19 @@ fn cost(byte: u8) -> usize {
     if plain { 1 } else { 3 }
 }
 
-/// The text, or its beginning that takes at most `most` bytes on the wire and a note that it is one.
-fn truncated(mut text: String, most: usize) -> String {
-    let room = most.saturating_sub(on_wire(TRUNCATED));
+/// Truncates a message, with a marker, so that it has at most `max` bytes on the wire.
+fn truncated(mut text: String, max: usize) -> String {
+    let capacity = max.saturating_sub(on_wire(TRUNCATED));
     let (mut used, mut end) = (0, 0);
     for (at, char) in text.char_indices() {
         let mut bytes = [0; 4];
         used += on_wire(char.encode_utf8(&mut bytes));
-        if used > most {
+        if used > max {
             text.truncate(end);
             text.push_str(TRUNCATED);
             return text;
         }
-        if used <= room {
+        if used <= capacity {
             end = at + char.len_utf8();
         }
     }
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn details_repeat_code_and_text() {
+    fn details_repeat_code_and_message() {
         let status = status(&GatewayError::PartitionNotFound(0), OURS);
         assert_eq!(status.code(), Code::Unavailable);
         let details = tonic_types::Status::decode(status.details()).unwrap();
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_exhausted_is_said_unless_answers_are_exact() {
+    fn resource_exhausted_has_a_reason_unless_exact() {
         let disk = GatewayError::Broker {
             code: ErrorCode::ResourceExhausted,
             message: "Cannot accept requests for partition 1. Broker is out of disk space".into(),
@@ -239,22 +239,22 @@ mod tests {
             (&ours, "GATEWAY_LIMIT", true, 0),
             (&all, "BACKPRESSURE", true, 2),
         ] {
-            let answer = details(&status(error, OURS));
-            assert_eq!(answer[attempts].type_url, ERROR_INFO_TYPE);
-            let info = ErrorInfo::decode(answer[attempts].value.as_slice()).unwrap();
+            let result = details(&status(error, OURS));
+            assert_eq!(result[attempts].type_url, ERROR_INFO_TYPE);
+            let info = ErrorInfo::decode(result[attempts].value.as_slice()).unwrap();
             assert_eq!((info.reason.as_str(), info.domain.as_str()), (reason, DOMAIN));
             let limit = info.metadata.get("limit").map(String::as_str);
             assert_eq!(limit, (reason == "GATEWAY_LIMIT").then_some("limits.in_flight"));
-            assert_eq!(answer.iter().any(|one| one.type_url == RETRY_INFO_TYPE), retried);
-            assert_eq!(answer.len(), 1 + usize::from(retried) + attempts);
+            assert_eq!(result.iter().any(|one| one.type_url == RETRY_INFO_TYPE), retried);
+            assert_eq!(result.len(), 1 + usize::from(retried) + attempts);
             assert_eq!(details(&status(error, EXACT)).len(), attempts, "{error}");
         }
         let retry_after = Duration::from_millis(2_500);
         let quota = GatewayError::QuotaExceeded { quota: "q", detail: "d".into(), retry_after };
-        let answer = details(&status(&quota, OURS));
-        let info = ErrorInfo::decode(answer[0].value.as_slice()).unwrap();
+        let result = details(&status(&quota, OURS));
+        let info = ErrorInfo::decode(result[0].value.as_slice()).unwrap();
         assert_eq!((info.reason.as_str(), &*info.metadata["quota"]), ("QUOTA_EXCEEDED", "q"));
-        let retry = RetryInfo::decode(answer[1].value.as_slice()).unwrap().retry_delay.unwrap();
+        let retry = RetryInfo::decode(result[1].value.as_slice()).unwrap().retry_delay.unwrap();
         assert_eq!((retry.seconds, retry.nanos), (2, 500_000_000));
         let large = details(&too_large(10, Some(11), OURS));
         let info = ErrorInfo::decode(large[0].value.as_slice()).unwrap();
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn what_brokers_find_too_large_is_not_tried_again() {
+    fn a_command_too_large_for_the_broker_is_not_retryable() {
         let error = GatewayError::Rejected {
             intent: "CREATE",
             rejection: RejectionType::ExceededBatchRecordSize,
@@ -274,24 +274,24 @@ mod tests {
             message: "Request size is above configured maxMessageSize.".to_owned(),
         };
         for (error, exactly) in [(error, Code::Unknown), (unread, Code::InvalidArgument)] {
-            let answer = status(&error, OURS);
-            assert_eq!(answer.code(), Code::InvalidArgument);
-            let info = ErrorInfo::decode(details(&answer)[0].value.as_slice()).unwrap();
+            let result = status(&error, OURS);
+            assert_eq!(result.code(), Code::InvalidArgument);
+            let info = ErrorInfo::decode(details(&result)[0].value.as_slice()).unwrap();
             assert_eq!(info.reason, "MESSAGE_TOO_LARGE");
             assert_eq!(status(&error, EXACT).code(), exactly);
         }
     }
 
     #[test]
-    fn both_headers_stay_small_whatever_the_text() {
+    fn both_headers_stay_small_with_any_message() {
         for text in ["a", "ä", "{\"", "漢", "\u{1}"] {
             for length in [1, 500, 1000, 1300, 1700, 2000, 3000, 5000, 1 << 20] {
                 let text = text.repeat(length);
                 let bad = GatewayError::InvalidArgument(text.clone());
                 let plain = status(&bad, OURS);
                 assert!(headers(&plain) <= MAX_HEADERS + 2, "{}", headers(&plain));
-                let whole = plain.message() == text;
-                assert!(whole || plain.message().ends_with(TRUNCATED), "{length}");
+                let complete = plain.message() == text;
+                assert!(complete || plain.message().ends_with(TRUNCATED), "{length}");
                 let reasons = GatewayError::Overloaded { limit: "l", detail: text };
                 let reasons = status(&reasons, OURS);
                 assert!(headers(&reasons) <= MAX_HEADERS + 2, "{}", headers(&reasons));

@@ -1,16 +1,16 @@
-//! The Topology rpc, answered from the gateway's own view (command-api §6.2).
+//! The Topology rpc, served from the gateway's own view (command-api §6.2).
 
 use std::collections::BTreeMap;
 
-use super::proto as pb;
 use crate::call::topology::{broker_id, gateway_version, zone};
 use beegate_config::Compatibility;
 use beegate_model::{
     BrokerView, ClusterView, PartitionHealth, PartitionId, PartitionRole, ReplicaView,
 };
+use beegate_proto::gateway as pb;
 use pb::partition::{PartitionBrokerHealth, PartitionBrokerRole};
 
-/// The cluster as clients see it. Never fails; before any broker is known it is all but empty.
+/// The cluster as clients see it. Never fails; it is nearly empty until a broker is known.
 #[must_use]
 pub fn topology(
     view: &ClusterView,
@@ -37,7 +37,7 @@ fn describe(
     id: String,
 ) -> pb::BrokerInfo {
     let (host, port) = split(&broker.command_address);
-    // In the order the cluster's partitions were discovered, not in the order this broker told.
+    // In the order in which the cluster's partitions were discovered, not in the broker's order.
     let rank = |replica: &ReplicaView| ranks.get(&replica.partition);
     let mut replicas: Vec<_> = broker.replicas.iter().filter(|one| rank(one).is_some()).collect();
     replicas.sort_unstable_by_key(|replica| rank(replica));
@@ -73,7 +73,7 @@ fn partition(replica: &ReplicaView) -> Option<pb::Partition> {
     })
 }
 
-/// Splits at the last colon, as addresses of IPv6 hosts contain more of them.
+/// Splits at the last colon, because IPv6 addresses contain more of them.
 fn split(address: &str) -> (String, i32) {
     match address.rsplit_once(':') {
         Some((host, port)) => (host.to_owned(), port.parse().unwrap_or(0)),
@@ -87,7 +87,7 @@ mod tests {
     use beegate_model::{BrokerId, Millis, PartitionView};
 
     #[test]
-    fn before_any_broker_is_known() {
+    fn the_topology_before_any_broker_is_known() {
         let response = topology(&ClusterView::default(), Compatibility { exact: false });
         assert_eq!(response.cluster_size, -1);
         assert_eq!((response.partitions_count, response.replication_factor), (0, 0));

@@ -1,4 +1,4 @@
-//! What an endpoint is: a row that says how a request becomes a command and a reply an answer.
+//! Endpoints: the table rows that map a request to a command, and a reply to a response.
 
 use actix_web::http::Method;
 
@@ -13,7 +13,7 @@ use beegate_request_log::Operation;
 use beegate_wire::DecodeError;
 
 const MULTIPART: &str = "multipart/form-data";
-/// What the content of a document is served as, whatever it is: no browser may run it.
+/// The media type of all document content, so that no browser executes it.
 pub(super) const OCTETS: &str = "application/octet-stream";
 
 /// One row of the table of endpoints (rest-v2 §5).
@@ -23,7 +23,7 @@ pub(super) struct Endpoint {
     pub(super) method: Method,
     /// The path; a segment in braces is the key of the addressed entity.
     pub(super) path: &'static str,
-    /// What body it takes.
+    /// The body that it accepts.
     pub(super) body: Body,
     /// What it does.
     pub(super) action: Action,
@@ -31,64 +31,64 @@ pub(super) struct Endpoint {
     pub(super) newer: bool,
 }
 
-/// What body an endpoint takes.
+/// The body that an endpoint accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Body {
-    /// None; whatever is there is not read.
+    /// None; a body is ignored.
     None,
     /// A JSON object.
     Required,
-    /// A JSON object, or nothing at all.
+    /// A JSON object, or no body.
     Optional,
-    /// The same from 8.8 on; 8.6 demands the media type of a body that it does not read.
+    /// Optional from 8.8 on; 8.6 requires the media type of a body that it does not read.
     OptionalSince88,
     /// `multipart/form-data`.
     Multipart,
-    /// `multipart/form-data` that is read while it comes.
+    /// `multipart/form-data` that is streamed.
     Upload,
-    /// Whatever comes; it is passed on as it is.
+    /// Any body; it is forwarded unchanged.
     Any,
 }
 
 /// What an endpoint does.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
-    /// Sends a command and answers with its reply; without an answer, with 204.
+    /// Sends a command and responds with its reply, or with 204 if `respond` is `None`.
     Command { kind: CommandKind, translate: Translate, respond: Option<WriteResponse> },
     /// Like `Command`, but responds with 201.
     Create { kind: CommandKind, translate: Translate, respond: WriteResponse },
-    /// The same, but only clients that need the content of 8.9 get it.
+    /// Like `Command`, but only clients that need the response body of 8.9 get it.
     CommandOf89 { kind: CommandKind, translate: Translate, respond: WriteResponse },
     /// Sends a command whose record is the request.
     Plain(Plain),
-    /// Reads a deployed resource, which is a script in JSON unless whatever it is is wanted.
+    /// Reads the content of a deployed resource: any if `binary`, otherwise only RPA scripts.
     Content { binary: bool },
-    /// Sends a command to every partition and answers with 204 when all did it. Exactly as in 8.6
-    /// only one partition gets it.
+    /// Sends a command to every partition and responds with 204 when all have executed it. With
+    /// `compatibility.exact` only one partition receives it.
     EveryPartition { kind: CommandKind, translate: Translate },
     /// Polls for jobs.
     ActivateJobs,
-    /// Something with documents.
+    /// An operation on documents.
     Documents(DocumentAction),
-    /// Shows the cluster.
+    /// Returns the topology.
     Topology,
-    /// Shows that there is no licence.
+    /// Reports that there is no licence.
     License,
-    /// Says whether any partition can work.
+    /// Reports whether any partition has a healthy leader.
     Status,
-    /// Says who the caller is.
+    /// Describes the caller.
     CurrentUser,
-    /// Shows the fleet, and which gateway is best for which partition.
+    /// Lists the fleet, and the preferred gateway for each partition.
     Fleet,
-    /// Describes all endpoints.
+    /// Returns the OpenAPI document.
     OpenApi,
-    /// Passed on to the cluster's own REST API.
+    /// Forwards the request to the cluster's REST API.
     Forward { changes: bool },
     /// Always fails as a bad request with this detail, as the JVM gateway does.
     Refuse(&'static str),
 }
 
-/// What is done with documents (rest-v2 §5.7).
+/// An operation on documents (rest-v2 §5.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DocumentAction {
     /// Stores one.
@@ -99,18 +99,18 @@ pub(super) enum DocumentAction {
     Read,
     /// Deletes one.
     Delete,
-    /// Makes a link to one.
+    /// Creates a link to one.
     Link,
 }
 
-/// Turns a request into a command, or says what is wrong with it.
+/// Validates a request and translates it into a command.
 pub(super) type Translate = fn(&Input<'_>) -> Result<Command, Problem>;
 
-/// Writes the answer's members.
+/// Writes the fields of the response.
 pub(super) type WriteResponse = fn(&Reply, &mut Object<'_>) -> Result<(), DecodeError>;
 
 impl Endpoint {
-    /// What it asks for.
+    /// The kind of call.
     pub(super) fn kind(&self) -> CallKind {
         match self.action {
             Action::Command { kind, .. }
@@ -135,7 +135,7 @@ impl Endpoint {
         }
     }
 
-    /// Whether each physical tenant has it, not the default one alone.
+    /// Whether every physical tenant has it, not only the default one.
     pub(super) fn is_per_physical_tenant(&self) -> bool {
         let of_default = matches!(
             self.action,
@@ -144,17 +144,17 @@ impl Endpoint {
         !of_default
     }
 
-    /// Whether the cluster's own REST API answers it.
+    /// Whether it is forwarded to the cluster's REST API.
     pub(super) fn is_forwarded(&self) -> bool {
         matches!(self.action, Action::Forward { .. })
     }
 
-    /// What it is in the request log.
+    /// Its operation in the request log.
     pub(super) fn operation(&'static self) -> Operation {
         self.kind().operation(self.method.as_str(), self.path)
     }
 
-    /// The media type of its body, if it demands one.
+    /// The media type of its body, if it requires one.
     pub(super) fn consumes(&self) -> Option<&'static str> {
         match self.body {
             Body::None | Body::Any => None,
@@ -163,7 +163,7 @@ impl Endpoint {
         }
     }
 
-    /// Whether it takes a body of this media type.
+    /// Whether it accepts a body of this media type.
     pub(super) fn accepts_type(&self, media_type: &str, exact: bool) -> bool {
         match self.body {
             Body::None | Body::Any => true,
@@ -174,7 +174,7 @@ impl Endpoint {
         }
     }
 
-    /// The media types of its answers; none where somebody else decides.
+    /// The media types of its responses; empty if it is forwarded.
     pub(super) fn produces(&self) -> &'static [&'static str] {
         match self.action {
             Action::Topology

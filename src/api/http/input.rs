@@ -1,4 +1,4 @@
-//! What of a request its endpoint translates into a command.
+//! The parts of a request that an endpoint translates into a command.
 
 use bytes::Bytes;
 
@@ -14,19 +14,19 @@ use beegate_wire::record::Record;
 /// A request, ready to be translated.
 #[derive(Debug)]
 pub(super) struct Input<'a> {
-    /// The command that it usually becomes.
+    /// The endpoint's command; a translation may choose a variant of it.
     pub(super) kind: CommandKind,
     /// The key in the path, or [`Key::NONE`].
     pub(super) key: Key,
-    /// All that the path names, keys included.
+    /// All path variables, including keys.
     pub(super) path: &'a [(&'static str, String)],
     /// The body.
     pub(super) body: &'a [u8],
     /// The parts of a multipart body.
     pub(super) parts: &'a [Part],
-    /// Who makes it.
+    /// The caller.
     pub(super) caller: &'a Caller,
-    /// The brokers, some of which may be too old for it.
+    /// Provides the brokers' versions.
     pub(super) cluster: &'a ClusterView,
     /// `rest.id_pattern`.
     pub(super) id_pattern: &'a IdPattern,
@@ -35,30 +35,30 @@ pub(super) struct Input<'a> {
 }
 
 impl<'a> Input<'a> {
-    /// The text of the body, which must be there.
+    /// The bytes of a required body.
     pub(super) fn object(&self) -> Result<&'a [u8], Problem> {
-        self.given().ok_or_else(|| Problem::bad_request("Required request body is missing"))
+        self.present().ok_or_else(|| Problem::bad_request("Required request body is missing"))
     }
 
-    /// The body, which must be there.
+    /// Parses a required body.
     pub(super) fn required<T: FromJson<'a>>(&self) -> Result<T, Problem> {
         Ok(read(self.object()?)?)
     }
 
-    /// The body, or what an empty object means.
+    /// Parses an optional body; an absent one equals an empty object.
     pub(super) fn optional<T: FromJson<'a> + Default>(&self) -> Result<T, Problem> {
-        match self.given() {
-            Some(text) => Ok(read(text)?),
+        match self.present() {
+            Some(body) => Ok(read(body)?),
             None => Ok(T::default()),
         }
     }
 
-    /// The body; nothing and `null` count as none.
-    fn given(&self) -> Option<&'a [u8]> {
-        let text = self.body.trim_ascii_start();
-        let null = text.strip_prefix(b"null");
+    /// The body, unless it is empty or `null`.
+    fn present(&self) -> Option<&'a [u8]> {
+        let body = self.body.trim_ascii_start();
+        let null = body.strip_prefix(b"null");
         let none = null.is_some_and(|rest| !rest.first().is_some_and(u8::is_ascii_alphanumeric));
-        (!text.is_empty() && !none).then_some(text)
+        (!body.is_empty() && !none).then_some(body)
     }
 
     /// The value of a path variable; empty if the path has none of this name.
@@ -94,8 +94,8 @@ impl<'a> Input<'a> {
         self.raw(route, key, record.to_bytes())
     }
 
-    /// REST sends every command once: no waiting for a leader, no other partition
-    /// (command-api §3.6).
+    /// A command with an encoded record. REST sends every command once: it neither waits for a
+    /// leader nor tries another partition (command-api §3.6).
     pub(super) fn raw(&self, route: Route, key: Key, value: Bytes) -> Command {
         Command {
             kind: self.kind,
@@ -127,7 +127,7 @@ impl From<FieldError> for Problem {
     }
 }
 
-fn read<'a, T: FromJson<'a>>(text: &'a [u8]) -> Result<T, Unreadable> {
-    let text = std::str::from_utf8(text).map_err(|_| Unreadable)?;
-    T::from_json(text)
+fn read<'a, T: FromJson<'a>>(body: &'a [u8]) -> Result<T, Unreadable> {
+    let body = std::str::from_utf8(body).map_err(|_| Unreadable)?;
+    T::from_json(body)
 }

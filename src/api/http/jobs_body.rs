@@ -1,4 +1,4 @@
-//! The body of a job activation: it holds the deliveries until the client's connection took it.
+//! The response body of a job activation, which holds the deliveries until it has been sent.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -14,34 +14,36 @@ use tokio::time::Sleep;
 use super::connection::HalfClose;
 use beegate_actors::gateway::JobDelivery;
 
-/// Written piece by piece, so that the end is reached only when all but the last piece left for
-/// the client.
+/// The body is written in pieces, so that its end is reached only after all but the last piece have
+/// been sent.
 const PIECE: usize = 32 * 1024;
 
-/// How long after its last byte the answer stays open for a sign that the client did not read it.
+/// How long the body stays open after its last byte, in case the client turns out not to have read
+/// it.
 const LINGER: Duration = Duration::from_millis(100);
 
-/// JSON of activated jobs. The jobs count as delivered when the body was written to its end; if it
-/// is dropped before that, because the client is gone, they go back to the broker.
+/// The JSON of activated jobs. The jobs count as delivered when the body has been written to its
+/// end. If it is dropped earlier, because the client is gone, they return to the broker.
 ///
-/// With HTTP/1.1 the client has the whole answer with its last byte, so the body can stay open a
-/// little longer at no cost: whatever comes from the client ends it, its next request, too; but if the
-/// connection is reset, because its system threw away what it did not read, the body is dropped. Of a client
-/// that closed its half the reset is all that can come, so it is waited for as long as there is time, and
-/// looked for.
+/// An HTTP/1.1 client has the complete response with the last byte, so the body can stay open a
+/// little longer at no cost. Any data from the client, such as its next request, ends the body. If
+/// instead the connection is reset, because the client's system discarded unread data, the body is
+/// dropped. A client that has half-closed its connection can only send a reset, so the body waits
+/// for the full time and then has the connection check for one.
 #[derive(Debug)]
 pub(super) struct JobsBody {
     rest: Bytes,
     deliveries: Vec<JobDelivery>,
     lingers: Linger,
-    last_word: Rc<HalfClose>,
+    half_close: Rc<HalfClose>,
 }
 
 #[derive(Debug)]
 enum Linger {
     Never,
     Later,
-    /// The last piece was handed out, after so many words of the client; it leaves after this poll.
+    /// The last piece was handed over, and is sent after this poll. Holds the connection's read
+    /// count at that time.
     Until(Pin<Box<Sleep>>, u64),
 }
 
@@ -51,11 +53,11 @@ impl JobsBody {
         json: String,
         deliveries: Vec<JobDelivery>,
         version: Version,
-        last_word: Rc<HalfClose>,
+        half_close: Rc<HalfClose>,
     ) -> Self {
-        // HTTP/2 clients wait for the end, and those of HTTP/1.0 may.
+        // HTTP/2 clients wait for the end of the body, and HTTP/1.0 clients may.
         let lingers = if version == Version::HTTP_11 { Linger::Later } else { Linger::Never };
-        Self { rest: json.into(), deliveries, lingers, last_word }
+        Self { rest: json.into(), deliveries, lingers, half_close }
     }
 }
 
@@ -70,7 +72,7 @@ impl MessageBody for JobsBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Bytes, Infallible>>> {
-        let Self { rest, deliveries, lingers, last_word } = &mut *self;
+        let Self { rest, deliveries, lingers, half_close } = &mut *self;
         let length = PIECE.min(rest.len());
         if length > 0 {
             return Poll::Ready(Some(Ok(rest.split_to(length))));
@@ -80,19 +82,20 @@ impl MessageBody for JobsBody {
             Linger::Later => {
                 let mut sleep = Box::pin(tokio::time::sleep(LINGER));
                 if sleep.as_mut().poll(context).is_pending() {
-                    *lingers = Linger::Until(sleep, last_word.reads());
+                    *lingers = Linger::Until(sleep, half_close.reads());
                     return Poll::Pending;
                 }
             }
-            Linger::Until(sleep, _) if last_word.is_eof() => {
+            Linger::Until(sleep, _) if half_close.is_eof() => {
                 ready!(sleep.as_mut().poll(context));
-                // The connection looks after this poll, and comes back if there was no reset.
+                // The connection checks for a reset after this poll, and polls again if there was
+                // none.
                 *lingers = Linger::Never;
                 context.waker().wake_by_ref();
                 return Poll::Pending;
             }
-            // Connections also run for nothing.
-            Linger::Until(sleep, words) if *words == last_word.reads() => {
+            // A spurious poll: the client has sent nothing.
+            Linger::Until(sleep, reads) if *reads == half_close.reads() => {
                 ready!(sleep.as_mut().poll(context));
             }
             Linger::Until(..) => {}
@@ -110,8 +113,8 @@ mod tests {
     use beegate_actors::gateway::Delivered;
 
     fn body(json: &str, version: Version) -> (JobsBody, mpsc::Receiver<Delivered>) {
-        let (told, outcome) = mpsc::channel();
-        let delivery = JobDelivery::new(Vec::new(), Box::new(move |d| told.send(d).unwrap()));
+        let (sender, outcome) = mpsc::channel();
+        let delivery = JobDelivery::new(Vec::new(), Box::new(move |d| sender.send(d).unwrap()));
         (JobsBody::new(json.to_owned(), vec![delivery], version, Rc::default()), outcome)
     }
 
@@ -122,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn jobs_are_delivered_when_the_body_was_taken_to_its_end() {
+    fn jobs_are_delivered_when_the_body_was_polled_to_its_end() {
         let text = "x".repeat(PIECE + 1);
         let (mut body, outcome) = body(&text, Version::HTTP_2);
         assert_eq!(body.size(), BodySize::Sized(PIECE as u64 + 1));
@@ -134,14 +137,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn jobs_go_back_when_the_client_went_away() {
+    async fn jobs_are_returned_when_the_client_disconnects() {
         for version in [Version::HTTP_11, Version::HTTP_2] {
             let (mut body, outcome) = body("{}", version);
             assert_eq!(poll(&mut body), Poll::Ready(Some(2)));
             drop(body);
             assert_eq!(outcome.try_recv(), Ok(Delivered::Nothing));
         }
-        // Reset after all was written.
+        // A reset after everything was written.
         let (mut body, outcome) = body("{}", Version::HTTP_11);
         assert_eq!(poll(&mut body), Poll::Ready(Some(2)));
         assert_eq!(poll(&mut body), Poll::Pending);
@@ -150,12 +153,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_that_was_written_ends_with_the_next_event_or_soon() {
+    async fn a_written_response_ends_with_the_next_read_or_after_lingering() {
         let (mut one, outcome) = body("{}", Version::HTTP_11);
         assert_eq!((poll(&mut one), poll(&mut one)), (Poll::Ready(Some(2)), Poll::Pending));
         assert_eq!(poll(&mut one), Poll::Pending, "nothing happened");
-        one.last_word.record_read();
-        assert_eq!(poll(&mut one), Poll::Ready(None), "the next request came");
+        one.half_close.record_read();
+        assert_eq!(poll(&mut one), Poll::Ready(None), "the next request arrived");
         assert_eq!(outcome.try_recv(), Ok(Delivered::All));
 
         let (mut other, outcome) = body("{}", Version::HTTP_11);
@@ -166,13 +169,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn of_a_client_that_closed_its_half_a_reset_is_waited_for() {
+    async fn after_a_half_close_the_body_waits_for_a_reset() {
         let (mut one, outcome) = body("{}", Version::HTTP_11);
-        one.last_word.record_eof();
+        one.half_close.record_eof();
         assert_eq!((poll(&mut one), poll(&mut one)), (Poll::Ready(Some(2)), Poll::Pending));
         assert_eq!(poll(&mut one), Poll::Pending, "too early");
         tokio::time::sleep(LINGER).await;
-        assert_eq!(poll(&mut one), Poll::Pending, "now the connection looks");
+        assert_eq!(poll(&mut one), Poll::Pending, "now the connection checks for a reset");
         assert!(outcome.try_recv().is_err());
         assert_eq!(poll(&mut one), Poll::Ready(None));
         assert_eq!(outcome.try_recv(), Ok(Delivered::All));

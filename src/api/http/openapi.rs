@@ -1,14 +1,14 @@
-//! The OpenAPI document of what is served.
+//! The OpenAPI document of the endpoints that beegate serves itself.
 
 use bytes::Bytes;
 
 use beegate_config::BasePath;
 
-/// Written by hand; the tests compare it with the table of endpoints and with recorded answers.
+/// Not generated; tests compare it with the table of endpoints and with recorded responses.
 const DOCUMENT: &str = include_str!("openapi.json");
 const SERVED_AT: &str = r#""servers": [{"url": "/"}]"#;
 
-/// The document of a frontend below this path.
+/// The document for a frontend with this base path.
 pub(super) fn document(base: &BasePath) -> Bytes {
     match base.as_ref() {
         "" => Bytes::from_static(DOCUMENT.as_bytes()),
@@ -37,11 +37,11 @@ pub(super) mod tests {
         serde_json::from_str(DOCUMENT).expect("JSON")
     }
 
-    /// What a reference stands for; anything else stands for itself.
+    /// Resolves a `$ref`; returns any other value unchanged.
     fn resolved<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
         let Some(reference) = value["$ref"].as_str() else { return value };
         let found = document.pointer(reference.trim_start_matches('#'));
-        found.unwrap_or_else(|| panic!("{reference} leads nowhere"))
+        found.unwrap_or_else(|| panic!("{reference} does not resolve"))
     }
 
     fn operation<'a>(document: &'a Value, endpoint: &Endpoint) -> &'a Value {
@@ -57,7 +57,7 @@ pub(super) mod tests {
             let described = operation(&document, endpoint);
             assert!(described.is_object(), "{} {}", endpoint.method, endpoint.path);
             let id = described["operationId"].as_str().expect("an id");
-            assert!(ids.insert(id.to_owned()), "{id} is there twice");
+            assert!(ids.insert(id.to_owned()), "{id} is a duplicate");
             let body = &described["requestBody"];
             match endpoint.body {
                 Body::None | Body::Any => assert!(body.is_null(), "{id} has no body"),
@@ -68,8 +68,8 @@ pub(super) mod tests {
                     assert_eq!(body["required"], true, "{id}");
                 }
             }
-            if let Some(takes) = endpoint.consumes() {
-                assert!(body["content"][takes].is_object(), "{id} takes {takes}");
+            if let Some(media_type) = endpoint.consumes() {
+                assert!(body["content"][media_type].is_object(), "{id} must accept {media_type}");
             }
             let variable = endpoint.path.split('{').nth(1).and_then(|rest| rest.split('}').next());
             let parameters = described["parameters"].as_array().cloned().unwrap_or_default();
@@ -83,11 +83,11 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn every_reference_leads_somewhere() {
+    fn every_reference_resolves() {
         fn check(document: &Value, value: &Value) {
             assert!(!resolved(document, value).is_null());
             match value {
-                Value::Object(members) => members.values().for_each(|v| check(document, v)),
+                Value::Object(fields) => fields.values().for_each(|v| check(document, v)),
                 Value::Array(items) => items.iter().for_each(|item| check(document, item)),
                 _ => {}
             }
@@ -96,50 +96,50 @@ pub(super) mod tests {
         check(&document, &document);
     }
 
-    /// Fails unless every member of `value` is in the schema.
-    fn check_members(document: &Value, schema: &Value, value: &Value, at: &str) {
+    /// Fails unless every field of `value` is in the schema.
+    fn check_fields(document: &Value, schema: &Value, value: &Value, at: &str) {
         let schema = resolved(document, schema);
         match value {
-            Value::Object(members) => {
+            Value::Object(fields) => {
                 if schema["additionalProperties"] == true {
                     return;
                 }
-                for (name, value) in members {
-                    let member = &schema["properties"][name];
-                    assert!(!member.is_null(), "{at}.{name} is not in the schema");
-                    check_members(document, member, value, &format!("{at}.{name}"));
+                for (name, value) in fields {
+                    let field = &schema["properties"][name];
+                    assert!(!field.is_null(), "{at}.{name} is not in the schema");
+                    check_fields(document, field, value, &format!("{at}.{name}"));
                 }
                 for name in schema["required"].as_array().into_iter().flatten() {
                     let name = name.as_str().expect("a name");
-                    assert!(members.contains_key(name), "{at}.{name} is required");
+                    assert!(fields.contains_key(name), "{at}.{name} is required");
                 }
             }
             Value::Array(items) => {
                 let each = items.iter().enumerate();
                 each.for_each(|(index, item)| {
-                    check_members(document, &schema["items"], item, &format!("{at}[{index}]"));
+                    check_fields(document, &schema["items"], item, &format!("{at}[{index}]"));
                 });
             }
             _ => assert!(schema["properties"].is_null(), "{at} is an object in the schema"),
         }
     }
 
-    /// Fails unless the answer of an endpoint is described.
+    /// Fails unless the document describes this response of an endpoint.
     pub(in crate::http) fn check_response(endpoint: &Endpoint, status: u64, body: &Value) {
         let document = document();
         let described = operation(&document, endpoint);
         let id = described["operationId"].as_str().expect("an operation");
         let response = &described["responses"][status.to_string()];
-        assert!(!response.is_null(), "{id} does not answer {status}");
+        assert!(!response.is_null(), "{id} has no response {status}");
         let contents = resolved(&document, response)["content"].as_object();
-        let contents = contents.unwrap_or_else(|| panic!("{id} answers {status} without a body"));
+        let contents = contents.unwrap_or_else(|| panic!("{id} has no body for {status}"));
         let kind = match (body["timestamp"].is_string(), body["type"] == "about:blank") {
             (false, true) => "application/problem+json",
             _ => "application/json",
         };
         let schema =
             &contents.get(kind).unwrap_or_else(|| panic!("{id} {status} {kind}"))["schema"];
-        check_members(&document, schema, body, &format!("{id} {status}"));
+        check_fields(&document, schema, body, &format!("{id} {status}"));
     }
 
     fn headers(kind: &'static str) -> HeaderMap {
@@ -149,7 +149,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn recorded_answers_are_described() {
+    fn recorded_responses_are_described() {
         let router = Router::new(ENDPOINTS, false);
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/rest");
         let mut checked = 0;
@@ -173,9 +173,9 @@ pub(super) mod tests {
                     .find_map(|kind| router.find(&method, path, &headers(kind)).ok());
                 let (Some(found), true) = (found, body.is_object()) else { continue };
                 let status = step["expect"]["status"].as_u64().expect("a status");
-                // Served here, where 8.6 has no such path.
+                // beegate serves this path, but 8.6 did not.
                 if !(found.endpoint.newer && status == 404) {
-                    // Authentication is not part of this gateway.
+                    // The document does not describe authentication.
                     if status != 401 {
                         check_response(found.endpoint, status, body);
                         checked += 1;
@@ -183,6 +183,6 @@ pub(super) mod tests {
                 }
             }
         }
-        assert!(checked >= 150, "only {checked} answers");
+        assert!(checked >= 150, "only {checked} responses");
     }
 }

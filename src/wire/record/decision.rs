@@ -26,7 +26,7 @@ record! {
         evaluated_outputs: Vec<EvaluatedOutput> = "evaluatedOutputs" or Vec::new();
     }
 
-    /// One decision that was evaluated on the way.
+    /// One of the decisions that were evaluated.
     pub struct EvaluatedDecision {
         decision_id: String = "decisionId";
         decision_name: String = "decisionName";

@@ -1,56 +1,56 @@
 //! The macro that turns a property table into a struct with its codec.
 
-/// Defines a record: `field: Type = "property" or <default>;`, or `= "property";` where the
-/// protocol gives no default. After `+` come properties that older brokers do not know: they are written
-/// only where they are not the default.
+/// Defines a record: `field: Type = "property" or <default>;`, or `= "property";` if the protocol
+/// has no default. The properties after `+` were added after 8.6, and are written only if they
+/// differ from their default.
 macro_rules! record {
     ($($(#[$meta:meta])* pub struct $name:ident {
         $($(#[$fmeta:meta])* $field:ident: $ty:ty = $property:literal $(or $default:expr)?;)*
         $(+ {
-            $($(#[$nmeta:meta])* $newer:ident: $nty:ty = $nproperty:literal or $ndefault:expr;)*
+            $($(#[$nmeta:meta])* $added:ident: $nty:ty = $nproperty:literal or $ndefault:expr;)*
         })?
     })*) => {$(
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq)]
         pub struct $name {
             $($(#[$fmeta])* #[doc = concat!("Property `", $property, "`.")] pub $field: $ty,)*
-            $($($(#[$nmeta])* #[doc = concat!("Property `", $nproperty, "`.")] pub $newer: $nty,)*)?
+            $($($(#[$nmeta])* #[doc = concat!("Property `", $nproperty, "`.")] pub $added: $nty,)*)?
         }
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $($field: $crate::record::define::initial!($ty $(, $default)?),)* $($($newer: $ndefault,)*)? }
+                Self { $($field: $crate::record::define::initial!($ty $(, $default)?),)* $($($added: $ndefault,)*)? }
             }
         }
 
         impl $crate::record::Property for $name {
             fn write(&self, out: &mut $crate::msgpack::Writer) {
-                let newer = 0 $($(+ usize::from($crate::record::define::says::<$nty>(&self.$newer, $ndefault)))*)?;
-                out.map([$($property),*].len() + newer);
+                let added = 0 $($(+ usize::from($crate::record::define::is_set::<$nty>(&self.$added, $ndefault)))*)?;
+                out.map([$($property),*].len() + added);
                 $(
                     out.str($property);
                     $crate::record::Property::write(&self.$field, out);
                 )*
                 $($(
-                    if $crate::record::define::says::<$nty>(&self.$newer, $ndefault) {
+                    if $crate::record::define::is_set::<$nty>(&self.$added, $ndefault) {
                         out.str($nproperty);
-                        $crate::record::Property::write(&self.$newer, out);
+                        $crate::record::Property::write(&self.$added, out);
                     }
                 )*)?
             }
 
             fn encoded_len(&self) -> usize {
-                // Known when this is compiled.
+                // Computed at compile time.
                 const COUNT: usize = [$($property),*].len();
                 const NAMES: usize = 0 $(+ $crate::msgpack::str_len($property.len()))*;
-                let newer = 0 $($(+ usize::from($crate::record::define::says::<$nty>(&self.$newer, $ndefault)))*)?;
-                $crate::msgpack::list_header_len(COUNT + newer)
+                let added = 0 $($(+ usize::from($crate::record::define::is_set::<$nty>(&self.$added, $ndefault)))*)?;
+                $crate::msgpack::list_header_len(COUNT + added)
                     + NAMES
                     $(+ $crate::record::Property::encoded_len(&self.$field))*
-                    $($(+ match $crate::record::define::says::<$nty>(&self.$newer, $ndefault) {
+                    $($(+ match $crate::record::define::is_set::<$nty>(&self.$added, $ndefault) {
                         false => 0,
                         true => $crate::msgpack::str_len($nproperty.len())
-                            + $crate::record::Property::encoded_len(&self.$newer),
+                            + $crate::record::Property::encoded_len(&self.$added),
                     })*)?
             }
 
@@ -58,7 +58,7 @@ macro_rules! record {
                 input: &mut $crate::msgpack::Reader<'_>,
             ) -> Result<Self, $crate::DecodeError> {
                 $(let mut $field: Option<$ty> = None;)*
-                $($(let mut $newer: Option<$nty> = None;)*)?
+                $($(let mut $added: Option<$nty> = None;)*)?
                 let mut left = input.map()?;
                 // Brokers write all properties in the declared order: one comparison for each.
                 $(
@@ -79,7 +79,7 @@ macro_rules! record {
                         $($(name if name == $nproperty.as_bytes() => {
                             let value = <$nty as $crate::record::Property>::read(input)
                                 .map_err(|e| e.in_property($nproperty))?;
-                            $newer = Some(value);
+                            $added = Some(value);
                         })*)?
                         name => {
                             if !name.is_ascii() {
@@ -94,7 +94,7 @@ macro_rules! record {
                         Some(value) => value,
                         None => $crate::record::define::absent!($property, $ty $(, $default)?),
                     },)*
-                    $($($newer: $newer.unwrap_or_else(|| $ndefault),)*)?
+                    $($($added: $added.unwrap_or_else(|| $ndefault),)*)?
                 })
             }
         }
@@ -103,8 +103,8 @@ macro_rules! record {
     )*};
 }
 
-/// Whether a property has to be written that older brokers do not know.
-pub(super) fn says<T: PartialEq>(value: &T, default: T) -> bool {
+/// Whether a property that was added after 8.6 has to be written.
+pub(super) fn is_set<T: PartialEq>(value: &T, default: T) -> bool {
     *value != default
 }
 

@@ -100,7 +100,7 @@ record! {
         }
     }
 
-    /// What a broker has of a resource.
+    /// The name and content of a fetched resource.
     pub struct FetchedResource {
         resource_name: String = "resourceName" or String::new();
         resource: Binary = "resource" or Binary::default();

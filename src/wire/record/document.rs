@@ -6,7 +6,7 @@ use super::property::Property;
 use crate::error::DecodeError;
 use crate::msgpack::{Kind, Reader, Writer, bin_len};
 
-/// A MsgPack map that travels as binary data: process variables and the like (command-api §2.1).
+/// A MsgPack map that is embedded as binary data, such as process variables (command-api §2.1).
 #[derive(Clone, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Document(Bytes);
 
@@ -17,7 +17,8 @@ impl Document {
         Self(Bytes::from_static(&[0x80]))
     }
 
-    /// The document in `bytes`, which hold one MsgPack map. Nothing and a single nil are empty.
+    /// The document in `bytes`, which hold one MsgPack map. Empty input and a single nil are the
+    /// empty document.
     ///
     /// # Errors
     /// [`DecodeError::UnexpectedType`] when they begin with anything else.
@@ -101,7 +102,7 @@ impl Property for RawValue {
 pub struct Binary(pub Bytes);
 
 impl Binary {
-    /// Binary data that holds one MsgPack nil: "no decision output".
+    /// Binary data that holds one MsgPack nil, which stands for an absent value.
     #[must_use]
     pub fn nil() -> Self {
         Self(Bytes::from_static(&[0xc0]))
@@ -118,7 +119,7 @@ impl Property for Binary {
     }
 
     fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        // Some replies carry text where binary is declared; both are bytes.
+        // Some replies have a string where binary data is declared; both are bytes.
         match input.kind()? {
             Kind::Str => input.str().map(|s| Self(Bytes::copy_from_slice(s.as_bytes()))),
             _ => input.bin().map(Self),

@@ -15,13 +15,13 @@ record! {
         user_type: Symbol = "userType" or Symbol::Borrowed("REGULAR");
     }
 
-    /// What may be done with which resources.
+    /// A permission on a set of resources.
     pub struct Permission {
         permission_type: Symbol = "permissionType";
         resource_ids: Vec<String> = "resourceIds" or Vec::new();
     }
 
-    /// Permissions given to an owner, or taken back.
+    /// Permissions that are granted to an owner, or revoked.
     pub struct AuthorizationRecord {
         /// `ADD` or `REMOVE`.
         action: Symbol = "action";

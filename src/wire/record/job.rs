@@ -1,4 +1,4 @@
-//! Jobs: single, in batches, pushed.
+//! Jobs, job batches and job streams.
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::error::DecodeError;
 use beegate_model::{Authorization, DEFAULT_TENANT, Release};
 
 record! {
-    /// A job: argument of every JOB command, element of a batch, content of a push.
+    /// A job: the value of every JOB command, an element of a batch, or the content of a push.
     pub struct JobRecord {
         deadline: i64 = "deadline" or -1;
         timeout: i64 = "timeout" or -1;
@@ -39,12 +39,12 @@ record! {
             root_process_instance_key: i64 = "rootProcessInstanceKey" or -1;
             priority: i32 = "priority" or 0;
             business_id: String = "businessId" or String::new();
-            /// Who has it holds the job; without it the job cannot be completed or failed.
+            /// Proves the lease of a job. A leased job cannot be completed or failed without it.
             job_lease_token: String = "jobLeaseToken" or String::new();
         }
     }
 
-    /// A request for jobs, and the answer.
+    /// A request for jobs, and its reply.
     pub struct JobBatchRecord {
         job_type: String = "type";
         worker: String = "worker" or String::new();
@@ -58,7 +58,7 @@ record! {
         tenant_ids: Vec<String> = "tenantIds" or Vec::new();
     }
 
-    /// What a gateway tells brokers about a job stream (command-api §2.8).
+    /// The metadata with which a gateway registers a job stream (command-api §2.8).
     pub struct JobStreamMetadata {
         worker: String = "worker" or String::new();
         timeout: i64 = "timeout" or -1;
@@ -66,7 +66,7 @@ record! {
         tenant_ids: Vec<String> = "tenantIds" or Vec::new();
     }
 
-    /// The same for brokers from 8.8 on, which check who wants the jobs.
+    /// The metadata for brokers from 8.8 on, which authorize the stream by its claims.
     pub struct CheckedJobStreamMetadata {
         worker: String = "worker" or String::new();
         timeout: i64 = "timeout" or -1;

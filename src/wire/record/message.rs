@@ -17,7 +17,7 @@ record! {
         tenant_id: String = "tenantId" or DEFAULT_TENANT.to_owned();
     }
 
-    /// Correlation of a message, answered with the instance it reached.
+    /// Correlation of a message. The reply names the instance that it reached.
     pub struct MessageCorrelationRecord {
         name: String = "name";
         correlation_key: String = "correlationKey";

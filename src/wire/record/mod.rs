@@ -1,6 +1,6 @@
 //! The records that commands and replies carry (command-api §2).
 //!
-//! A record is one MsgPack map with all declared properties in declaration order. Reading takes
+//! A record is one MsgPack map with all declared properties in declaration order. Reading accepts
 //! any order, ignores unknown properties and fills absent ones with their default.
 
 mod define;

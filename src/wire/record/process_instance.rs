@@ -75,7 +75,7 @@ record! {
         activated_element_instance_keys: Vec<i64> = "activatedElementInstanceKeys" or Vec::new();
     }
 
-    /// Which element of the new definition takes over from which of the old.
+    /// Maps an element of the source definition to one of the target definition.
     pub struct MappingInstruction {
         source_element_id: String = "sourceElementId" or String::new();
         target_element_id: String = "targetElementId" or String::new();

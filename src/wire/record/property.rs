@@ -1,4 +1,4 @@
-//! How a property's value is written and read.
+//! Encoding and decoding of property values.
 
 use std::borrow::Cow;
 
@@ -7,11 +7,11 @@ use bytes::Bytes;
 use crate::error::DecodeError;
 use crate::msgpack::{Reader, Writer, int_len, list_header_len, str_len};
 
-/// Name of an enum constant: protocol enums inside records travel as text.
+/// The name of an enum constant. Enums inside records are encoded as strings.
 pub type Symbol = Cow<'static, str>;
 
 /// The constants that nearly every record carries, so that reading them allocates nothing.
-fn known_symbol(text: &[u8]) -> Option<&'static str> {
+fn known_symbol(name: &[u8]) -> Option<&'static str> {
     const KNOWN: [&str; 7] = [
         "BPMN_ELEMENT",
         "UNSPECIFIED",
@@ -21,7 +21,7 @@ fn known_symbol(text: &[u8]) -> Option<&'static str> {
         "PROPAGATE",
         "LOCAL",
     ];
-    KNOWN.into_iter().find(|known| known.as_bytes() == text)
+    KNOWN.into_iter().find(|known| known.as_bytes() == name)
 }
 
 /// A type a property can have.
@@ -119,10 +119,10 @@ impl Property for Symbol {
     }
 
     fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let text = input.str_bytes()?;
-        Ok(match known_symbol(text) {
+        let name = input.str_bytes()?;
+        Ok(match known_symbol(name) {
             Some(known) => Cow::Borrowed(known),
-            None => Cow::Owned(input.checked(text)?.to_owned()),
+            None => Cow::Owned(input.checked(name)?.to_owned()),
         })
     }
 }
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn what_older_brokers_do_not_know_is_written_only_where_it_says_something() {
+    fn added_properties_are_written_only_if_they_are_not_the_default() {
         let plain = JobRecord::default();
         let leased = JobRecord { job_lease_token: "t".to_owned(), priority: 5, ..plain.clone() };
         let added = str_len("jobLeaseToken".len()) + 2 + str_len("priority".len()) + 1;

@@ -1,4 +1,4 @@
-//! A broker that answers with what a real one answered, over the real transport on loopback.
+//! A broker that replays the replies of a real one, over the real transport on loopback.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -20,25 +20,27 @@ use bytes::{Bytes, BytesMut};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-/// What identifies a recorded command.
-type Question = (u8, u8, Bytes);
+/// Identifies a recorded command: value type, intent and record.
+type CommandId = (u8, u8, Bytes);
 
-/// What the broker knows and saw.
+/// The broker's jobs and behaviour, and the commands that it received.
 #[derive(Default)]
 pub struct State {
-    replies: BTreeMap<Question, VecDeque<Bytes>>,
+    replies: BTreeMap<CommandId, VecDeque<Bytes>>,
     /// Jobs waiting to be activated, by partition.
     pub jobs: BTreeMap<u16, VecDeque<(i64, JobRecord)>>,
     /// Jobs that were failed: key, retries, message.
     pub failed: Vec<(i64, i32, String)>,
-    /// For how long each of them is kept.
+    /// The retry back-off of each of them.
     pub pauses: Vec<i64>,
-    /// Job activations asked for.
+    /// The number of job activations received.
     pub activations: usize,
-    /// Answers this to everything, if set.
+    /// If set, every command gets this error.
     pub error: Option<ErrorCode>,
-    /// Answers nothing.
+    /// Whether commands get no reply.
     pub silent: bool,
+    /// If set, replies are collected here instead of being sent.
+    pub held: Option<Vec<(Responder, Bytes)>>,
 }
 
 /// A running broker that leads partitions 1 to 3.
@@ -77,7 +79,7 @@ impl RecordedBroker {
         Self::listen("").await
     }
 
-    /// The same for another partition group than the default one.
+    /// Starts a broker of a partition group other than the default one.
     pub async fn of_group(group: &str) -> Self {
         Self::listen(&format!("{group}-")).await
     }
@@ -93,15 +95,18 @@ impl RecordedBroker {
                 &format!("{prefix}command-api-{partition}"),
                 move |message: Inbound, responder: Responder| {
                     let request = ExecuteCommandRequest::decode(&message.payload).unwrap();
-                    if let Some(reply) = state.lock().unwrap().answer(partition, &request) {
-                        responder.reply(reply);
+                    let mut state = state.lock().unwrap();
+                    match (state.reply(partition, &request), &mut state.held) {
+                        (Some(reply), Some(held)) => held.push((responder, reply)),
+                        (Some(reply), None) => responder.reply(reply),
+                        (None, _) => {}
                     }
                 },
             );
         }
         let stop = CancellationToken::new();
-        let (own, handlers) = (endpoint(address.clone()), Arc::new(handlers));
-        tokio::spawn(listener.serve(own, handlers, ServeOptions::default(), stop.clone()));
+        let (local, handlers) = (endpoint(address.clone()), Arc::new(handlers));
+        tokio::spawn(listener.serve(local, handlers, ServeOptions::default(), stop.clone()));
         Self { address, state, stop }
     }
 
@@ -109,7 +114,7 @@ impl RecordedBroker {
         self.state.lock().unwrap()
     }
 
-    /// The cluster of this broker alone, leading so many of its three partitions.
+    /// The cluster of this broker alone, which leads the first `led` of three partitions.
     pub fn view(&self, led: u16) -> ClusterView {
         let partition = |id: u16| PartitionView {
             id: PartitionId(id),
@@ -150,8 +155,8 @@ impl Drop for RecordedBroker {
 }
 
 /// The replies to the recorded gRPC commands, in the order they were given.
-fn recorded() -> BTreeMap<Question, VecDeque<Bytes>> {
-    let mut replies: BTreeMap<Question, VecDeque<Bytes>> = BTreeMap::new();
+fn recorded() -> BTreeMap<CommandId, VecDeque<Bytes>> {
+    let mut replies: BTreeMap<CommandId, VecDeque<Bytes>> = BTreeMap::new();
     for exchange in exchanges() {
         let (Some(request), Some(response)) =
             (exchange["requestFile"].as_str(), exchange["responseFile"].as_str())
@@ -162,8 +167,8 @@ fn recorded() -> BTreeMap<Question, VecDeque<Bytes>> {
             continue;
         }
         let request = ExecuteCommandRequest::decode(&hex(request)).unwrap();
-        let question = (request.value_type, request.intent, request.value);
-        replies.entry(question).or_default().push_back(hex(response));
+        let id = (request.value_type, request.intent, request.value);
+        replies.entry(id).or_default().push_back(hex(response));
     }
     replies
 }
@@ -175,25 +180,25 @@ fn encoded(message: &impl Message) -> Bytes {
 }
 
 impl State {
-    fn answer(&mut self, partition: u16, request: &ExecuteCommandRequest) -> Option<Bytes> {
+    fn reply(&mut self, partition: u16, request: &ExecuteCommandRequest) -> Option<Bytes> {
         if self.silent {
             return None;
         }
         if let Some(code) = self.error {
-            let message = "as the test wants it".to_owned();
+            let message = "injected by the test".to_owned();
             return Some(encoded(&ErrorResponse { code, message }));
         }
-        let question = (request.value_type, request.intent, request.value.clone());
+        let id = (request.value_type, request.intent, request.value.clone());
         match (ValueType::from_wire(request.value_type), request.intent) {
             (ValueType::JobBatch, 0) => Some(self.activate(partition, request)),
-            (ValueType::Job, 5) if !self.replies.contains_key(&question) => {
+            (ValueType::Job, 5) if !self.replies.contains_key(&id) => {
                 let job = JobRecord::from_bytes(&request.value).unwrap();
                 self.failed.push((request.key, job.retries, job.error_message));
                 self.pauses.push(job.retry_backoff);
                 Some(event(partition, request, request.key, request.value.clone()))
             }
             _ => {
-                let replies = self.replies.get_mut(&question);
+                let replies = self.replies.get_mut(&id);
                 let reply = replies.and_then(|replies| match replies.len() {
                     1 => replies.front().cloned(),
                     _ => replies.pop_front(),
@@ -230,7 +235,7 @@ impl State {
         event(partition, request, 1, batch.to_bytes())
     }
 
-    /// A job of this size waits at a partition; returns its key.
+    /// Adds a job with these variables to a partition, and returns its key.
     pub fn add_job(&mut self, partition: u16, variables: &Bytes) -> i64 {
         let waiting = self.jobs.entry(partition).or_default();
         let key = Key::new(PartitionId(partition), 1000 + waiting.len() as u64).0;

@@ -1,4 +1,4 @@
-//! The whole of it: client, gRPC, actors, gossip, transport, embedded broker.
+//! End to end: client, gRPC, actors, gossip, transport and the embedded broker.
 
 use beegate::broker::{self, BrokerHandle};
 use harness::{PATIENCE, Retry, eventually};
@@ -19,7 +19,7 @@ const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
   </process>
 </definitions>"#;
 
-struct Whole {
+struct System {
     client: GatewayClient<Channel>,
     gateway: Gateway,
     _surfaces: Surfaces,
@@ -27,9 +27,9 @@ struct Whole {
     _broker: BrokerHandle,
 }
 
-async fn whole() -> Whole {
+async fn system() -> System {
     let mut config = crate::whole::config();
-    // No probe helps a poll that misses its notification within the test's patience.
+    // No probe may rescue a poll that misses its notification before the test times out.
     config.long_polling.probe_timeout = Duration::from_secs(600);
     let broker = broker::start(&config.broker, &config.cluster).unwrap();
     let (gateway, shutdown) = beside(&config, &broker).await;
@@ -38,10 +38,10 @@ async fn whole() -> Whole {
     let resource = pb::Resource { name: "p.bpmn".into(), content: PROCESS.into() };
     let deploy = pb::DeployResourceRequest { resources: vec![resource], tenant_id: String::new() };
     client.deploy_resource(deploy).await.unwrap();
-    Whole { client, gateway, _surfaces: surfaces, shutdown: Some(shutdown), _broker: broker }
+    System { client, gateway, _surfaces: surfaces, shutdown: Some(shutdown), _broker: broker }
 }
 
-impl Whole {
+impl System {
     /// Starts an instance; deployments reach the other partitions a moment later.
     async fn create(&mut self) -> i64 {
         let mut retry = Retry::default();
@@ -65,25 +65,25 @@ impl Whole {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
-    let mut whole = whole().await;
-    let mut poller = whole.client.clone();
+    let mut system = system().await;
+    let mut poller = system.client.clone();
     let poll = tokio::spawn(async move {
         let mut stream = poller.activate_jobs(activation(60_000)).await?.into_inner();
         stream.message().await
     });
-    // Three partitions were asked in vain before the poll waits.
+    // The poll waits once all three partitions have replied without jobs.
     eventually("the poll waits", || {
-        let actors = whole.gateway.actors();
+        let actors = system.gateway.actors();
         let jobs = actors.iter().find(|actor| actor.kind == "job-activation").unwrap();
         jobs.observed["questions"] == 3 && jobs.observed["questions_under_way"] == 0
     })
     .await;
-    let instance = whole.create().await;
+    let instance = system.create().await;
     let polled = tokio::time::timeout(PATIENCE, poll).await.expect("woken").unwrap().unwrap();
     let job = polled.unwrap().jobs.remove(0);
     assert_eq!((job.process_instance_key, job.variables.as_str()), (instance, r#"{"a":1}"#));
     let complete = pb::CompleteJobRequest { job_key: job.key, ..Default::default() };
-    whole.client.complete_job(complete).await.unwrap();
+    system.client.complete_job(complete).await.unwrap();
 
     let open = pb::StreamActivatedJobsRequest {
         r#type: "t".into(),
@@ -91,22 +91,22 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
         timeout: 60_000,
         ..Default::default()
     };
-    let mut stream = whole.client.stream_activated_jobs(open).await.unwrap().into_inner();
-    eventually("the broker knows the stream", || {
-        let actors = whole.gateway.actors();
+    let mut stream = system.client.stream_activated_jobs(open).await.unwrap().into_inner();
+    eventually("the stream is registered", || {
+        let actors = system.gateway.actors();
         let streams = actors.iter().find(|actor| actor.kind == "job-streams").unwrap();
         streams.observed["shown"][0]["brokers"] == 1
     })
     .await;
-    let instance = whole.create().await;
+    let instance = system.create().await;
     let pushed = tokio::time::timeout(PATIENCE, stream.message()).await.expect("pushed");
     let job = pushed.unwrap().unwrap();
     assert_eq!((job.process_instance_key, job.worker.as_str()), (instance, "w"));
     let complete = pb::CompleteJobRequest { job_key: job.key, ..Default::default() };
-    whole.client.complete_job(complete).await.unwrap();
+    system.client.complete_job(complete).await.unwrap();
 
-    // Stopping ends the stream cleanly.
-    let shutdown = whole.shutdown.take().unwrap();
+    // Shutdown closes the stream cleanly.
+    let shutdown = system.shutdown.take().unwrap();
     let left = tokio::time::timeout(PATIENCE, shutdown.stop(Duration::from_secs(5))).await;
     assert_eq!(left.expect("stops in time"), 0);
     assert!(stream.message().await.unwrap().is_none());

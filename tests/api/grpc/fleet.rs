@@ -11,40 +11,40 @@ async fn client(stage: &Stage) -> FleetClient<Channel> {
     stage.gateway.fleet().serve(1001, None);
     let mut retry = Retry::default();
     while stage.gateway.fleet().view().members.is_empty() {
-        retry.pause("it does not see itself").await;
+        retry.pause("the gateway is not in its own view").await;
     }
     FleetClient::new(stage.channel.clone())
 }
 
 #[tokio::test]
-async fn the_fleet_is_told_once_and_again_when_it_changes() {
+async fn the_fleet_is_reported_on_request_and_on_every_change() {
     let stage = stage(|config| {
         config.fleet.member_id = "one".to_owned();
         config.fleet.topology_addresses = TopologyAddresses::Gateways;
     })
     .await;
     let mut client = client(&stage).await;
-    let asked = || fleet::GatewaysRequest { client: "me".to_owned(), ..Default::default() };
-    let answer = client.gateways(asked()).await.unwrap().into_inner();
-    let gateway = &answer.gateways[0];
+    let request = || fleet::GatewaysRequest { client: "me".to_owned(), ..Default::default() };
+    let response = client.gateways(request()).await.unwrap().into_inner();
+    let gateway = &response.gateways[0];
     assert_eq!((gateway.member_id.as_str(), gateway.grpc.as_str()), ("one", "127.0.0.1:1001"));
     assert_eq!((gateway.rest.as_str(), gateway.draining), ("", false));
     let mapped = |p: &fleet::PartitionMapping| (p.partition, p.broker, p.gateway.clone());
-    let mapping: Vec<_> = answer.mapping.iter().map(mapped).collect();
+    let mapping: Vec<_> = response.mapping.iter().map(mapped).collect();
     assert_eq!(mapping[0], (1, Some(0), "one".to_owned()));
     assert_eq!(mapping.len(), 3);
 
-    let mut watch = client.watch(asked()).await.unwrap().into_inner();
+    let mut watch = client.watch(request()).await.unwrap().into_inner();
     let first = watch.message().await.unwrap().expect("the fleet");
-    assert_eq!(first.mapping, answer.mapping);
+    assert_eq!(first.mapping, response.mapping);
     stage.gateway.fleet().leave();
     let leaving =
         async { while !watch.message().await.unwrap().expect("the fleet").gateways[0].draining {} };
-    tokio::time::timeout(PATIENCE, leaving).await.expect("it is told");
+    tokio::time::timeout(PATIENCE, leaving).await.expect("the change is reported");
     let brokers = stage.client().topology(pb::TopologyRequest {}).await.unwrap().into_inner();
     assert_eq!((brokers.brokers[0].host.as_str(), brokers.brokers[0].port), ("127.0.0.1", 1001));
 
-    // A watch does not hold up the end.
+    // A watch does not delay the shutdown.
     stage.stop.cancel();
     let ended =
         tokio::time::timeout(PATIENCE, async { while watch.message().await.unwrap().is_some() {} });
@@ -52,14 +52,14 @@ async fn the_fleet_is_told_once_and_again_when_it_changes() {
 }
 
 #[tokio::test]
-async fn long_questions_are_refused_and_exactly_there_is_no_such_service() {
+async fn long_requests_are_refused_and_exact_mode_hides_the_service() {
     let served = stage(|_| {}).await;
     let long = fleet::GatewaysRequest { client: "c".repeat(300), ..Default::default() };
     let status = client(&served).await.gateways(long).await.unwrap_err();
     assert_eq!(status.code(), Code::InvalidArgument);
     let exact = stage(|config| config.compatibility.exact = true).await;
-    let asked = fleet::GatewaysRequest::default();
-    let status = client(&exact).await.gateways(asked).await.unwrap_err();
+    let request = fleet::GatewaysRequest::default();
+    let status = client(&exact).await.gateways(request).await.unwrap_err();
     assert_eq!(status.code(), Code::Unimplemented);
     assert_eq!(status.message(), "Method not found: beegate.fleet.v1.Fleet/Gateways");
 }

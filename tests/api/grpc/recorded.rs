@@ -1,5 +1,5 @@
-//! What the JVM gateway answered by itself, over gRPC, this gateway answers too; and the tenant and
-//! version rules of every rpc that has fields for them.
+//! The errors that the JVM gateway produced without a broker, compared with their recordings, and the
+//! tenant and version rules of every rpc.
 
 use beegate::model::ClusterView;
 use prost_reflect::{MethodDescriptor, ServiceDescriptor};
@@ -23,7 +23,7 @@ fn encoded(rpc: &str, request: Value) -> Bytes {
     DynamicMessage::deserialize(method(rpc).input(), request).expect(rpc).encode_to_vec().into()
 }
 
-/// Calls an rpc of either kind; the failure, if it is one before any message.
+/// Calls a unary or streaming rpc, and returns its error if that precedes any message.
 async fn failure(stage: &Stage, rpc: &str, message: Bytes) -> Option<Status> {
     let path: &'static str = format!("/gateway_protocol.Gateway/{rpc}").leak();
     if !method(rpc).is_server_streaming() {
@@ -44,7 +44,7 @@ async fn failure(stage: &Stage, rpc: &str, message: Bytes) -> Option<Status> {
     tokio::time::timeout(Duration::from_secs(2), first).await.ok()?.err()
 }
 
-/// Fills what was captured while recording, and what stands for bytes.
+/// Replaces the placeholders of a recording: captured keys, files and padding.
 fn filled(value: &mut Value) {
     if let Some(file) = value.get("$file").and_then(Value::as_str) {
         let path = vectors().join("../resources").join(file);
@@ -58,7 +58,7 @@ fn filled(value: &mut Value) {
     match value {
         Value::String(text) if text.starts_with("{{") => *text = SOME_KEY.to_owned(),
         Value::Array(items) => items.iter_mut().for_each(filled),
-        Value::Object(members) => members.values_mut().for_each(filled),
+        Value::Object(fields) => fields.values_mut().for_each(filled),
         _ => {}
     }
 }
@@ -79,7 +79,7 @@ fn made_by_the_gateway(file: &str) -> Vec<Value> {
     let text = std::fs::read_to_string(path).unwrap();
     let recording: Value = serde_json::from_str(&text).unwrap();
     let steps = recording["steps"].as_array().unwrap().clone();
-    let own = |step: &Value| {
+    let is_local = |step: &Value| {
         let expected = &step["expect"];
         let text = expected["message"].as_str().unwrap_or_default();
         let code = expected["code"].as_str().unwrap_or("OK");
@@ -87,11 +87,11 @@ fn made_by_the_gateway(file: &str) -> Vec<Value> {
             && !text.starts_with("Command '")
             && !text.starts_with("{{client-side}}")
     };
-    steps.into_iter().filter(|step| step["rpc"].is_string() && own(step)).collect()
+    steps.into_iter().filter(|step| step["rpc"].is_string() && is_local(step)).collect()
 }
 
-/// The text without what follows a document that is not JSON: where its fault is, in words that are
-/// not contractual (gateway-behaviour §2.1).
+/// The message without the position of a JSON syntax error, whose wording is not part of the
+/// contract (gateway-behaviour §2.1).
 fn without_position(text: &str) -> &str {
     text.split("\n at ").next().unwrap()
 }
@@ -172,7 +172,7 @@ fn with_tenant(tenant: &str) -> Vec<(String, Value)> {
         } else {
             continue;
         };
-        // Not one of 8.6: refused whatever it says.
+        // Brokers of 8.6 do not support it, whatever its tenant.
         if method.name() != "EvaluateConditional" {
             rpcs.push((method.name().to_owned(), json));
         }
@@ -181,13 +181,13 @@ fn with_tenant(tenant: &str) -> Vec<(String, Value)> {
     rpcs
 }
 
-/// What this tenant is answered by every rpc: nothing but the broker's opinion, or this.
-async fn every_rpc_says(stage: &Stage, tenant: &str, why: Option<&str>) {
+/// Asserts that every rpc refuses this tenant with this reason, or leaves it to the broker.
+async fn check_every_rpc(stage: &Stage, tenant: &str, why: Option<&str>) {
     for (rpc, mut request) in with_tenant(tenant) {
         if request.get("requestTimeout").is_some() && rpc == "StreamActivatedJobs" {
-            let members = request.as_object_mut().unwrap();
-            members.remove("requestTimeout");
-            members.remove("maxJobsToActivate");
+            let fields = request.as_object_mut().unwrap();
+            fields.remove("requestTimeout");
+            fields.remove("maxJobsToActivate");
         }
         let failed = failure(stage, &rpc, encoded(&rpc, request)).await;
         let text = failed.as_ref().map_or("", Status::message);
@@ -210,13 +210,13 @@ async fn every_rpc_says(stage: &Stage, tenant: &str, why: Option<&str>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn tenants_are_judged_alike_by_every_rpc() {
+async fn tenants_are_checked_alike_by_every_rpc() {
     let off = stage(|_| ()).await;
     for tenant in ["", "  ", "<default>"] {
-        every_rpc_says(&off, tenant, None).await;
+        check_every_rpc(&off, tenant, None).await;
     }
     for tenant in ["foo", "a b", "<default> "] {
-        every_rpc_says(&off, tenant, Some("multi-tenancy is disabled")).await;
+        check_every_rpc(&off, tenant, Some("multi-tenancy is disabled")).await;
     }
     let on = stage(|config| config.multi_tenancy.enabled = true).await;
     let long = "a".repeat(32);
@@ -231,12 +231,12 @@ async fn tenants_are_judged_alike_by_every_rpc() {
         ("tenant_a.b-c", unknown),
         (&long[..31], unknown),
     ] {
-        every_rpc_says(&on, tenant, Some(why)).await;
+        check_every_rpc(&on, tenant, Some(why)).await;
     }
 }
 
-/// What newer clients may ask for and brokers of 8.6 cannot do: rpc, request, field, version.
-fn newer() -> Vec<(&'static str, Value, &'static str, &'static str)> {
+/// Requests that brokers of 8.6 do not support: rpc, request, field, version.
+fn unsupported_by_8_6() -> Vec<(&'static str, Value, &'static str, &'static str)> {
     let key = SOME_KEY;
     let result = |result: Value| json!({"jobKey": key, "result": result});
     let start = |field: Value| json!({"request": field});
@@ -297,10 +297,10 @@ fn newer() -> Vec<(&'static str, Value, &'static str, &'static str)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_needs_newer_brokers_is_refused_or_exactly_as_by_8_6_ignored() {
+async fn unsupported_fields_are_refused_or_in_exact_mode_ignored() {
     let ours = stage(|_| ()).await;
     let exact = stage(|config| config.compatibility.exact = true).await;
-    for (rpc, request, field, since) in newer() {
+    for (rpc, request, field, since) in unsupported_by_8_6() {
         let message = encoded(rpc, request);
         let refused = failure(&ours, rpc, message.clone()).await.expect(rpc);
         assert_eq!(refused.code(), Code::InvalidArgument, "{rpc} {field}");
@@ -309,8 +309,8 @@ async fn what_needs_newer_brokers_is_refused_or_exactly_as_by_8_6_ignored() {
              version {since} or newer"
         );
         assert_eq!(refused.message(), expected);
-        let judged = failure(&exact, rpc, message).await;
-        let text = judged.as_ref().map_or("", Status::message);
+        let ignored = failure(&exact, rpc, message).await;
+        let text = ignored.as_ref().map_or("", Status::message);
         assert!(!text.contains("it needs brokers"), "{rpc} {field}: {text}");
     }
     let unknown = failure(&ours, "EvaluateConditional", Bytes::new()).await.unwrap();
@@ -323,7 +323,7 @@ async fn what_needs_newer_brokers_is_refused_or_exactly_as_by_8_6_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn jobs_say_what_they_are_for_unless_answers_are_exact() {
+async fn jobs_have_their_kind_unless_exact() {
     for exact in [false, true] {
         let stage = stage(|config| config.compatibility.exact = exact).await;
         stage.broker.state().add_job(1, &NO_VARIABLES);

@@ -1,12 +1,12 @@
-//! Activated jobs as protobuf. Their JSON texts are printed straight into the buffer that is sent.
+//! Encodes activated jobs as protobuf, writing their JSON directly into the send buffer.
 
+use beegate_proto::gateway as pb;
 use bytes::Bytes;
 use prost::encoding::{WireType, encode_varint, message, string};
 use prost::length_delimiter_len;
 
 use super::document::not_json;
 use crate::call::UserTask;
-use crate::grpc::proto as pb;
 use beegate_actors::gateway::ActivatedJob;
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
@@ -62,10 +62,12 @@ pub fn write_element(
     delimited(JOBS, size_hint(job), out, |out| write(job, compatibility, physical_tenant, out))
 }
 
-/// Appends an `ActivatedJob`; exactly as of 8.6 it does not say what it is for. Gives the length of its variables.
+/// Appends an `ActivatedJob` and returns the length of its variables. `compatibility.exact` omits
+/// its kind, user task and physical tenant.
 ///
 /// # Errors
-/// [`GatewayError::Internal`] when its documents cannot be written as JSON. A part of it stays in `out`.
+/// [`GatewayError::Internal`] when its documents cannot be written as JSON. Part of the job then
+/// remains in `out`.
 pub fn write(
     ActivatedJob { key, record: job }: &ActivatedJob,
     compatibility: Compatibility,
@@ -73,19 +75,19 @@ pub fn write(
     out: &mut Vec<u8>,
 ) -> Result<usize, GatewayError> {
     number(field::KEY, key.0, out);
-    text(field::TYPE, &job.job_type, out);
+    string_field(field::TYPE, &job.job_type, out);
     number(field::PROCESS_INSTANCE_KEY, job.process_instance_key, out);
-    text(field::BPMN_PROCESS_ID, &job.bpmn_process_id, out);
+    string_field(field::BPMN_PROCESS_ID, &job.bpmn_process_id, out);
     number(field::PROCESS_DEFINITION_VERSION, job.process_definition_version.into(), out);
     number(field::PROCESS_DEFINITION_KEY, job.process_definition_key, out);
-    text(field::ELEMENT_ID, &job.element_id, out);
+    string_field(field::ELEMENT_ID, &job.element_id, out);
     number(field::ELEMENT_INSTANCE_KEY, job.element_instance_key, out);
     write_document(field::CUSTOM_HEADERS, &job.custom_headers.0, out)?;
-    text(field::WORKER, &job.worker, out);
+    string_field(field::WORKER, &job.worker, out);
     number(field::RETRIES, job.retries.into(), out);
     number(field::DEADLINE, job.deadline, out);
     let variable_bytes = write_document(field::VARIABLES, job.variables.as_msgpack(), out)?;
-    text(field::TENANT_ID, &job.tenant_id, out);
+    string_field(field::TENANT_ID, &job.tenant_id, out);
     if !compatibility.exact {
         if let Some(task) = UserTask::of(job).map_err(unreadable)? {
             message::encode(field::USER_TASK, &user_task(task), out);
@@ -99,10 +101,10 @@ pub fn write(
     }
     string::encode_repeated(field::TAGS, &job.tags, out);
     number(field::PRIORITY, job.priority.into(), out);
-    text(field::BUSINESS_ID, &job.business_id, out);
-    text(field::JOB_LEASE_TOKEN, &job.job_lease_token, out);
+    string_field(field::BUSINESS_ID, &job.business_id, out);
+    string_field(field::JOB_LEASE_TOKEN, &job.job_lease_token, out);
     if !compatibility.exact {
-        text(field::PHYSICAL_TENANT_ID, physical_tenant, out);
+        string_field(field::PHYSICAL_TENANT_ID, physical_tenant, out);
     }
     Ok(variable_bytes)
 }
@@ -117,7 +119,7 @@ fn number(field: u32, value: i64, out: &mut Vec<u8>) {
 }
 
 #[inline(always)]
-fn text(field: u32, value: &str, out: &mut Vec<u8>) {
+fn string_field(field: u32, value: &str, out: &mut Vec<u8>) {
     if !value.is_empty() {
         key(field, WireType::LengthDelimited, out);
         varint(value.len() as u64, out);
@@ -138,7 +140,7 @@ fn varint(value: u64, out: &mut Vec<u8>) {
     }
 }
 
-/// Room is checked once, not for each byte as by prost.
+/// Reserves capacity once, where prost checks it for each byte.
 fn long_varint(mut value: u64, out: &mut Vec<u8>) {
     let (start, mut last) = (out.len(), 0);
     out.extend_from_slice(&[0; 10]);
@@ -152,7 +154,7 @@ fn long_varint(mut value: u64, out: &mut Vec<u8>) {
     out.truncate(start + last + 1);
 }
 
-/// Appends a field with the JSON text of a value; gives the length of the text.
+/// Appends a field with a value as JSON, and returns the length of the JSON.
 fn write_document(field: u32, value: &Bytes, out: &mut Vec<u8>) -> Result<usize, GatewayError> {
     delimited(field, value.len(), out, |out| {
         let begin = out.len();
@@ -170,14 +172,14 @@ fn delimited<T>(
     content: impl FnOnce(&mut Vec<u8>) -> Result<T, GatewayError>,
 ) -> Result<T, GatewayError> {
     key(field, WireType::LengthDelimited, out);
-    let room = out.len()..out.len() + length_delimiter_len(guess);
-    out.resize(room.end, 0);
+    let header = out.len()..out.len() + length_delimiter_len(guess);
+    out.resize(header.end, 0);
     let written = content(out)?;
-    let length = out.len() - room.end;
-    if length_delimiter_len(length) != room.len() {
-        out.splice(room.clone(), std::iter::repeat_n(0, length_delimiter_len(length)));
+    let length = out.len() - header.end;
+    if length_delimiter_len(length) != header.len() {
+        out.splice(header.clone(), std::iter::repeat_n(0, length_delimiter_len(length)));
     }
-    encode_varint(length as u64, &mut &mut out[room.start..]);
+    encode_varint(length as u64, &mut &mut out[header.start..]);
     Ok(written)
 }
 
@@ -218,7 +220,7 @@ mod tests {
     use beegate_wire::record::{JobRecord, RawValue};
 
     #[test]
-    fn write_gives_the_bytes_that_prost_does() {
+    fn write_produces_the_same_bytes_as_prost() {
         let headers = r#"{"io.camunda.zeebe:action":"claim"}"#;
         for large in (0..64).map(|bits| 1_i64 << bits).chain([-1, 0, 127]) {
             let record = JobRecord {
@@ -242,7 +244,7 @@ mod tests {
                 ..Default::default()
             };
             let action = Some("claim".to_owned());
-            // No default for the rest: a new field has to be thought of.
+            // No `..Default::default()`, so that a new field cannot be overlooked.
             let expected = pb::ActivatedJob {
                 key: 1,
                 r#type: "t".repeat(200),
@@ -274,21 +276,21 @@ mod tests {
     }
 
     #[test]
-    fn write_element_has_the_right_lengths_where_they_get_another_digit() {
-        let texts = (0..200).chain(10_600..10_700).chain(16_300..16_400);
-        let texts: Vec<_> =
-            texts.map(|size| format!(r#"{{"a":"{}"}}"#, "x".repeat(size))).collect();
+    fn lengths_are_right_where_their_encoding_grows() {
+        let documents = (0..200).chain(10_600..10_700).chain(16_300..16_400);
+        let documents: Vec<_> =
+            documents.map(|size| format!(r#"{{"a":"{}"}}"#, "x".repeat(size))).collect();
         let mut out = Vec::new();
-        for text in &texts {
-            let record = JobRecord { variables: variables(text).unwrap(), ..Default::default() };
+        for json in &documents {
+            let record = JobRecord { variables: variables(json).unwrap(), ..Default::default() };
             let job = ActivatedJob { key: Key(7), record };
             let written =
                 write_element(&job, Compatibility { exact: false }, "east", &mut out).unwrap();
-            assert_eq!(written, text.len());
+            assert_eq!(written, json.len());
         }
         let read = pb::ActivateJobsResponse::decode(&*out).unwrap();
         assert_eq!(read.encoded_len(), out.len());
-        assert!(read.jobs.iter().map(|job| &job.variables).eq(&texts));
+        assert!(read.jobs.iter().map(|job| &job.variables).eq(&documents));
         assert!(read.jobs.iter().all(|job| job.key == 7 && job.custom_headers == "{}"));
     }
 }

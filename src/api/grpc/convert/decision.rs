@@ -1,11 +1,11 @@
-//! Decisions.
+//! Evaluation of decisions and conditionals.
 
-use super::document::{text, variables};
+use super::document::{json, variables};
 use super::{read, unkeyed};
 use crate::call::Caller;
-use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Reply, Route};
+use beegate_proto::gateway as pb;
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
     ConditionalEvaluationRecord, DecisionEvaluationRecord, EvaluatedDecision, EvaluatedInput,
@@ -31,7 +31,7 @@ pub fn evaluate(
     Ok(unkeyed(CommandKind::EvaluateDecision, Route::RoundRobin, &record, caller))
 }
 
-/// EvaluateConditional, of brokers from 8.9 on. Without a key all processes are looked at.
+/// EvaluateConditional (8.9). Without a key, the start events of all processes are evaluated.
 ///
 /// # Errors
 /// As [`evaluate`].
@@ -48,7 +48,7 @@ pub fn evaluate_conditional(
     Ok(unkeyed(CommandKind::EvaluateConditional, Route::RoundRobin, &record, caller))
 }
 
-/// EvaluateConditional's answer.
+/// EvaluateConditional's response.
 ///
 /// # Errors
 /// As [`evaluated`].
@@ -68,15 +68,15 @@ pub fn conditional_evaluated(
     })
 }
 
-/// EvaluateDecision's answer. A failed evaluation is a success reply that names the failed decision
-/// and has no output. Exactly as of 8.6 it has no field that is newer.
+/// EvaluateDecision's response. A failed evaluation is a success reply that names the failed
+/// decision and has no output. With `exact`, fields newer than 8.6 are omitted.
 ///
 /// # Errors
 /// [`GatewayError::Internal`] when the reply cannot be read.
 pub fn evaluated(reply: &Reply, exact: bool) -> Result<pb::EvaluateDecisionResponse, GatewayError> {
     let record: DecisionEvaluationRecord = read(reply)?;
     let failed = !record.failed_decision_id.is_empty();
-    let decision_output = if failed { String::new() } else { text(&record.decision_output.0)? };
+    let decision_output = if failed { String::new() } else { json(&record.decision_output.0)? };
     let failure_message = if failed { record.evaluation_failure_message } else { String::new() };
     Ok(pb::EvaluateDecisionResponse {
         decision_key: record.decision_key,
@@ -95,7 +95,7 @@ pub fn evaluated(reply: &Reply, exact: bool) -> Result<pb::EvaluateDecisionRespo
         failure_message,
         tenant_id: record.tenant_id,
         decision_instance_key: reply.key.0,
-        // The name newer clients read the same key by (gateway-behaviour §16).
+        // Newer clients read the same key under this name (gateway-behaviour §16).
         decision_evaluation_key: if exact { 0 } else { reply.key.0 },
     })
 }
@@ -107,7 +107,7 @@ fn decision(one: EvaluatedDecision) -> Result<pb::EvaluatedDecision, GatewayErro
         decision_name: one.decision_name,
         decision_version: one.decision_version,
         decision_type: one.decision_type,
-        decision_output: text(&one.decision_output.0)?,
+        decision_output: json(&one.decision_output.0)?,
         matched_rules: one.matched_rules.into_iter().map(rule).collect::<Result<_, _>>()?,
         evaluated_inputs: one.evaluated_inputs.into_iter().map(input).collect::<Result<_, _>>()?,
         tenant_id: one.tenant_id,
@@ -131,7 +131,7 @@ fn input(one: EvaluatedInput) -> Result<pb::EvaluatedDecisionInput, GatewayError
     Ok(pb::EvaluatedDecisionInput {
         input_id: one.input_id,
         input_name: one.input_name,
-        input_value: text(&one.input_value.0)?,
+        input_value: json(&one.input_value.0)?,
     })
 }
 
@@ -139,6 +139,6 @@ fn output(one: EvaluatedOutput) -> Result<pb::EvaluatedDecisionOutput, GatewayEr
     Ok(pb::EvaluatedDecisionOutput {
         output_id: one.output_id,
         output_name: one.output_name,
-        output_value: text(&one.output_value.0)?,
+        output_value: json(&one.output_value.0)?,
     })
 }

@@ -1,10 +1,10 @@
 //! Deploying and deleting resources.
 
+use beegate_proto::gateway as pb;
 use bytes::Bytes;
 
 use super::{DEPLOYMENT, keyed, read, unkeyed};
 use crate::call::{Caller, VersionedFields};
-use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Release, Reply};
 use beegate_request_log::{About, about};
@@ -56,7 +56,7 @@ pub fn deploy_process(request: pb::DeployProcessRequest, caller: &Caller) -> Com
     deployment(resources, DEFAULT_TENANT.to_owned(), caller)
 }
 
-/// DeployResource's answer: processes, decisions, decision requirements, forms.
+/// DeployResource's response: processes, decisions, decision requirements and forms, in that order.
 ///
 /// # Errors
 /// [`GatewayError::Internal`] when the reply cannot be read.
@@ -78,7 +78,7 @@ pub fn deployed(reply: &Reply) -> Result<pb::DeployResourceResponse, GatewayErro
     })
 }
 
-/// DeployProcess' answer.
+/// DeployProcess's response.
 ///
 /// # Errors
 /// As [`deployed`].

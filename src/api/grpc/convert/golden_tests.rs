@@ -37,7 +37,7 @@ fn inline_files(value: &mut Value) {
     }
     match value {
         Value::Array(items) => items.iter_mut().for_each(inline_files),
-        Value::Object(members) => members.values_mut().for_each(inline_files),
+        Value::Object(fields) => fields.values_mut().for_each(inline_files),
         _ => {}
     }
 }
@@ -138,7 +138,7 @@ fn recorded_requests_are_reproduced() {
         assert_eq!(command.kind.intent(), intent, "{name}: intent");
         assert_eq!(command.operation_reference.unwrap_or(-1), reference, "{name}: reference");
         if rpc == "ActivateJobs" {
-            // The amount asked for is what is left of the call's.
+            // The command requests only the jobs that the call still lacks.
             let mut ours = JobBatchRecord::from_bytes(&command.value).unwrap();
             let theirs = Bytes::copy_from_slice(value);
             ours.max_jobs_to_activate =
@@ -182,8 +182,8 @@ fn recorded_reply(file: &str, kind: CommandKind) -> Option<Reply> {
     })
 }
 
-/// The answer as proto3 JSON, in the form the recordings have: absent where it is the default.
-fn answer(rpc: &str, reply: &Reply) -> Option<Value> {
+/// The response as proto3 JSON, in the form of the recordings: default values are omitted.
+fn response(rpc: &str, reply: &Reply) -> Option<Value> {
     let bytes = match rpc {
         "BroadcastSignal" => message::broadcasted(reply).unwrap().encode_to_vec(),
         "CreateProcessInstance" => process_instance::created(reply).unwrap().encode_to_vec(),
@@ -194,7 +194,7 @@ fn answer(rpc: &str, reply: &Reply) -> Option<Value> {
         "DeployResource" => deployment::deployed(reply).unwrap().encode_to_vec(),
         "EvaluateDecision" => decision::evaluated(reply, true).unwrap().encode_to_vec(),
         "PublishMessage" => message::published(reply).unwrap().encode_to_vec(),
-        "SetVariables" => variable::has_set(reply).encode_to_vec(),
+        "SetVariables" => variable::was_set(reply).encode_to_vec(),
         "ActivateJobs" => {
             let batch: JobBatchRecord = read(reply).unwrap();
             if batch.jobs.is_empty() {
@@ -220,24 +220,24 @@ fn answer(rpc: &str, reply: &Reply) -> Option<Value> {
     Some(serde_json::to_value(&message).unwrap())
 }
 
-/// Removes what the recording client knew, but no gateway of 8.6 sends.
+/// Removes the fields that the recording client had, but that a gateway of 8.6 does not send.
 fn without_newer_fields(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(without_newer_fields),
-        Value::Object(members) => {
-            members.remove("decisionEvaluationKey");
-            members.remove("listenerEventType");
-            members.remove("kind");
-            members.values_mut().for_each(without_newer_fields);
+        Value::Object(fields) => {
+            fields.remove("decisionEvaluationKey");
+            fields.remove("listenerEventType");
+            fields.remove("kind");
+            fields.values_mut().for_each(without_newer_fields);
         }
         _ => {}
     }
 }
 
 #[test]
-fn recorded_replies_become_the_recorded_answers() {
+fn recorded_replies_become_the_recorded_responses() {
     let index = index();
-    let mut answers = std::collections::BTreeMap::new();
+    let mut responses = std::collections::BTreeMap::new();
     for exchange in index["exchanges"].as_array().unwrap() {
         let name = exchange["name"].as_str().unwrap();
         let result = &exchange["result"];
@@ -251,8 +251,8 @@ fn recorded_replies_become_the_recorded_answers() {
         });
         let file = exchange["responseFile"].as_str().unwrap();
         let Some(reply) = recorded_reply(file, *kind.unwrap()) else { continue };
-        let Some(answer) = answer(rpc, &reply) else { continue };
-        *answers.entry(rpc.to_owned()).or_insert(0) += 1;
+        let Some(response) = response(rpc, &reply) else { continue };
+        *responses.entry(rpc.to_owned()).or_insert(0) += 1;
         let mut expected = match &result["response"] {
             // One message per reply with jobs; this reply is the call's last.
             Value::Array(messages) => match messages.last() {
@@ -262,7 +262,7 @@ fn recorded_replies_become_the_recorded_answers() {
             message => message.clone(),
         };
         without_newer_fields(&mut expected);
-        assert_eq!(answer, expected, "{name}");
+        assert_eq!(response, expected, "{name}");
     }
-    assert!(answers.len() >= 7, "{answers:?}");
+    assert!(responses.len() >= 7, "{responses:?}");
 }

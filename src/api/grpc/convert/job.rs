@@ -4,9 +4,9 @@ use super::document::variables;
 use super::keyed;
 use crate::call::job::{Corrections, result_type};
 use crate::call::{Caller, VersionedFields, is_blank};
-use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
 use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, Release, StreamJobs};
+use beegate_proto::gateway as pb;
 use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
 
 /// ActivateJobs. `max_message_size` limits each response, in bytes.

@@ -3,9 +3,9 @@
 use super::document::variables;
 use super::{correlation_route, read, unkeyed};
 use crate::call::{Caller, VersionedFields};
-use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Release, Reply, Route};
+use beegate_proto::gateway as pb;
 use beegate_request_log::{About, about};
 use beegate_wire::record::{MessageRecord, SignalRecord};
 
@@ -34,7 +34,7 @@ pub fn publish(
     Ok(unkeyed(CommandKind::PublishMessage, route, &record, caller))
 }
 
-/// PublishMessage's answer.
+/// PublishMessage's response.
 ///
 /// # Errors
 /// [`GatewayError::Internal`] when the reply cannot be read.
@@ -60,7 +60,7 @@ pub fn broadcast(
     Ok(unkeyed(CommandKind::BroadcastSignal, Route::RoundRobin, &record, caller))
 }
 
-/// BroadcastSignal's answer.
+/// BroadcastSignal's response.
 ///
 /// # Errors
 /// As [`published`].

@@ -1,8 +1,9 @@
-//! Protobuf messages ↔ commands and replies: one function per rpc and direction.
+//! Conversion of protobuf requests to commands, and of replies to responses: one function per rpc
+//! and direction.
 //!
-//! Pure translation: no IO, no clock. What a command contains is fixed by the broker protocol
-//! (command-api §2.7); requests are never judged here beyond what the JVM gateway judges itself
-//! (tenants and JSON), everything else is the broker's decision.
+//! The functions are pure: no IO, no clock. The broker protocol determines the content of a command
+//! (command-api §2.7). Requests are validated only as far as the JVM gateway validates them; the
+//! rest is left to the broker.
 
 pub mod activated;
 pub mod decision;
@@ -37,7 +38,7 @@ fn command<R: Record>(
     record: &R,
     caller: &Caller,
 ) -> Command {
-    // Creation walks over the partitions instead of waiting for one (command-api §3.4).
+    // A creation tries the next partition instead of waiting for a leader (command-api §3.4).
     let transport_retry = route != Route::Creation;
     Command {
         kind,
@@ -51,7 +52,7 @@ fn command<R: Record>(
     }
 }
 
-/// The partition that takes every deployment.
+/// The partition that receives every deployment.
 const DEPLOYMENT: Route = Route::Partition(PartitionId::DEPLOYMENT);
 
 /// The record in a reply.

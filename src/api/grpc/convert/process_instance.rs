@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::document::{document_text, variables};
+use super::document::{document_json, variables};
 use super::{keyed, read, unkeyed};
 use crate::call::{Caller, VersionedFields, business_id};
-use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Release, Reply, Route};
+use beegate_proto::gateway as pb;
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
     ActivateInstruction, BusinessIdRecord, CreatedNames, MappingInstruction, MoveInstruction,
@@ -65,7 +65,7 @@ pub fn create(
         .with_reference(reference))
 }
 
-/// CreateProcessInstance's answer.
+/// CreateProcessInstance's response.
 ///
 /// # Errors
 /// [`GatewayError::Internal`] when the reply cannot be read.
@@ -107,7 +107,7 @@ pub fn create_with_result(
     Ok(command)
 }
 
-/// CreateProcessInstanceWithResult's answer.
+/// CreateProcessInstanceWithResult's response.
 ///
 /// # Errors
 /// As [`created`].
@@ -121,7 +121,7 @@ pub fn created_with_result(
         bpmn_process_id: record.bpmn_process_id,
         version: record.version,
         process_instance_key: record.process_instance_key,
-        variables: document_text(&record.variables)?,
+        variables: document_json(&record.variables)?,
         tenant_id: record.tenant_id,
         tags,
         business_id: (!business_id.is_empty()).then_some(business_id),

@@ -3,9 +3,9 @@
 use super::document::variables;
 use super::{command, keyed};
 use crate::call::Caller;
-use crate::grpc::proto as pb;
 use beegate_error::GatewayError;
 use beegate_model::{Command, CommandKind, Key, Reply, Route};
+use beegate_proto::gateway as pb;
 use beegate_wire::record::{IncidentRecord, Symbol, VariableDocumentRecord};
 
 /// SetVariables. The scope's key routes the command but is not its key (command-api §2.7).
@@ -24,9 +24,9 @@ pub fn set(request: &pb::SetVariablesRequest, caller: &Caller) -> Result<Command
         .with_reference(request.operation_reference))
 }
 
-/// SetVariables' answer.
+/// SetVariables' response.
 #[must_use]
-pub fn has_set(reply: &Reply) -> pb::SetVariablesResponse {
+pub fn was_set(reply: &Reply) -> pb::SetVariablesResponse {
     pb::SetVariablesResponse { key: reply.key.0 }
 }
 

@@ -1,5 +1,5 @@
-//! `/v2/clock`. Every partition gets the command, where the JVM gateway sends it to one and leaves
-//! the clocks of a cluster apart (rest-v2 §5.6).
+//! `/v2/clock`. Every partition receives the command. The JVM gateway sends it to only one, so that
+//! the clocks of a cluster diverge (rest-v2 §5.6).
 
 use super::super::input::Input;
 use super::super::json::request;

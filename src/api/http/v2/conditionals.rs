@@ -1,4 +1,4 @@
-//! `/v2/conditionals`, as 8.9 has it.
+//! `/v2/conditionals` (8.9).
 
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
@@ -26,11 +26,11 @@ pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(input.unkeyed(Route::RoundRobin, &record))
 }
 
-pub(super) fn evaluated(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn evaluated(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = ConditionalEvaluationRecord::from_bytes(&reply.value)?;
-    answer.key("conditionalEvaluationKey", reply.key.0);
-    answer.string("tenantId", &record.tenant_id);
-    answer.array("processInstances", |started| {
+    out.key("conditionalEvaluationKey", reply.key.0);
+    out.string("tenantId", &record.tenant_id);
+    out.array("processInstances", |started| {
         record.started_process_instances.iter().try_for_each(|instance| {
             started.object(|one| {
                 one.key("processDefinitionKey", instance.process_definition_key);

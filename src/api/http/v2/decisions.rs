@@ -36,25 +36,25 @@ pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
 }
 
 /// `decisionEvaluationKey` is what 8.8 calls `decisionInstanceKey`.
-pub(super) fn evaluated(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn evaluated(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = DecisionEvaluationRecord::from_bytes(&reply.value)?;
-    answer.key("decisionDefinitionKey", record.decision_key);
-    answer.string("decisionDefinitionId", &record.decision_id);
-    answer.string("decisionDefinitionName", &record.decision_name);
-    answer.int("decisionDefinitionVersion", record.decision_version);
-    answer.string("decisionRequirementsId", &record.decision_requirements_id);
-    answer.key("decisionRequirementsKey", record.decision_requirements_key);
-    answer.msgpack_string("output", &record.decision_output.0)?;
-    answer.string_or_empty("failedDecisionDefinitionId", &record.failed_decision_id);
-    answer.string_or_empty("failureMessage", &record.evaluation_failure_message);
-    answer.string("tenantId", &record.tenant_id);
-    answer.key("decisionInstanceKey", reply.key.0);
-    answer.newer_key("decisionEvaluationKey", reply.key.0);
-    answer.array("evaluatedDecisions", |decisions| {
-        record.evaluated_decisions.iter().zip(1..).try_for_each(|(decision, place)| {
-            // Brokers before 8.8 do not say it.
+    out.key("decisionDefinitionKey", record.decision_key);
+    out.string("decisionDefinitionId", &record.decision_id);
+    out.string("decisionDefinitionName", &record.decision_name);
+    out.int("decisionDefinitionVersion", record.decision_version);
+    out.string("decisionRequirementsId", &record.decision_requirements_id);
+    out.key("decisionRequirementsKey", record.decision_requirements_key);
+    out.msgpack_string("output", &record.decision_output.0)?;
+    out.string_or_empty("failedDecisionDefinitionId", &record.failed_decision_id);
+    out.string_or_empty("failureMessage", &record.evaluation_failure_message);
+    out.string("tenantId", &record.tenant_id);
+    out.key("decisionInstanceKey", reply.key.0);
+    out.newer_key("decisionEvaluationKey", reply.key.0);
+    out.array("evaluatedDecisions", |decisions| {
+        record.evaluated_decisions.iter().zip(1..).try_for_each(|(decision, position)| {
+            // Brokers before 8.8 do not send it.
             let key = match decision.evaluation_instance_key.as_str() {
-                "" => format!("{}-{place}", reply.key.0),
+                "" => format!("{}-{position}", reply.key.0),
                 key => key.to_owned(),
             };
             decisions.object(|o| evaluated_decision(o, decision, &key))

@@ -37,32 +37,32 @@ pub(super) fn deploy(input: &Input<'_>) -> Result<Command, Problem> {
 
 /// The deployment's key is taken from the reply itself: 8.5 brokers leave the property at -1
 /// (command-api §2.7).
-pub(super) fn deployed(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn deployed(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = DeploymentRecord::from_bytes(&reply.value)?;
-    answer.key("deploymentKey", reply.key.0);
-    answer.array("deployments", |items| {
+    out.key("deploymentKey", reply.key.0);
+    out.array("deployments", |items| {
         record.processes_metadata.iter().try_for_each(|m| process(items, m))?;
         record.decisions_metadata.iter().try_for_each(|m| decision(items, m))?;
         record.decision_requirements_metadata.iter().try_for_each(|m| requirements(items, m))?;
         record.form_metadata.iter().try_for_each(|m| form(items, m))?;
         record.resource_metadata.iter().try_for_each(|m| resource(items, m))
     })?;
-    answer.string("tenantId", &record.tenant_id);
+    out.string("tenantId", &record.tenant_id);
     Ok(())
 }
 
-/// What a deployment has. Each item is one of them.
+/// The kinds of resources in a deployment. Each item of the response has exactly one.
 const KINDS: [&str; 5] =
     ["processDefinition", "decisionDefinition", "decisionRequirements", "form", "resource"];
 
 fn item(
     items: &mut Array<'_>,
     kind: &'static str,
-    members: impl FnOnce(&mut Object<'_>),
+    fields: impl FnOnce(&mut Object<'_>),
 ) -> Result<(), DecodeError> {
     items.object(|item| {
         item.object(kind, |object| {
-            members(object);
+            fields(object);
             Ok(())
         })?;
         if item.complete() {

@@ -26,7 +26,7 @@ request! {
     }
 }
 
-/// As 8.8 has it.
+/// Activates elements of an ad-hoc sub-process (8.8).
 pub(super) fn activate_ad_hoc(input: &Input<'_>) -> Result<Command, Problem> {
     let request: ActivateRequest<'_> = input.required()?;
     let elements = request.elements.unwrap_or_default();

@@ -12,7 +12,7 @@ request! {
     }
 }
 
-/// 8.6 does not read the body; from 8.8 on it may name a reference.
+/// 8.6 ignores the body; from 8.8 on it may have an operation reference.
 pub(super) fn resolve(input: &Input<'_>) -> Result<Command, Problem> {
     let request: ResolveRequest<'_> =
         if input.exact { ResolveRequest::default() } else { input.optional()? };

@@ -72,7 +72,7 @@ request! {
 
     struct UpdateRequest<'a> {
         changeset: Changeset<'a> = "changeset";
-        // From 8.8 on; brokers of 8.6 take a reference with every command.
+        // Added to the API in 8.8, but brokers of 8.6 accept a reference with every command.
         operation_reference: i64 = "operationReference";
         job_lease_token: String = "jobLeaseToken";
     }
@@ -84,9 +84,9 @@ request! {
     }
 }
 
-/// A poll for jobs. The JVM gateway neither checks its tenants nor tells the brokers about the caller
-/// (rest-v2 §4), so that brokers with multi-tenancy give it no jobs but those of the default tenant
-/// (command-api §2.6), and others those of any. Here both is done for callers who are known.
+/// A poll for jobs. The JVM gateway of 8.6 neither checks its tenants nor sends the caller to the
+/// brokers (rest-v2 §4). Brokers with multi-tenancy then return only jobs of the default tenant
+/// (command-api §2.6), and others those of any tenant. beegate does both for authenticated callers.
 pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Problem> {
     let request: ActivateRequest<'_> = input.required()?;
     let job_type = request.job_type.unwrap_or_default();
@@ -103,10 +103,10 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     }
     match request.max_jobs_to_activate {
         None => violations.missing("maxJobsToActivate"),
-        // The JVM gateway prints the timeout here, and clients may compare the text.
+        // The JVM gateway prints the timeout here, and clients may compare the message.
         Some(max) if max < 1 => {
-            let shown = request.timeout.map_or_else(|| "null".to_owned(), |t| t.to_string());
-            violations.value("maxJobsToActivate", shown, "greater than 0");
+            let printed = request.timeout.map_or_else(|| "null".to_owned(), |t| t.to_string());
+            violations.value("maxJobsToActivate", printed, "greater than 0");
         }
         Some(_) => {}
     }
@@ -144,8 +144,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     })
 }
 
-/// Appends an activated job. `jobKey` is what 8.6.1 and later call `key`; 8.8 tells a listener's job
-/// from a task's.
+/// Appends an activated job. 8.6.1 renamed `key` to `jobKey`; 8.8 added the kind of job.
 pub(in crate::http) fn activated(
     jobs: &mut Array<'_>,
     job: &ActivatedJob,
@@ -249,7 +248,7 @@ fn job_result(result: ResultRequest<'_>) -> Result<JobResult, Problem> {
     })
 }
 
-/// The command of who holds the lease of its job.
+/// A command for a job, with its lease token if the request has one.
 fn leased(
     input: &Input<'_>,
     token: Option<String>,

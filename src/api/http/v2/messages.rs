@@ -30,7 +30,7 @@ request! {
     }
 }
 
-/// The message's name, which must not be blank; `field` is what violations call it.
+/// Validates the message's name, which must not be blank. `field` is its name in violations.
 fn named(name: Option<String>, field: &str) -> Result<String, Problem> {
     let name = name.unwrap_or_default();
     let mut violations = Violations::default();
@@ -62,10 +62,10 @@ pub(super) fn publish(input: &Input<'_>) -> Result<Command, Problem> {
     input.with(fields, input.unkeyed(route, &record))
 }
 
-pub(super) fn published(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn published(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = MessageRecord::from_bytes(&reply.value)?;
-    answer.key("messageKey", reply.key.0);
-    answer.string("tenantId", &record.tenant_id);
+    out.key("messageKey", reply.key.0);
+    out.string("tenantId", &record.tenant_id);
     Ok(())
 }
 
@@ -87,10 +87,10 @@ pub(super) fn correlate(input: &Input<'_>) -> Result<Command, Problem> {
     input.with(fields, input.unkeyed(route, &record))
 }
 
-pub(super) fn correlated(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn correlated(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = MessageCorrelationRecord::from_bytes(&reply.value)?;
-    answer.key("messageKey", record.message_key);
-    answer.string("tenantId", &record.tenant_id);
-    answer.key("processInstanceKey", record.process_instance_key);
+    out.key("messageKey", record.message_key);
+    out.string("tenantId", &record.tenant_id);
+    out.key("processInstanceKey", record.process_instance_key);
     Ok(())
 }

@@ -173,7 +173,7 @@ fn runtime_instruction(request: Runtime<'_>) -> Result<RuntimeInstruction, Probl
 }
 
 /// The response has variables only if the result was awaited.
-pub(super) fn created(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn created(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let result = if reply.value_type == ValueType::ProcessInstanceResult {
         ProcessInstanceResultRecord::from_bytes(&reply.value)?
     } else {
@@ -188,16 +188,16 @@ pub(super) fn created(reply: &Reply, answer: &mut Object<'_>) -> Result<(), Deco
         }
     };
     created_instance(result.process_instance_key);
-    answer.key("processDefinitionKey", result.process_definition_key);
-    answer.string("processDefinitionId", &result.bpmn_process_id);
-    answer.int("processDefinitionVersion", result.version);
-    answer.key("processInstanceKey", result.process_instance_key);
-    answer.string("tenantId", &result.tenant_id);
-    answer.msgpack("variables", result.variables.as_msgpack())?;
+    out.key("processDefinitionKey", result.process_definition_key);
+    out.string("processDefinitionId", &result.bpmn_process_id);
+    out.int("processDefinitionVersion", result.version);
+    out.key("processInstanceKey", result.process_instance_key);
+    out.string("tenantId", &result.tenant_id);
+    out.msgpack("variables", result.variables.as_msgpack())?;
     let CreatedNames { tags, business_id } = CreatedNames::from_bytes(&reply.value)?;
-    if answer.all() {
-        answer.strings("tags", &tags);
-        answer.string_or_null("businessId", &business_id);
+    if out.all() {
+        out.strings("tags", &tags);
+        out.string_or_null("businessId", &business_id);
     }
     Ok(())
 }
@@ -310,8 +310,9 @@ fn variable_instructions(
     sets.collect()
 }
 
-fn move_instruction(given: Move<'_>) -> Result<MoveInstruction, Problem> {
-    let (source, ancestor) = (given.source.unwrap_or_default(), given.ancestor.unwrap_or_default());
+fn move_instruction(request: Move<'_>) -> Result<MoveInstruction, Problem> {
+    let (source, ancestor) =
+        (request.source.unwrap_or_default(), request.ancestor.unwrap_or_default());
     let scope = ancestor.scope_type.as_deref();
     let mut violations = Violations::default();
     match source.source_type.as_deref() {
@@ -329,8 +330,8 @@ fn move_instruction(given: Move<'_>) -> Result<MoveInstruction, Problem> {
     Ok(MoveInstruction {
         source_element_id: source.source_element_id.unwrap_or_default(),
         source_element_instance_key: source.source_element_instance_key.unwrap_or(-1),
-        target_element_id: given.target_element_id.unwrap_or_default(),
-        variable_instructions: variable_instructions(given.variable_instructions)?,
+        target_element_id: request.target_element_id.unwrap_or_default(),
+        variable_instructions: variable_instructions(request.variable_instructions)?,
         ancestor_scope_key: ancestor.ancestor_element_instance_key.unwrap_or(-1),
         infer_ancestor_scope: scope == Some("inferred"),
         use_source_parent: scope == Some("sourceParent"),

@@ -51,14 +51,14 @@ pub(super) fn delete(input: &Input<'_>) -> Result<Command, Problem> {
 }
 
 /// The response of 8.9 and later.
-pub(super) fn deleted(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn deleted(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = ResourceDeletionRecord::from_bytes(&reply.value)?;
-    answer.key("resourceKey", record.resource_key);
+    out.key("resourceKey", record.resource_key);
     if record.batch_operation_key < 0 {
-        answer.raw("batchOperation", "null");
+        out.raw("batchOperation", "null");
         return Ok(());
     }
-    answer.object("batchOperation", |o| {
+    out.object("batchOperation", |o| {
         o.key("batchOperationKey", record.batch_operation_key);
         o.string("batchOperationType", &record.batch_operation_type);
         Ok(())

@@ -33,9 +33,9 @@ pub(super) fn broadcast(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(input.unkeyed(Route::RoundRobin, &record))
 }
 
-pub(super) fn broadcasted(reply: &Reply, answer: &mut Object<'_>) -> Result<(), DecodeError> {
+pub(super) fn broadcasted(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = SignalRecord::from_bytes(&reply.value)?;
-    answer.key("signalKey", reply.key.0);
-    answer.string("tenantId", &record.tenant_id);
+    out.key("signalKey", reply.key.0);
+    out.string("tenantId", &record.tenant_id);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Every REST request that was captured between a JVM gateway and a broker gives the same bytes.
+//! Every recorded REST request becomes the command that the JVM gateway sent, byte for byte.
 
 use std::fs;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ fn folder() -> PathBuf {
 }
 
 fn exchanges() -> Vec<Value> {
-    /// Bodies are kept as text: the order of their members is part of what is compared.
+    /// Bodies stay unparsed, because the order of their fields is part of the comparison.
     #[derive(serde::Deserialize)]
     struct Bodies {
         exchanges: Vec<Exchange>,
@@ -148,7 +148,7 @@ fn check_route(name: &str, command: &Command, request: &Value) {
         Route::CorrelationKey(_) | Route::RoundRobin => {
             assert_eq!(command.key, Key::NONE, "{name}")
         }
-        Route::Creation => panic!("{name}: REST takes the shared round robin"),
+        Route::Creation => panic!("{name}: REST uses the shared round robin"),
     }
 }
 
@@ -178,7 +178,7 @@ fn commands_are_byte_identical_to_the_captured_ones() {
                 assert_eq!(i64::from(command.kind.intent()), request["intent"], "{name}");
                 assert_eq!(command.kind.value_type().name(), request["valueType"], "{name}");
                 assert!(!command.transport_retry, "{name}");
-                // 8.6 forgets the time that is given to an awaited creation.
+                // 8.6 ignores the timeout of an awaited creation.
                 let body: Value = serde_json::from_slice(input.body).unwrap_or_default();
                 let given = body["requestTimeout"].as_u64().map(Duration::from_millis);
                 assert_eq!(command.timeout, given, "{name}");
@@ -238,11 +238,11 @@ fn value_type(name: &str) -> ValueType {
         .unwrap_or_else(|| panic!("{name} is not a value type"))
 }
 
-/// Members that are written in addition to those of 8.6, for newer clients.
+/// Fields that are written in addition to those of 8.6, for newer clients.
 const ADDED: [&str; 4] = ["jobKey", "decisionEvaluationKey", "tags", "businessId"];
 
 #[test]
-fn answers_have_the_captured_members() {
+fn responses_have_the_captured_fields() {
     let mut checked = 0;
     for exchange in exchanges() {
         let name = exchange["name"].as_str().expect("a name").to_owned();
@@ -259,13 +259,13 @@ fn answers_have_the_captured_members() {
             value: variable_parts(&message, REPLY_FIXED)[0].clone(),
         };
         with_input(&exchange, |action, _| {
-            let Action::Command { respond: Some(answer), .. } = action else { return };
+            let Action::Command { respond: Some(respond), .. } = action else { return };
             let endpoint = ENDPOINTS.iter().find(|e| match e.action {
-                Action::Command { respond: Some(of), .. } => std::ptr::fn_addr_eq(of, answer),
+                Action::Command { respond: Some(of), .. } => std::ptr::fn_addr_eq(of, respond),
                 _ => false,
             });
             let mut out = String::new();
-            object(&mut out, Style::PLAIN, |members| answer(&reply, members))
+            object(&mut out, Style::PLAIN, |fields| respond(&reply, fields))
                 .expect("a readable reply");
             let mut ours: serde_json::Map<String, Value> =
                 serde_json::from_str(&out).expect("JSON");
@@ -286,5 +286,5 @@ fn answers_have_the_captured_members() {
             checked += 1;
         });
     }
-    assert!(checked >= 15, "only {checked} answers");
+    assert!(checked >= 15, "only {checked} responses");
 }

@@ -5,39 +5,39 @@ use crate::call::topology::{broker_id, gateway_version};
 use beegate_model::{BrokerView, ClusterView, PartitionHealth, PartitionRole};
 use beegate_wire::DecodeError;
 
-/// Writes the cluster as gRPC's Topology shows it (command-api §6.1); without a broker the member
-/// `brokers` is left out.
+/// Writes the same data as gRPC's Topology (command-api §6.1). `brokers` is omitted while none is
+/// known.
 pub(in crate::http) fn topology(
     view: &ClusterView,
     exact: bool,
-    answer: &mut Object<'_>,
+    out: &mut Object<'_>,
 ) -> Result<(), DecodeError> {
     if !view.brokers.is_empty() {
-        answer.array("brokers", |brokers| {
+        out.array("brokers", |brokers| {
             view.brokers.iter().try_for_each(|b| brokers.object(|o| broker(o, view, b)))
         })?;
     }
-    answer.int("clusterSize", view.cluster_size);
-    answer.int("partitionsCount", view.partitions_count);
-    answer.int("replicationFactor", view.replication_factor);
-    answer.string("gatewayVersion", gateway_version(view, exact));
-    if answer.all() {
-        answer.string_or_null("clusterId", view.cluster_id.as_deref().unwrap_or_default());
+    out.int("clusterSize", view.cluster_size);
+    out.int("partitionsCount", view.partitions_count);
+    out.int("replicationFactor", view.replication_factor);
+    out.string("gatewayVersion", gateway_version(view, exact));
+    if out.all() {
+        out.string_or_null("clusterId", view.cluster_id.as_deref().unwrap_or_default());
         let change = view.configuration.map_or(0, |configuration| configuration.last_change);
-        answer.string("lastCompletedChangeId", &change.to_string());
+        out.string("lastCompletedChangeId", &change.to_string());
     }
     Ok(())
 }
 
-/// Writes that there is no licence, as an unlicensed JVM gateway does; 8.8 adds what it is for.
-pub(in crate::http) fn license(answer: &mut Object<'_>) -> Result<(), DecodeError> {
-    answer.bool("validLicense", false);
-    answer.string("licenseType", "unknown");
-    if !answer.exact() {
-        answer.bool("isCommercial", false);
+/// Writes the response of an unlicensed JVM gateway, with the fields that 8.8 added.
+pub(in crate::http) fn license(out: &mut Object<'_>) -> Result<(), DecodeError> {
+    out.bool("validLicense", false);
+    out.string("licenseType", "unknown");
+    if !out.exact() {
+        out.bool("isCommercial", false);
     }
-    if answer.all() {
-        answer.raw("expiresAt", "null");
+    if out.all() {
+        out.raw("expiresAt", "null");
     }
     Ok(())
 }
@@ -76,7 +76,7 @@ fn role(role: PartitionRole) -> &'static str {
     }
 }
 
-/// How far the broker has joined the partition. Who takes part in it has.
+/// The replica's membership state. A leader or follower has finished joining.
 fn state(role: PartitionRole) -> &'static str {
     match role {
         PartitionRole::Leader | PartitionRole::Follower => "active",

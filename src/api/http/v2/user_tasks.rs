@@ -46,7 +46,7 @@ pub(super) fn complete(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(input.keyed(&record))
 }
 
-/// A user task that may not be taken from somebody else is claimed instead of assigned.
+/// Without `allowOverride` the task is claimed, which fails if it already has an assignee.
 pub(super) fn assign(input: &Input<'_>) -> Result<Command, Problem> {
     let request: AssignRequest<'_> = input.required()?;
     let assignee = request.assignee.unwrap_or_default();
@@ -71,9 +71,9 @@ pub(super) fn unassign(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(input.keyed(&record))
 }
 
-/// Whether `text` is a date and time with offset, or empty, which resets the date.
-fn is_date(text: &str) -> bool {
-    text.is_empty() || text.parse::<jiff::Timestamp>().is_ok()
+/// Whether `value` is a date and time with offset, or empty, which clears the date.
+fn is_date(value: &str) -> bool {
+    value.is_empty() || value.parse::<jiff::Timestamp>().is_ok()
 }
 
 pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
@@ -111,7 +111,8 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(input.keyed(&record))
 }
 
-/// Sets what changes and names it, in the order the JVM gateway writes (command-api §2.7).
+/// Sets the changed attributes and lists their names, in the JVM gateway's order (command-api
+/// §2.7).
 fn apply(changes: Changeset<'_>, record: &mut UserTaskRecord) {
     let mut changed = |name: &str| record.changed_attributes.push(name.to_owned());
     if let Some(groups) = changes.candidate_groups {
