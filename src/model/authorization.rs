@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::Release;
+use super::release::Release;
 
 /// The caller, as the claims that brokers from 8.8 on check. They reject an authenticated caller
 /// that has neither a username nor a client id.

@@ -138,6 +138,7 @@ fn inline_files(value: &mut Value) {
 fn without_newer_fields(value: &mut Value) {
     if let Value::Object(fields) = value {
         fields.remove("decisionEvaluationKey");
+        fields.remove("resourceKey");
     }
 }
 

@@ -14,8 +14,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::define::record;
-use super::{Document, Record, Symbol};
-use crate::DecodeError;
+use super::document::Document;
+use super::property::{Record, Symbol};
+use crate::error::DecodeError;
 use crate::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
 use crate::msgpack::list_budget;
 use beegate_model::{Authorization, DEFAULT_TENANT, Release, Subject};

@@ -23,18 +23,18 @@ macro_rules! record {
             }
         }
 
-        impl $crate::record::Property for $name {
+        impl $crate::record::property::Property for $name {
             fn write(&self, out: &mut $crate::msgpack::Writer) {
                 let added = 0 $($(+ usize::from($crate::record::define::is_set::<$nty>(&self.$added, $ndefault)))*)?;
                 out.map([$($property),*].len() + added);
                 $(
                     out.str($property);
-                    $crate::record::Property::write(&self.$field, out);
+                    $crate::record::property::Property::write(&self.$field, out);
                 )*
                 $($(
                     if $crate::record::define::is_set::<$nty>(&self.$added, $ndefault) {
                         out.str($nproperty);
-                        $crate::record::Property::write(&self.$added, out);
+                        $crate::record::property::Property::write(&self.$added, out);
                     }
                 )*)?
             }
@@ -46,24 +46,24 @@ macro_rules! record {
                 let added = 0 $($(+ usize::from($crate::record::define::is_set::<$nty>(&self.$added, $ndefault)))*)?;
                 $crate::msgpack::list_header_len(COUNT + added)
                     + NAMES
-                    $(+ $crate::record::Property::encoded_len(&self.$field))*
+                    $(+ $crate::record::property::Property::encoded_len(&self.$field))*
                     $($(+ match $crate::record::define::is_set::<$nty>(&self.$added, $ndefault) {
                         false => 0,
                         true => $crate::msgpack::str_len($nproperty.len())
-                            + $crate::record::Property::encoded_len(&self.$added),
+                            + $crate::record::property::Property::encoded_len(&self.$added),
                     })*)?
             }
 
             fn read(
                 input: &mut $crate::msgpack::Reader<'_>,
-            ) -> Result<Self, $crate::DecodeError> {
+            ) -> Result<Self, $crate::error::DecodeError> {
                 $(let mut $field: Option<$ty> = None;)*
                 $($(let mut $added: Option<$nty> = None;)*)?
                 let mut left = input.map()?;
                 // Brokers write all properties in the declared order: one comparison for each.
                 $(
                     if left > 0 && input.name_if($property) {
-                        let value = <$ty as $crate::record::Property>::read(input)
+                        let value = <$ty as $crate::record::property::Property>::read(input)
                             .map_err(|e| e.in_property($property))?;
                         $field = Some(value);
                         left -= 1;
@@ -72,12 +72,12 @@ macro_rules! record {
                 for _ in 0..left {
                     match input.str_bytes()? {
                         $(name if name == $property.as_bytes() => {
-                            let value = <$ty as $crate::record::Property>::read(input)
+                            let value = <$ty as $crate::record::property::Property>::read(input)
                                 .map_err(|e| e.in_property($property))?;
                             $field = Some(value);
                         })*
                         $($(name if name == $nproperty.as_bytes() => {
-                            let value = <$nty as $crate::record::Property>::read(input)
+                            let value = <$nty as $crate::record::property::Property>::read(input)
                                 .map_err(|e| e.in_property($nproperty))?;
                             $added = Some(value);
                         })*)?
@@ -99,7 +99,7 @@ macro_rules! record {
             }
         }
 
-        impl $crate::record::Record for $name {}
+        impl $crate::record::property::Record for $name {}
     )*};
 }
 
@@ -119,7 +119,7 @@ macro_rules! initial {
 
 macro_rules! absent {
     ($property:literal, $ty:ty) => {
-        return Err($crate::DecodeError::MissingProperty { property: $property })
+        return Err($crate::error::DecodeError::MissingProperty { property: $property })
     };
     ($property:literal, $ty:ty, $default:expr) => {
         $default
