@@ -5,31 +5,33 @@ use beegate_model::Millis;
 /// Timers and switches of the protocol; defaults are Zeebe's (cluster-protocol §3.5).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SwimConfig {
-    /// Between two checks of suspects, own properties and queued updates.
+    /// Interval between checks of suspects, local properties and queued updates.
     pub gossip_interval: Millis,
-    /// Members that each batch of updates is sent to.
+    /// Number of members that each batch of updates is sent to.
     pub gossip_fanout: usize,
-    /// Between the end of one probe round and the next, at least.
+    /// Minimum interval between the end of one probe round and the next.
     pub probe_interval: Millis,
-    /// Same, while no member is known yet: how fast a started gateway finds its brokers.
+    /// The probe interval while no member is known. It determines how fast a new gateway finds its
+    /// brokers.
     pub bootstrap_interval: Millis,
-    /// How long a probe or synchronisation may take; asking others to probe may take twice as long.
+    /// Timeout of a probe or synchronisation. An indirect probe gets twice as long.
     pub probe_timeout: Millis,
     /// Probes that must fail before a member is suspected, the direct one included.
     pub suspect_probes: usize,
     /// How long a member stays suspect before it is dead.
     pub failure_timeout: Millis,
-    /// Between two synchronisations.
+    /// Interval between synchronisations.
     pub sync_interval: Millis,
-    /// Whether a suspicion is told to all members at once.
+    /// Whether a suspicion is broadcast to all members immediately.
     pub broadcast_updates: bool,
-    /// Whether a refutation is told to all members at once.
+    /// Whether a refutation is broadcast to all members immediately.
     pub broadcast_disputes: bool,
-    /// Whether a suspicion is told to the suspect.
+    /// Whether a suspect is notified of the suspicion.
     pub notify_suspect: bool,
-    /// How long hearsay about the life of a dead member is not believed. What it says itself is.
-    pub forget_dead_after: Millis,
-    /// What is over these is refused.
+    /// How long second-hand reports that a dead member is alive are ignored. Its own messages are
+    /// always accepted.
+    pub tombstone_ttl: Millis,
+    /// Limits on what peers send.
     pub limits: Limits,
 }
 
@@ -47,26 +49,27 @@ impl Default for SwimConfig {
             broadcast_updates: false,
             broadcast_disputes: true,
             notify_suspect: false,
-            forget_dead_after: Millis(60_000),
+            tombstone_ttl: Millis(60_000),
             limits: Limits::default(),
         }
     }
 }
 
-/// Bounds of everything that others can make grow.
+/// Limits on all state that peers can grow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Members known at once; more are refused and counted.
+    /// Maximum number of members. Further ones are rejected and counted.
     pub members_max: usize,
-    /// Properties of one member.
+    /// Maximum number of properties per member.
     pub properties_max: usize,
-    /// Bytes of all properties of one member, names included.
+    /// Maximum size of a member's properties in bytes, names included.
     pub property_bytes_max: usize,
-    /// Updates taken from one datagram or synchronisation; the rest is dropped and counted.
+    /// Maximum number of updates per datagram or synchronisation. The rest are dropped and counted.
     pub updates_max: usize,
-    /// Probes on behalf of others at once; more are answered "not reachable".
+    /// Maximum number of concurrent probes on behalf of others. Further requests get the response
+    /// "not reachable".
     pub relays_max: usize,
-    /// Estimated bytes of updates in one datagram; more go into further ones.
+    /// Maximum estimated size of the updates in one datagram. Larger batches are split.
     pub datagram_bytes_max: usize,
 }
 

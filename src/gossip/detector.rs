@@ -1,36 +1,36 @@
-//! Failure detection: which requests are out, and what their outcome says about whom.
+//! Failure detection state: outstanding requests and the current probe round.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::io::{ReplyToken, RequestToken};
 use beegate_model::{MemberId, Millis};
 
-/// What a request of ours is for.
+/// The purpose of an outgoing request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// To see whether the target of the round lives.
+    /// A direct probe of the round's target.
     Probe,
-    /// To let somebody else probe the target of the round.
+    /// A request to another member to probe the round's target.
     Indirect,
-    /// To learn all members.
+    /// A request for the member list.
     Sync,
-    /// To probe on somebody's behalf.
+    /// A probe on behalf of another member.
     Relay {
-        /// Whose request waits for the outcome.
+        /// The request that waits for the outcome.
         reply: ReplyToken,
-        /// Who must answer.
+        /// The member that must respond.
         target: MemberId,
     },
 }
 
-/// A request that is out.
+/// An outstanding request.
 #[derive(Clone, Debug)]
 pub(super) struct Pending {
     pub(super) purpose: Purpose,
     deadline: Millis,
 }
 
-/// Requests that are out, by token; one that is answered, failed or overdue is out no more.
+/// Outstanding requests by token. A request is removed on its response, failure or timeout.
 #[derive(Debug, Default)]
 pub(super) struct Outstanding {
     requests: BTreeMap<RequestToken, Pending>,
@@ -64,15 +64,15 @@ impl Outstanding {
     }
 }
 
-/// A probe round under way: first the direct probe, then others asked to probe.
+/// A probe round in progress: a direct probe, followed by indirect probes.
 #[derive(Debug)]
 pub(super) struct Round {
-    /// Whom it is about; a placeholder's id when it is a contact point.
+    /// The probed member, or a placeholder id for a contact point.
     pub(super) target: MemberId,
-    /// The target's incarnation when it was probed; a newer one clears it.
+    /// The target's incarnation when it was probed. A newer one clears the target of suspicion.
     pub(super) incarnation: i64,
     /// Whether the target is a contact point of unknown id.
     pub(super) contact: bool,
-    /// Others that were asked and have not answered.
-    pub(super) asked: BTreeSet<RequestToken>,
+    /// Indirect probes that have no response yet.
+    pub(super) indirect_probes: BTreeSet<RequestToken>,
 }

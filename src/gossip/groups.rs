@@ -1,8 +1,8 @@
-//! The partition groups besides the default one, which Zeebe 8.10 calls physical tenants: a
-//! [`BrokerDirectory`] for each, from the same events.
+//! The non-default partition groups, which Zeebe 8.10 calls physical tenants. Each has a
+//! [`BrokerDirectory`], and all are fed the same events.
 //!
-//! Invariant: a group is known while a broker has a replica in it, and for [`PATIENCE`] longer; while the
-//! cluster has no broker at all, nobody can say that a group is gone.
+//! Invariant: a group exists while a broker has a replica in it, and for [`GRACE_PERIOD`] longer.
+//! No group is removed while the cluster has no brokers at all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,9 +15,11 @@ use beegate_wire::configuration::{
     ConfigurationError, GroupRouting, RoutingState, decode_group_routing,
 };
 
-/// A broker that starts tells of its groups one after the other.
-const PATIENCE: Millis = Millis(5_000);
-/// Groups known at once; more are ignored. Members name them, and each costs actors.
+/// How long a group without replicas is retained. A starting broker announces its groups one at a
+/// time.
+const GRACE_PERIOD: Millis = Millis(5_000);
+/// Maximum number of groups; further ones are ignored. Peers choose the names, and each group needs
+/// actors.
 const GROUPS_MAX: usize = 64;
 
 #[derive(Debug)]
@@ -25,32 +27,32 @@ struct Group {
     directory: BrokerDirectory,
     /// Whether it was ever seen with a replica.
     found: bool,
-    /// Since when brokers are there, but none has a replica in it.
+    /// Since when the cluster has had brokers, but no replica of this group.
     missing_since: Option<Millis>,
 }
 
 impl Group {
     fn route(&mut self, routing: Option<&RoutingState>) {
-        // What cannot be read is as good as not told.
+        // A malformed routing state is treated as absent.
         if let Some(Ok(configuration)) = routing.map(Configuration::of_group) {
             self.directory.configure(Arc::new(configuration));
         }
     }
 }
 
-/// What an event changed in a group.
+/// A group's name and the changes that an event caused in it.
 pub type Changed = (Arc<str>, Result<Vec<Change>, PropertyError>);
 
-/// See the module.
+/// The directories of the non-default partition groups.
 #[derive(Debug, Default)]
 pub struct Groups {
     by_name: BTreeMap<Arc<str>, Group>,
-    /// How commands find their partition, as far as brokers tell it.
+    /// The routing state of each group, as reported by brokers.
     routing: Arc<GroupRouting>,
 }
 
 impl Groups {
-    /// Takes a membership event, as [`BrokerDirectory::apply`] does. Gives back the groups that it changed.
+    /// Applies a membership event like [`BrokerDirectory::apply`], and returns the changed groups.
     pub fn apply(&mut self, now: Millis, event: &Event) -> Vec<Changed> {
         if let Event::MemberAdded(member) | Event::MetadataChanged(member) = event {
             let named = member.properties.keys();
@@ -80,7 +82,7 @@ impl Groups {
         self.by_name.insert(name.into(), group);
     }
 
-    /// Takes what a cluster configuration says of the groups. Gives back those that it changed.
+    /// Applies the groups' part of a cluster configuration, and returns the changed groups.
     ///
     /// # Errors
     /// The payload cannot be read.
@@ -88,18 +90,20 @@ impl Groups {
         &mut self,
         payload: &[u8],
     ) -> Result<Vec<Arc<str>>, ConfigurationError> {
-        let mut told = decode_group_routing(payload)?;
+        let mut received = decode_group_routing(payload)?;
         let known = &self.routing;
-        told.retain(|name, told| known.get(name).is_none_or(|known| known.version < told.version));
-        if told.is_empty() {
+        received.retain(|name, received| {
+            known.get(name).is_none_or(|known| known.version < received.version)
+        });
+        if received.is_empty() {
             return Ok(Vec::new());
         }
         let mut routing = GroupRouting::clone(known);
-        routing.extend(told.into_iter().take(GROUPS_MAX));
+        routing.extend(received.into_iter().take(GROUPS_MAX));
         Ok(self.configure(Arc::new(routing)))
     }
 
-    /// Takes it as it is.
+    /// Replaces the routing state without merging, and returns the changed groups.
     pub fn configure(&mut self, routing: Arc<GroupRouting>) -> Vec<Arc<str>> {
         let known = std::mem::replace(&mut self.routing, routing);
         let mut changed = Vec::new();
@@ -113,7 +117,7 @@ impl Groups {
         changed
     }
 
-    /// What was learned so.
+    /// The current routing state of all groups.
     #[must_use]
     pub fn routing(&self) -> &Arc<GroupRouting> {
         &self.routing
@@ -130,13 +134,13 @@ impl Groups {
         self.by_name.get_mut(name).map(|group| &mut group.directory)
     }
 
-    /// When a directory has something to end by itself.
+    /// The earliest timeout of any directory.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Millis> {
         self.by_name.values().filter_map(|group| group.directory.poll_timeout()).min()
     }
 
-    /// Ends doubts that are old enough; gives back the groups that this changed.
+    /// Restores leaders whose doubt period has expired, and returns the changed groups.
     pub fn handle_timeout(&mut self, now: Millis) -> Vec<Arc<str>> {
         let groups = self.by_name.iter_mut();
         let changed = groups.filter_map(|(name, group)| {
@@ -145,7 +149,8 @@ impl Groups {
         changed.collect()
     }
 
-    /// Forgets groups that are gone and gives them back. `any_broker`: whether the cluster has one.
+    /// Removes and returns the groups that no longer exist. `any_broker` says whether the cluster
+    /// has a broker.
     pub fn prune(&mut self, now: Millis, any_broker: bool) -> Vec<Arc<str>> {
         let mut gone = Vec::new();
         self.by_name.retain(|name, group| {
@@ -153,7 +158,7 @@ impl Groups {
                 group.missing_since = None;
                 return true;
             }
-            let stays = now - *group.missing_since.get_or_insert(now) < PATIENCE;
+            let stays = now - *group.missing_since.get_or_insert(now) < GRACE_PERIOD;
             if !stays && group.found {
                 gone.push(Arc::clone(name));
             }
@@ -177,13 +182,13 @@ mod tests {
 
     const NOW: Millis = Millis(1_000_000);
 
-    /// Broker 0, which leads so many partitions of each group.
+    /// Broker 0, leading the given number of partitions in each group.
     fn broker(groups: &[(&str, u16)]) -> Member {
         let property = |(group, partitions): &(&str, u16)| {
             let all = || (1..=*partitions).map(PartitionId);
             let info = BrokerInfo {
                 node_id: BrokerId(0),
-                // As 8.10 leaves them.
+                // 8.10 leaves these unset.
                 partitions_count: i32::MIN,
                 cluster_size: 1,
                 replication_factor: i32::MIN,
@@ -213,11 +218,11 @@ mod tests {
     }
 
     #[test]
-    fn each_group_has_partitions_of_its_own() {
+    fn each_group_has_separate_partitions() {
         let mut groups = Groups::default();
         let event = Event::MemberAdded(broker(&[("default", 3), ("billing", 1), ("sales", 2)]));
         let changed = groups.apply(NOW, &event);
-        assert_eq!(changed.len(), 2, "the default one is none of them");
+        assert_eq!(changed.len(), 2, "the default group is not included");
         assert_eq!(names(&groups), ["billing", "sales"]);
         assert_eq!((leaders(&groups, "billing"), leaders(&groups, "sales")), (1, 2));
         let sales = groups.get_mut("sales").unwrap().view(NOW, None, &[]);
@@ -232,11 +237,11 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_configuration_says_which_partitions_get_what() {
+    fn cluster_configuration_determines_the_routing() {
         use configuration::{AllPartitions, GossipState, HashMod, MessageCorrelation};
         use configuration::{GroupConfiguration, GroupedConfiguration, RequestHandling};
 
-        let told = |version, partition_count| {
+        let received = |version, partition_count| {
             let all = AllPartitions { partition_count };
             let strategy = Some(configuration::request_handling::Strategy::AllPartitions(all));
             let hash = HashMod { partition_count };
@@ -253,17 +258,20 @@ mod tests {
             GossipState { cluster_topology: None, grouped }.encode_to_vec()
         };
         let mut groups = Groups::default();
-        assert!(groups.learn_configuration(&told(1, 1)).unwrap().is_empty(), "nobody has it yet");
-        // A second partition is there, but does not take part yet.
+        assert!(
+            groups.learn_configuration(&received(1, 1)).unwrap().is_empty(),
+            "the group is not known yet"
+        );
+        // A second partition exists, but is not active yet.
         groups.apply(NOW, &Event::MemberAdded(broker(&[("billing", 2)])));
         let numbers = |groups: &mut Groups| {
             let view = groups.get_mut("billing").unwrap().view(NOW, None, &[]);
             (view.partitions_count, view.correlation_partitions, view.active_partition_count())
         };
         assert_eq!(numbers(&mut groups), (2, Some(1), 1));
-        assert_eq!(groups.learn_configuration(&told(2, 2)), Ok(vec!["billing".into()]));
+        assert_eq!(groups.learn_configuration(&received(2, 2)), Ok(vec!["billing".into()]));
         assert_eq!(numbers(&mut groups), (2, Some(2), 2));
-        assert_eq!(groups.learn_configuration(&told(1, 1)), Ok(vec![]), "that is old");
+        assert_eq!(groups.learn_configuration(&received(1, 1)), Ok(vec![]), "an outdated version");
     }
 
     #[test]
@@ -276,28 +284,28 @@ mod tests {
     }
 
     #[test]
-    fn a_group_is_forgotten_when_brokers_are_there_without_it_for_a_while() {
+    fn group_without_replicas_is_pruned_after_the_grace_period() {
         let mut groups = Groups::default();
         let member = broker(&[("billing", 1)]);
         groups.apply(NOW, &Event::MemberAdded(member.clone()));
         groups.apply(NOW, &Event::MemberRemoved(member.clone()));
-        let late = NOW + PATIENCE + PATIENCE;
-        assert!(groups.prune(late, false).is_empty(), "no broker is left to tell of it");
+        let late = NOW + GRACE_PERIOD + GRACE_PERIOD;
+        assert!(groups.prune(late, false).is_empty(), "the cluster has no brokers");
         assert!(groups.prune(late, true).is_empty());
-        assert!(groups.prune(late + PATIENCE - Millis(1), true).is_empty());
+        assert!(groups.prune(late + GRACE_PERIOD - Millis(1), true).is_empty());
         assert_eq!(names(&groups), ["billing"]);
-        assert_eq!(groups.prune(late + PATIENCE, true), ["billing".into()]);
+        assert_eq!(groups.prune(late + GRACE_PERIOD, true), ["billing".into()]);
         assert!(names(&groups).is_empty());
 
         groups.apply(NOW, &Event::MemberAdded(member.clone()));
         groups.apply(NOW, &Event::MemberRemoved(member.clone()));
         assert!(groups.prune(late, true).is_empty());
         groups.apply(NOW, &Event::MemberAdded(member));
-        assert!(groups.prune(late + PATIENCE, true).is_empty(), "it came back in time");
+        assert!(groups.prune(late + GRACE_PERIOD, true).is_empty(), "it came back in time");
     }
 
     #[test]
-    fn members_cannot_name_groups_without_end() {
+    fn number_of_groups_is_limited() {
         let mut groups = Groups::default();
         for number in 0..GROUPS_MAX + 5 {
             let name = format!("group-{number}");

@@ -3,7 +3,7 @@
 use beegate_model::{MemberId, Millis};
 use beegate_wire::swim::{Address, Member, Properties, Request, Response, Version};
 
-/// Who we are.
+/// The identity of the local member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SwimIdentity {
     /// Our member id; must be unique in the cluster.
@@ -12,81 +12,82 @@ pub struct SwimIdentity {
     pub address: Address,
     /// Version of our program.
     pub version: Option<Version>,
-    /// What we tell about ourselves from the start.
+    /// Our initial properties.
     pub properties: Properties,
 }
 
-/// Names a request of ours until it is answered, failed or timed out.
+/// Identifies an outgoing request until its response, failure or timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestToken(pub u64);
 
-/// Names a request of somebody else that waits for our reply; chosen by the caller.
+/// Identifies an incoming request that waits for our reply. The caller chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyToken(pub u64);
 
-/// Something that happened.
+/// An input to the state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// Time passed.
     Tick,
-    /// A member asks something.
+    /// A member sent a request.
     Request {
         /// Repeated by [`Output::Reply`].
         token: ReplyToken,
-        /// What it asks.
+        /// The request.
         request: Request,
     },
-    /// A request of ours was answered.
+    /// A response to one of our requests arrived.
     Response {
-        /// Which.
+        /// Identifies the request.
         token: RequestToken,
-        /// The answer.
+        /// The response.
         response: Response,
     },
-    /// A request of ours failed: refused, closed, or answered with a bad status.
+    /// One of our requests failed: the connection was refused or closed, or the status was an
+    /// error.
     RequestFailed {
-        /// Which.
+        /// Identifies the request.
         token: RequestToken,
     },
     /// A gossip datagram arrived.
     Gossip(Vec<Member>),
-    /// Tell something about ourselves from now on; `None` takes it back from what we send, but
-    /// others keep what they once heard.
+    /// Sets one of our properties. `None` stops sending it, but peers retain the last value they
+    /// received.
     SetProperty {
         /// Name of the property.
         name: String,
         /// Its value.
         value: Option<String>,
     },
-    /// We are about to end: everybody is told, so that nobody has to find out by suspecting us.
+    /// We are shutting down. All members are notified, so that they need not detect a failure.
     Leave,
 }
 
-/// Something to do.
+/// An action for the driver to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Ask a member over a fresh connection. No answer within `timeout` counts as failed, whether
-    /// it is reported or not.
+    /// Send a request over a new connection. It fails after `timeout`, whether or not the driver
+    /// reports that.
     Send {
-        /// Whom.
+        /// The recipient.
         to: Address,
         /// Repeated by the response.
         token: RequestToken,
-        /// What.
+        /// The request.
         request: Request,
-        /// How long the answer may take, connecting included.
+        /// The timeout, including the time to connect.
         timeout: Millis,
     },
-    /// Answer a member.
+    /// Respond to a request.
     Reply {
-        /// Which request.
+        /// Identifies the request.
         token: ReplyToken,
-        /// The answer.
+        /// The response.
         response: Response,
     },
     /// Send a gossip datagram.
     Datagram {
-        /// Whom.
+        /// The recipient.
         to: Address,
         /// Its content.
         updates: Vec<Member>,
@@ -102,10 +103,10 @@ pub enum Event {
     MemberAdded(Member),
     /// A member is gone, or its process was replaced.
     MemberRemoved(Member),
-    /// A member became suspect or is no longer.
+    /// A member became suspect or reachable again.
     ReachabilityChanged(Member),
-    /// A member, or we, tell something else about it or us.
+    /// The properties of a member changed, possibly our own.
     MetadataChanged(Member),
-    /// Somebody else uses our member id; brokers will take the two for one.
+    /// Another process uses our member id. Brokers will treat the two as one member.
     IdentityConflict(Member),
 }

@@ -1,13 +1,14 @@
-//! Who is in the cluster: the SWIM protocol as Zeebe speaks it, without IO and without a clock.
+//! Cluster membership: Zeebe's variant of the SWIM protocol, without IO and without a clock.
 //!
-//! [`Swim`] takes requests, replies, datagrams and the time, and gives requests, replies, datagrams
-//! and events. The topology drives one for the gateway, the embedded broker one for itself.
-//! [`BrokerDirectory`] turns the events into the cluster view that commands are routed by; [`Groups`] does
-//! so for each partition group besides the default one.
-//! Source: cluster-protocol §3; states and deviations: `src/gossip/LIFECYCLE.md`.
+//! [`Swim`] consumes requests, replies, datagrams and the time, and produces requests, replies,
+//! datagrams and events. The gateway's topology and the embedded broker each drive one.
+//! [`BrokerDirectory`] turns the events into the cluster view that commands are routed by, and
+//! [`Groups`] does so for each non-default partition group. The source is cluster-protocol §3;
+//! `src/gossip/LIFECYCLE.md` lists the states and deviations.
 //!
-//! Invariants: same seed and inputs give the same outputs; every collection fed from outside has a
-//! limit; every request is answered within the call that brings it, except probes on behalf.
+//! Invariants: the same seed and inputs produce the same outputs; every collection that peers can
+//! grow has a limit; every request gets its response in the call that delivers it, except for
+//! indirect probes.
 
 mod broker_directory;
 mod config;

@@ -1,4 +1,4 @@
-//! What we know of each member, and the rules by which news replace it (cluster-protocol §3.6).
+//! The member table and the rules for applying updates to it (cluster-protocol §3.6).
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,12 +7,12 @@ use super::io::Event;
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Properties};
 
-/// A member and what we make of it. Its state is never absent and never dead: the dead are removed.
+/// An entry of the member table. Its state is never absent or dead: dead members are removed.
 #[derive(Clone, Debug)]
 pub struct KnownMember {
-    /// The member as we know it.
+    /// The latest known state of the member.
     pub member: Member,
-    /// When it last spoke to us or answered us; none while we know it by hearsay only.
+    /// When it last sent us a request or response; `None` if it is known only second-hand.
     pub last_heard: Option<Millis>,
     pub(super) suspect_since: Option<Millis>,
 }
@@ -23,30 +23,30 @@ impl KnownMember {
     }
 }
 
-/// How much was refused or happened, since the start.
+/// Event counts since startup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Updates refused because a limit was reached.
+    /// Updates rejected because a limit was reached.
     pub refused: u64,
-    /// Updates about dead members that were not believed.
+    /// Stale updates about dead members that were ignored.
     pub stale: u64,
-    /// Times we refuted an opinion about ourselves.
+    /// Refutations of claims about the local member.
     pub refutations: u64,
-    /// Probes of ours that failed, contact points included.
+    /// Failed probes, including those of contact points.
     pub probes_failed: u64,
-    /// Members that we ourselves began to suspect.
+    /// Suspicions raised by the local member.
     pub suspicions: u64,
-    /// Members that we ourselves declared dead.
+    /// Members declared dead by the local member.
     pub deaths: u64,
 }
 
-/// Where news come from.
+/// The origin of an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
     /// From the member itself.
     FirstHand,
-    /// From somebody else.
-    Hearsay,
+    /// From another member.
+    SecondHand,
 }
 
 /// A member that died.
@@ -62,7 +62,7 @@ pub(super) struct Members {
     limits: Limits,
     known: BTreeMap<MemberId, KnownMember>,
     dead: BTreeMap<MemberId, Tombstone>,
-    /// Latest news of each member that still must be told.
+    /// The latest update of each member that has not been gossiped yet.
     pub(super) queue: BTreeMap<MemberId, Member>,
     pub(super) events: VecDeque<Event>,
     pub(super) counters: Counters,
@@ -100,14 +100,15 @@ impl Members {
         self.known.get(id).map(|known| &known.member.address)
     }
 
-    /// Notes that a member spoke to us.
-    pub(super) fn heard(&mut self, now: Millis, id: &MemberId) {
+    /// Records direct contact with a member.
+    pub(super) fn record_contact(&mut self, now: Millis, id: &MemberId) {
         if let Some(known) = self.known.get_mut(id) {
             known.last_heard = Some(now);
         }
     }
 
-    /// Takes news about another member. News without state are placeholders and say nothing.
+    /// Applies an update about another member. Updates without a state are placeholders and are
+    /// ignored.
     pub(super) fn apply(&mut self, now: Millis, update: Member, source: Source) {
         let Some(state) = update.state else { return };
         let extra = update.original.as_ref().map_or(0, |original| original.extra_bytes());
@@ -134,7 +135,7 @@ impl Members {
             Some(_) => {}
         }
         if source == Source::FirstHand {
-            self.heard(now, &id);
+            self.record_contact(now, &id);
         }
     }
 
@@ -169,15 +170,16 @@ impl Members {
             return;
         }
         match self.dead.get(&update.id) {
-            Some(grave) if grave.incarnation >= update.incarnation => {
-                if source == Source::Hearsay {
+            Some(tombstone) if tombstone.incarnation >= update.incarnation => {
+                if source == Source::SecondHand {
                     self.counters.stale += 1;
                     return;
                 }
-                // It lives, but others hold it dead at this incarnation. As a suspect it is probed
-                // next, refutes, and the higher incarnation convinces everybody.
+                // The member is alive, but others consider it dead at this incarnation. As a
+                // suspect it is probed next and refutes, and its higher incarnation then wins
+                // everywhere.
                 update.state = Some(MemberState::Suspect);
-                update.incarnation = grave.incarnation;
+                update.incarnation = tombstone.incarnation;
             }
             _ => drop(self.queue.insert(update.id.clone(), update.clone())),
         }
@@ -192,7 +194,7 @@ impl Members {
         self.known.insert(id, KnownMember { member, last_heard: None, suspect_since });
     }
 
-    /// A new process took the id: nothing of the old one stays.
+    /// Replaces a member whose id a new process has taken over, discarding all its state.
     fn replace(&mut self, now: Millis, update: Member, state: MemberState) {
         debug_assert_ne!(state, MemberState::Dead);
         if let Some(old) = self.known.remove(&update.id) {
@@ -224,14 +226,14 @@ impl Members {
         self.enqueue(&id, update);
     }
 
-    /// Takes a worse state at the same incarnation; a better one changes nothing.
+    /// Applies a worse state at the same incarnation. A better state is ignored.
     fn advance(&mut self, now: Millis, id: &MemberId, state: MemberState) {
         let Some(known) = self.known.get_mut(id) else { return };
         if state <= known.state() {
             return;
         }
         if state == MemberState::Dead {
-            self.bury(now, id);
+            self.remove_dead(now, id);
             return;
         }
         known.member.state = Some(state);
@@ -239,45 +241,45 @@ impl Members {
         self.events.push_back(Event::ReachabilityChanged(known.member.clone()));
     }
 
-    /// Adds and overwrites; what was said once stays (cluster-protocol §3.6).
-    fn merge_properties(&mut self, id: &MemberId, news: &Properties) {
+    /// Adds and overwrites properties, but never removes one (cluster-protocol §3.6).
+    fn merge_properties(&mut self, id: &MemberId, latest: &Properties) {
         let Some(known) = self.known.get(id) else { return };
         let mut merged = known.member.properties.clone();
-        merged.extend(news.iter().map(|(name, value)| (name.clone(), value.clone())));
+        merged.extend(latest.iter().map(|(name, value)| (name.clone(), value.clone())));
         if merged == known.member.properties {
             return;
         }
-        // A member that renames its properties without end would grow for ever; start over from
-        // what it says now, which is within the limits.
-        let merged = if self.fits(&merged) { merged } else { news.clone() };
+        // A member that keeps renaming its properties would grow without bound. Start over from its
+        // current properties, which are within the limits.
+        let merged = if self.fits(&merged) { merged } else { latest.clone() };
         if let Some(known) = self.known.get_mut(id) {
             known.member.properties = merged;
             self.events.push_back(Event::MetadataChanged(known.member.clone()));
         }
     }
 
-    /// Queues what we now hold of a member, or the news of its death.
+    /// Queues a member's current state, or its death, for gossip.
     fn enqueue(&mut self, id: &MemberId, update: Member) {
-        let news = self.known.get(id).map_or(update, |known| known.member.clone());
-        self.queue.insert(id.clone(), news);
+        let latest = self.known.get(id).map_or(update, |known| known.member.clone());
+        self.queue.insert(id.clone(), latest);
     }
 
-    fn bury(&mut self, now: Millis, id: &MemberId) -> Option<Member> {
+    fn remove_dead(&mut self, now: Millis, id: &MemberId) -> Option<Member> {
         let KnownMember { mut member, .. } = self.known.remove(id)?;
         if self.dead.len() >= self.limits.members_max {
-            let oldest = self.dead.iter().min_by_key(|(_, grave)| grave.since);
+            let oldest = self.dead.iter().min_by_key(|(_, tombstone)| tombstone.since);
             if let Some(oldest) = oldest.map(|(id, _)| id.clone()) {
                 self.dead.remove(&oldest);
             }
         }
-        let grave = Tombstone { incarnation: member.incarnation, since: now };
-        self.dead.insert(id.clone(), grave);
+        let tombstone = Tombstone { incarnation: member.incarnation, since: now };
+        self.dead.insert(id.clone(), tombstone);
         member.state = Some(MemberState::Dead);
         self.events.push_back(Event::MemberRemoved(member.clone()));
         Some(member)
     }
 
-    /// Suspects a member, unless it has shown a newer incarnation since it was probed.
+    /// Suspects a member, unless its incarnation has increased since it was probed.
     pub(super) fn suspect(&mut self, now: Millis, id: &MemberId, probed: i64) -> Option<&Member> {
         let known = self.known.get_mut(id)?;
         if known.member.incarnation != probed || known.state() != MemberState::Alive {
@@ -291,19 +293,20 @@ impl Members {
         Some(&known.member)
     }
 
-    /// Buries members that were suspect for longer than `timeout`, and queues the news.
-    pub(super) fn expire(&mut self, now: Millis, timeout: Millis, forget_dead_after: Millis) {
+    /// Removes members that were suspect for longer than `timeout`, and queues their deaths for
+    /// gossip.
+    pub(super) fn expire(&mut self, now: Millis, timeout: Millis, tombstone_ttl: Millis) {
         let overdue =
             |known: &&KnownMember| known.suspect_since.is_some_and(|since| now - since > timeout);
         let ids: Vec<_> =
             self.known.values().filter(overdue).map(|known| known.member.id.clone()).collect();
         for id in ids {
-            if let Some(member) = self.bury(now, &id) {
+            if let Some(member) = self.remove_dead(now, &id) {
                 self.counters.deaths += 1;
                 self.queue.insert(id, member);
             }
         }
-        self.dead.retain(|_, grave| now - grave.since <= forget_dead_after);
+        self.dead.retain(|_, tombstone| now - tombstone.since <= tombstone_ttl);
     }
 
     pub(super) fn check(&self) {
@@ -319,8 +322,9 @@ impl Members {
     }
 }
 
-/// Whether news are of another process with the same id: another version, or a later start. JVM
-/// members recognise only the former and then keep the old address (cluster-protocol §3.6).
+/// Whether an update describes another process with the same id: a different version or a later
+/// start time. JVM members detect only the former, and then keep the old address (cluster-protocol
+/// §3.6).
 fn is_replacement(known: &Member, update: &Member, state: MemberState) -> bool {
     if state == MemberState::Dead {
         return false;

@@ -1,4 +1,4 @@
-//! The protocol itself: what to answer, when to ask, what to make of it.
+//! The SWIM state machine: request handling, probes, synchronisation and gossip.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,7 +14,7 @@ use super::targets::Targets;
 use beegate_model::{MemberId, MemberState, Millis};
 use beegate_wire::swim::{Address, Member, Request, Response};
 
-/// Synchronisations that are left out in a row while they would bring no news.
+/// Number of consecutive synchronisations that are skipped while the membership is stable.
 const SYNCS_SKIPPED: i64 = 5;
 
 /// One member's part in the protocol. Feed inputs with [`Swim::handle`], then drain
@@ -31,7 +31,7 @@ pub struct Swim {
     round: Option<Round>,
     sync_order: Vec<MemberId>,
     syncing: bool,
-    /// When a synchronisation last showed the members that we know, if nothing has changed since.
+    /// When a synchronisation last matched our member list, if nothing has changed since.
     agreed: Option<Millis>,
     next_gossip: Millis,
     next_probe: Millis,
@@ -41,8 +41,8 @@ pub struct Swim {
 }
 
 impl Swim {
-    /// A member that starts now. `now` is the wall clock: it becomes the first incarnation, so that
-    /// a restart has a higher one. The first probes are due at once.
+    /// Creates a member. `now` is the wall clock time and becomes the first incarnation, so that a
+    /// restarted member has a higher one. The first probes are due immediately.
     #[must_use]
     pub fn new(
         config: SwimConfig,
@@ -86,7 +86,7 @@ impl Swim {
         }
     }
 
-    /// We, as others shall know us.
+    /// The local member, as advertised to others.
     #[must_use]
     pub fn own(&self) -> &Member {
         &self.own
@@ -97,58 +97,58 @@ impl Swim {
         self.members.iter()
     }
 
-    /// One other member.
+    /// Looks up another member.
     #[must_use]
     pub fn member(&self, id: &MemberId) -> Option<&KnownMember> {
         self.members.get(id)
     }
 
-    /// What was refused, suspected, refuted so far.
+    /// Event counts since startup.
     #[must_use]
     pub fn counters(&self) -> Counters {
         self.members.counters
     }
 
-    /// The next thing to do.
+    /// Returns the next action to perform.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// When [`Input::Tick`] is due if nothing else comes before.
+    /// When the next [`Input::Tick`] is due, unless another input arrives first.
     #[must_use]
     pub fn poll_timeout(&self) -> Millis {
-        // Without news nobody is woken only to gossip.
-        let gossip = self.has_news().then_some(self.next_gossip);
+        // Do not wake up to gossip when there are no updates.
+        let gossip = self.has_updates().then_some(self.next_gossip);
         let next = [gossip, self.probe_due(), self.sync_due(), self.outstanding.next_deadline()];
-        // A round and a synchronisation have a deadline.
+        // A running round or synchronisation always has a deadline.
         next.into_iter().flatten().min().unwrap_or(self.next_gossip)
     }
 
-    /// When the next probe is due; none while one is under way.
+    /// When the next probe is due; `None` while one is in progress.
     fn probe_due(&self) -> Option<Millis> {
         self.round.is_none().then(|| self.targets.due(self.next_probe, &self.members, &self.config))
     }
 
-    /// Whether there is something to tell, and somebody to tell it.
-    fn has_news(&self) -> bool {
+    /// Whether there are updates to gossip and members to send them to.
+    fn has_updates(&self) -> bool {
         self.own_changed || (!self.members.queue.is_empty() && self.members.len() > 0)
     }
 
-    /// Takes an input; what follows from it is in [`Swim::poll_output`] when this returns.
+    /// Handles an input. The resulting actions are available from [`Swim::poll_output`].
     pub fn handle(&mut self, now: Millis, input: Input) {
         match input {
             Input::Tick => {}
-            Input::Request { token, request } => self.answer(now, token, request),
+            Input::Request { token, request } => self.handle_request(now, token, request),
             Input::Response { token, response } => self.succeeded(now, token, response),
             Input::RequestFailed { token } => self.failed(now, token),
-            Input::Gossip(updates) => self.hear_all(now, updates),
+            Input::Gossip(updates) => self.apply_updates(now, updates),
             Input::SetProperty { name, value } => self.set_property(name, value),
             Input::Leave => self.leave(),
         }
         self.publish_events(now);
         self.run_timers(now);
         self.members.check();
-        debug_assert!(self.poll_timeout() > now, "a timer that is due was not served");
+        debug_assert!(self.poll_timeout() > now, "a due timer was not handled");
     }
 
     fn run_timers(&mut self, now: Millis) {
@@ -168,18 +168,18 @@ impl Swim {
         }
     }
 
-    // ---- what others ask ----
+    // ---- incoming requests ----
 
-    fn answer(&mut self, now: Millis, token: ReplyToken, request: Request) {
+    fn handle_request(&mut self, now: Millis, token: ReplyToken, request: Request) {
         let response = match request {
             Request::Probe { prober, target } => {
                 self.refute_as_target(&target);
-                self.hear(now, *prober, Source::FirstHand);
+                self.apply_update(now, *prober, Source::FirstHand);
                 Response::Member(Box::new(self.own.clone()))
             }
             Request::Sync(member) => {
-                self.hear(now, *member, Source::FirstHand);
-                Response::Members(self.everybody())
+                self.apply_update(now, *member, Source::FirstHand);
+                Response::Members(self.sync_members())
             }
             Request::ProbeFor(target) => {
                 if self.outstanding.relays() < self.config.limits.relays_max {
@@ -196,14 +196,14 @@ impl Swim {
 
     /// The members for a sync response. It is one list, so it leaves out members with another
     /// layout than ours; the requester learns of those from gossip and from brokers.
-    fn everybody(&self) -> Vec<Member> {
+    fn sync_members(&self) -> Vec<Member> {
         let others = self.members.iter().map(|known| &known.member);
         let others = others.filter(|member| member.has_layout_of(&self.own)).cloned();
         std::iter::once(self.own.clone()).chain(others).collect()
     }
 
-    /// A prober shows us how it knows us; if that is not how we are, we outbid it
-    /// (cluster-protocol §3.4).
+    /// A probe carries the prober's view of us. If that is wrong, refute it with a higher
+    /// incarnation (cluster-protocol §3.4).
     fn refute_as_target(&mut self, seen: &Member) {
         if seen.id != self.own.id {
             return;
@@ -225,28 +225,28 @@ impl Swim {
         }
     }
 
-    // ---- what others tell ----
+    // ---- incoming updates ----
 
-    fn hear_all(&mut self, now: Millis, mut updates: Vec<Member>) {
+    fn apply_updates(&mut self, now: Millis, mut updates: Vec<Member>) {
         let limit = self.config.limits.updates_max;
         self.members.counters.refused += updates.len().saturating_sub(limit) as u64;
         updates.truncate(limit);
         for update in updates {
-            self.hear(now, update, Source::Hearsay);
+            self.apply_update(now, update, Source::SecondHand);
         }
     }
 
-    fn hear(&mut self, now: Millis, update: Member, source: Source) {
+    fn apply_update(&mut self, now: Millis, update: Member, source: Source) {
         if update.id == self.own.id {
-            self.hear_of_ourselves(update);
+            self.apply_update_about_self(update);
             return;
         }
         self.members.apply(now, update, source);
     }
 
-    /// JVM members ignore news about themselves and refute only when probed. We outbid a rumour of
-    /// our end, or of an earlier life of ours, as soon as we hear it.
-    fn hear_of_ourselves(&mut self, rumour: Member) {
+    /// JVM members ignore updates about themselves and refute only when probed. We immediately
+    /// refute a rumour that we have failed, or one about an earlier process with our id.
+    fn apply_update_about_self(&mut self, rumour: Member) {
         if rumour.address != self.own.address {
             if self.conflict.as_ref() != Some(&rumour.address) {
                 self.conflict = Some(rumour.address.clone());
@@ -269,8 +269,8 @@ impl Swim {
         self.own_changed |= before != value;
     }
 
-    /// The protocol has no word for leaving; being dead, at an incarnation that nobody else has
-    /// heard of, does the same. From now on we say so to whoever asks, too.
+    /// The protocol has no leave message. Declaring ourselves dead at a new incarnation has the
+    /// same effect. Later responses report that state too.
     fn leave(&mut self) {
         self.own.state = Some(MemberState::Dead);
         self.own.incarnation = self.own.incarnation.saturating_add(1);
@@ -289,7 +289,7 @@ impl Swim {
             target: target.id.clone(),
             incarnation: target.incarnation,
             contact: target.state.is_none(),
-            asked: BTreeSet::new(),
+            indirect_probes: BTreeSet::new(),
         });
         self.send_probe(now, target, Purpose::Probe);
     }
@@ -316,16 +316,16 @@ impl Swim {
 
     fn end_round(&mut self, now: Millis) {
         self.round = None;
-        let nobody = self.members.len() == 0;
+        let no_members = self.members.len() == 0;
         let pause =
-            if nobody { self.config.bootstrap_interval } else { self.config.probe_interval };
+            if no_members { self.config.bootstrap_interval } else { self.config.probe_interval };
         self.next_probe = now + pause;
     }
 
     fn succeeded(&mut self, now: Millis, token: RequestToken, response: Response) {
         let Some(purpose) = self.outstanding.close(token) else { return };
         match (purpose, response) {
-            (Purpose::Probe, Response::Member(member)) => self.probe_answered(now, *member),
+            (Purpose::Probe, Response::Member(member)) => self.probe_succeeded(now, *member),
             (Purpose::Indirect, Response::Reachable(true)) => self.end_round(now),
             (Purpose::Sync, Response::Members(members)) => {
                 let is_known =
@@ -333,7 +333,7 @@ impl Swim {
                 let agrees =
                     members.len() == self.members.len() + 1 && members.iter().all(is_known);
                 self.agreed = agrees.then_some(now);
-                self.hear_all(now, members);
+                self.apply_updates(now, members);
                 self.end_sync(now);
             }
             (Purpose::Relay { reply, target }, Response::Member(member)) => {
@@ -343,10 +343,11 @@ impl Swim {
         }
     }
 
-    /// Another member may answer at the address of a dead one; that is no sign of life.
-    fn probe_answered(&mut self, now: Millis, member: Member) {
+    /// Another member may respond at the address of a dead one, which does not count as a sign of
+    /// life.
+    fn probe_succeeded(&mut self, now: Millis, member: Member) {
         let expected = self.round.as_ref().is_some_and(|r| r.contact || r.target == member.id);
-        self.hear(now, member, Source::FirstHand);
+        self.apply_update(now, member, Source::FirstHand);
         if expected {
             self.end_round(now);
         } else {
@@ -386,16 +387,22 @@ impl Swim {
         let timeout = self.config.probe_timeout + self.config.probe_timeout;
         for helper in helpers {
             let request = Request::ProbeFor(Box::new(target.clone()));
-            round.asked.insert(self.send(now, helper, request, Purpose::Indirect, timeout));
+            round.indirect_probes.insert(self.send(
+                now,
+                helper,
+                request,
+                Purpose::Indirect,
+                timeout,
+            ));
         }
-        let alone = round.asked.is_empty();
+        let alone = round.indirect_probes.is_empty();
         self.round = Some(round);
         if alone {
-            self.condemn(now);
+            self.suspect_target(now);
         }
     }
 
-    /// Addresses of members that may probe on our behalf, at random.
+    /// Addresses of randomly chosen members that can probe on our behalf.
     fn helpers(&mut self, target: &MemberId) -> Vec<Address> {
         let count = self.config.suspect_probes.saturating_sub(1);
         let others = self.members.iter().filter(|known| known.member.id != *target);
@@ -405,13 +412,13 @@ impl Swim {
 
     fn indirect_failed(&mut self, now: Millis, token: RequestToken) {
         let Some(round) = &mut self.round else { return };
-        if round.asked.remove(&token) && round.asked.is_empty() {
-            self.condemn(now);
+        if round.indirect_probes.remove(&token) && round.indirect_probes.is_empty() {
+            self.suspect_target(now);
         }
     }
 
-    /// Nobody reached the target of the round.
-    fn condemn(&mut self, now: Millis) {
+    /// Suspects the round's target after all probes have failed.
+    fn suspect_target(&mut self, now: Millis) {
         let Some(round) = self.round.take() else { return };
         if let Some(suspect) = self.members.suspect(now, &round.target, round.incarnation) {
             let suspect = suspect.clone();
@@ -426,17 +433,18 @@ impl Swim {
 
     // ---- synchronisation ----
 
-    /// Whether there are other members, and none is known by hearsay only.
+    /// Whether there are other members, and we have had direct contact with each.
     #[must_use]
-    pub fn has_met_all(&self) -> bool {
+    pub fn has_contacted_all(&self) -> bool {
         self.members().next().is_some() && self.members().all(|known| known.last_heard.is_some())
     }
 
-    /// When the next one is due; none while one is under way. Where all members speak for themselves and nothing
-    /// changes, it would bring no news: a new member speaks for itself, too.
+    /// When the next synchronisation is due; `None` while one is in progress. It is postponed while
+    /// all members contact us directly and nothing changes, because a new member would contact us
+    /// too.
     fn sync_due(&self) -> Option<Millis> {
-        let all_spoke = |since| self.members().all(|known| known.last_heard > Some(since));
-        let skipped = if self.agreed.is_some_and(all_spoke) { SYNCS_SKIPPED } else { 0 };
+        let all_in_contact = |since| self.members().all(|known| known.last_heard > Some(since));
+        let skipped = if self.agreed.is_some_and(all_in_contact) { SYNCS_SKIPPED } else { 0 };
         let longer = Millis(self.config.sync_interval.0.saturating_mul(skipped));
         (!self.syncing).then(|| self.next_sync + longer)
     }
@@ -459,13 +467,14 @@ impl Swim {
 
     fn end_sync(&mut self, now: Millis) {
         self.syncing = false;
-        // Who just started asks more often: it knows least, and is known least. Once it has heard from all
-        // whom it knows, each pause is as long as its life so far.
+        // A member that just started synchronises more often, because its view is incomplete and
+        // few members know it. After direct contact with all known members, each interval equals
+        // its uptime.
         let SwimConfig { probe_interval, sync_interval, .. } = self.config;
         let age = now - self.own.timestamp;
         let pause = if age >= sync_interval {
             sync_interval
-        } else if self.has_met_all() {
+        } else if self.has_contacted_all() {
             age.max(probe_interval)
         } else {
             probe_interval
@@ -477,7 +486,7 @@ impl Swim {
 
     fn gossip(&mut self, now: Millis) {
         self.next_gossip = now + self.config.gossip_interval;
-        self.members.expire(now, self.config.failure_timeout, self.config.forget_dead_after);
+        self.members.expire(now, self.config.failure_timeout, self.config.tombstone_ttl);
         if std::mem::take(&mut self.own_changed) {
             self.own.incarnation = self.own.incarnation.saturating_add(1);
             self.members.queue.insert(self.own.id.clone(), self.own.clone());
@@ -518,7 +527,7 @@ impl Swim {
             if let Event::MemberAdded(member) = &event {
                 self.targets.added(&member.id, &mut self.rng);
                 if self.members.len() == 1 && !self.syncing {
-                    // The first member known tells us all others; no need to wait an interval.
+                    // Fetch the member list from the first known member right away.
                     self.next_sync = now;
                 }
             }
@@ -529,7 +538,7 @@ impl Swim {
 
 /// Splits updates into batches of one layout and about `bytes_max` bytes. No batch is empty.
 fn batches(updates: impl Iterator<Item = Member>, bytes_max: usize) -> Vec<Vec<Member>> {
-    /// A member without host, id and properties, with the field names of its class.
+    /// Encoded size of a member without host, id and properties, including the class's field names.
     const MEMBER_BYTES: usize = 200;
     let (mut batches, mut used) = (Vec::<Vec<Member>>::new(), 0);
     for update in updates {

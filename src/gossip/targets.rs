@@ -1,7 +1,7 @@
-//! Whom to probe next: contact points and members in turn, suspects out of turn.
+//! Selection of probe targets: contact points and members in turn, and suspects out of turn.
 //!
-//! A member's probe of us tells both sides all that our probe of it would. So only those are probed
-//! that have been silent for a while.
+//! An incoming probe gives both sides the same information as an outgoing one, so only members that
+//! have been silent for a while are probed.
 
 use std::collections::VecDeque;
 
@@ -17,7 +17,7 @@ use beegate_wire::swim::{Address, Member};
 /// Bytes of a random member id.
 const ID_BYTES: usize = 16;
 
-/// A contact point's address, with the id that stands for the unknown member there.
+/// A contact point's address and the placeholder id of the unknown member behind it.
 #[derive(Clone, Debug)]
 struct ContactPoint {
     address: Address,
@@ -26,7 +26,7 @@ struct ContactPoint {
 }
 
 impl ContactPoint {
-    /// As [`quiet_since`]. Without any member the search goes on without a rest.
+    /// Like [`quiet_since`]. While no member is known, contact points are probed continuously.
     fn quiet_since(&self, members: &Members) -> Option<Millis> {
         match members.iter().find(|known| known.member.address == self.address) {
             Some(known) => quiet_since(known),
@@ -35,14 +35,15 @@ impl ContactPoint {
     }
 }
 
-/// How long somebody may be silent: a little longer than a broker takes to come round to us. It probes each
-/// broker twice, as a member and as a contact point. In large clusters probes also spread news, hence the cap.
-fn patience(members: &Members, config: &SwimConfig) -> Millis {
+/// How long a member may be silent before it is probed: slightly longer than a broker's probe
+/// cycle, which visits each broker twice, as a member and as a contact point. The time is capped
+/// because probes also spread updates in large clusters.
+fn max_silence(members: &Members, config: &SwimConfig) -> Millis {
     let probes = i64::try_from(2 * members.len() + 1).unwrap_or(i64::MAX);
     Millis(config.probe_interval.0.saturating_mul(probes)).min(config.sync_interval)
 }
 
-/// Since when a member's silence counts; none if it is to be probed in any case.
+/// When a member's silence began; `None` if it must be probed regardless.
 fn quiet_since(known: &KnownMember) -> Option<Millis> {
     known.last_heard.filter(|_| known.state() == MemberState::Alive)
 }
@@ -53,8 +54,8 @@ enum Target {
     Member(MemberId),
 }
 
-/// The order of probes: rounds over everybody, each in an order of its own, so that nobody waits
-/// longer than two rounds.
+/// The probe order. Each round visits all targets in a new random order, so that none waits longer
+/// than two rounds.
 #[derive(Debug)]
 pub(super) struct Targets {
     contacts: Vec<ContactPoint>,
@@ -64,7 +65,7 @@ pub(super) struct Targets {
 }
 
 impl Targets {
-    /// Begins with these contact points; our own address is skipped.
+    /// Starts with these contact points, skipping our own address.
     pub(super) fn new(addresses: Vec<Address>, own: &Address, rng: &mut StdRng) -> Self {
         let mut contacts: Vec<ContactPoint> = Vec::new();
         for address in addresses {
@@ -78,22 +79,22 @@ impl Targets {
         Self { contacts, round: VecDeque::new(), out_of_turn: false }
     }
 
-    /// A member joined: it takes part in the round under way.
+    /// Adds a new member to the current round.
     pub(super) fn added(&mut self, id: &MemberId, rng: &mut StdRng) {
         let target = Target::Member(id.clone());
         if !self.round.is_empty() && !self.round.contains(&target) {
-            let place = rng.random_range(0..=self.round.len());
-            self.round.insert(place, target);
+            let index = rng.random_range(0..=self.round.len());
+            self.round.insert(index, target);
         }
     }
 
-    /// When there is somebody to probe, from `earliest` on.
+    /// When the next target is due for a probe, but not before `earliest`.
     pub(super) fn due(&self, earliest: Millis, members: &Members, config: &SwimConfig) -> Millis {
-        let patience = patience(members, config);
+        let max_silence = max_silence(members, config);
         let contacts = self.contacts.iter().map(|contact| contact.quiet_since(members));
         let mut first = None;
         for since in members.iter().map(quiet_since).chain(contacts) {
-            match since.map(|since| since + patience) {
+            match since.map(|since| since + max_silence) {
                 Some(due) if due > earliest => first = Some(due.min(first.unwrap_or(due))),
                 _ => return earliest,
             }
@@ -101,7 +102,7 @@ impl Targets {
         first.unwrap_or(earliest)
     }
 
-    /// The next one to probe, as we know it.
+    /// Returns the next member to probe.
     pub(super) fn next(
         &mut self,
         now: Millis,
@@ -118,20 +119,20 @@ impl Targets {
                 return chosen.map(|known| known.member.clone());
             }
         }
-        let patience = patience(members, config);
-        self.next_in_round(now, patience, members).or_else(|| {
+        let max_silence = max_silence(members, config);
+        self.next_in_round(now, max_silence, members).or_else(|| {
             self.begin_round(members, rng);
-            self.next_in_round(now, patience, members)
+            self.next_in_round(now, max_silence, members)
         })
     }
 
     fn next_in_round(
         &mut self,
         now: Millis,
-        patience: Millis,
+        max_silence: Millis,
         members: &Members,
     ) -> Option<Member> {
-        let is_due = |since: Option<Millis>| since.is_none_or(|since| since + patience <= now);
+        let is_due = |since: Option<Millis>| since.is_none_or(|since| since + max_silence <= now);
         std::iter::from_fn(|| self.round.pop_front()).find_map(|target| match target {
             Target::Member(id) => {
                 let known = members.get(&id)?;

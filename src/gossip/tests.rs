@@ -1,4 +1,4 @@
-//! The rules one by one; whole clusters are simulated in `tests/simulation`.
+//! Tests of individual protocol rules. Whole clusters are simulated in `tests/simulation`.
 
 use std::collections::VecDeque;
 
@@ -39,12 +39,12 @@ fn in_state(member: &Member, state: MemberState) -> Member {
 }
 
 /// The gateway under test and its clock.
-struct Bench {
+struct Fixture {
     swim: Swim,
     now: Millis,
 }
 
-impl Bench {
+impl Fixture {
     fn new(contact_points: Vec<Address>) -> Self {
         let config = SwimConfig::default();
         let swim = Swim::new(config, identity("gw", 1), contact_points, 7, START);
@@ -52,10 +52,10 @@ impl Bench {
     }
 
     fn with_members(ids: &[&str]) -> Self {
-        let mut bench = Self::new(vec![]);
+        let mut fixture = Self::new(vec![]);
         let members = ids.iter().zip(2..).map(|(id, port)| other(id, port, 10)).collect();
-        bench.input(Input::Gossip(members));
-        bench
+        fixture.input(Input::Gossip(members));
+        fixture
     }
 
     fn input(&mut self, input: Input) -> Vec<Output> {
@@ -72,7 +72,7 @@ impl Bench {
         outputs.into_iter().filter_map(event).collect()
     }
 
-    fn ask(&mut self, request: Request) -> (Option<Response>, Vec<Output>) {
+    fn receive(&mut self, request: Request) -> (Option<Response>, Vec<Output>) {
         let mut outputs = self.input(Input::Request { token: ReplyToken(5), request });
         let reply = |output: &Output| matches!(output, Output::Reply { .. });
         let response = outputs.iter().position(reply).map(|at| outputs.remove(at));
@@ -83,7 +83,7 @@ impl Bench {
         (response, outputs)
     }
 
-    /// Runs the clock; every request is refused at once. All outputs, in order.
+    /// Advances the clock, failing every request immediately. Returns all outputs in order.
     fn run_alone(&mut self, span: Millis) -> Vec<Output> {
         let end = self.now + span;
         let mut seen = Vec::new();
@@ -108,40 +108,40 @@ impl Bench {
 }
 
 #[test]
-fn only_news_wake_somebody_to_gossip() {
-    // Everything else takes longer.
+fn gossip_timer_runs_only_with_pending_updates() {
+    // All other intervals are longer.
     let config = SwimConfig { gossip_interval: Millis(10), ..SwimConfig::default() };
     let swim = Swim::new(config, identity("gw", 1), vec![], 7, START);
-    let mut bench = Bench { swim, now: START };
-    bench.input(Input::Tick);
+    let mut fixture = Fixture { swim, now: START };
+    fixture.input(Input::Tick);
     let gossip = START + Millis(10);
-    assert!(bench.swim.poll_timeout() > gossip);
-    bench.input(Input::SetProperty { name: "a".to_owned(), value: Some("1".into()) });
-    assert_eq!(bench.swim.poll_timeout(), gossip);
+    assert!(fixture.swim.poll_timeout() > gossip);
+    fixture.input(Input::SetProperty { name: "a".to_owned(), value: Some("1".into()) });
+    assert_eq!(fixture.swim.poll_timeout(), gossip);
 }
 
 #[test]
-fn who_leaves_tells_everybody_and_stays_dead() {
-    let mut bench = Bench::with_members(&["0", "1"]);
-    let before = bench.swim.own().incarnation;
-    let outputs = bench.input(Input::Leave);
-    let mut told: Vec<Address> = Vec::new();
+fn leaving_member_notifies_all_and_stays_dead() {
+    let mut fixture = Fixture::with_members(&["0", "1"]);
+    let before = fixture.swim.own().incarnation;
+    let outputs = fixture.input(Input::Leave);
+    let mut notified: Vec<Address> = Vec::new();
     for output in outputs {
         let Output::Datagram { to, updates } = output else { continue };
         let [own] = &updates[..] else { panic!("{updates:?}") };
         assert_eq!(own.id, MemberId::new("gw"));
         assert_eq!(own.state, Some(MemberState::Dead));
         assert!(own.incarnation > before);
-        told.push(to);
+        notified.push(to);
     }
-    told.sort_unstable();
-    assert_eq!(told, [address(2), address(3)]);
-    // Who has not heard it and asks must not take us for alive.
-    let own = bench.swim.own().clone();
+    notified.sort_unstable();
+    assert_eq!(notified, [address(2), address(3)]);
+    // A member that missed the announcement and probes us must not see us as alive.
+    let own = fixture.swim.own().clone();
     let suspected = in_state(&own, MemberState::Suspect);
-    let (response, _) = bench.ask(probe_of(other("0", 2, 11), suspected));
-    let Some(Response::Member(answer)) = response else { panic!("{response:?}") };
-    assert_eq!(answer.state, Some(MemberState::Dead));
+    let (response, _) = fixture.receive(probe_of(other("0", 2, 11), suspected));
+    let Some(Response::Member(responder)) = response else { panic!("{response:?}") };
+    assert_eq!(responder.state, Some(MemberState::Dead));
 }
 
 fn probe_of(prober: Member, target: Member) -> Request {
@@ -149,9 +149,9 @@ fn probe_of(prober: Member, target: Member) -> Request {
 }
 
 #[test]
-fn contact_points_are_probed_at_once_and_for_ever_with_placeholders() {
-    let mut bench = Bench::new(vec![address(9), address(1), address(9)]);
-    let outputs = bench.run_alone(Millis(500));
+fn contact_points_are_probed_immediately_and_repeatedly_with_placeholders() {
+    let mut fixture = Fixture::new(vec![address(9), address(1), address(9)]);
+    let outputs = fixture.run_alone(Millis(500));
     let probes: Vec<_> = outputs
         .iter()
         .filter_map(|output| match output {
@@ -168,28 +168,29 @@ fn contact_points_are_probed_at_once_and_for_ever_with_placeholders() {
     assert_eq!(probes[0].id.as_str().len(), 36);
 }
 
-/// The ports that are probed in so many seconds. In each, the `talking` members probe us. All answer.
-fn probed_in(bench: &mut Bench, seconds: i64, talking: &[u16]) -> Vec<u16> {
+/// The ports probed within `seconds`. The `talking` members probe us every second, and all members
+/// respond.
+fn probed_in(fixture: &mut Fixture, seconds: i64, talking: &[u16]) -> Vec<u16> {
     let member = |port: u16| other(&port.to_string(), port, 10);
     let mut probed = Vec::new();
     for _ in 0..seconds {
-        bench.now = bench.now + Millis(1_000);
+        fixture.now = fixture.now + Millis(1_000);
         let mut outputs = VecDeque::new();
         for port in talking {
-            outputs.extend(bench.ask(probe_of(member(*port), bench.swim.own().clone())).1);
+            outputs.extend(fixture.receive(probe_of(member(*port), fixture.swim.own().clone())).1);
         }
-        outputs.extend(bench.input(Input::Tick));
+        outputs.extend(fixture.input(Input::Tick));
         while let Some(output) = outputs.pop_front() {
             let Output::Send { to, token, request, .. } = output else { continue };
             let response = match request {
                 Request::Probe { .. } => {
                     probed.push(to.port);
-                    // Port 9 is another name of member 2.
+                    // Port 9 is an alias of member 2.
                     Response::Member(Box::new(member(if to.port == 9 { 2 } else { to.port })))
                 }
                 _ => Response::Members(Vec::new()),
             };
-            outputs.extend(bench.input(Input::Response { token, response }));
+            outputs.extend(fixture.input(Input::Response { token, response }));
         }
     }
     probed
@@ -197,31 +198,31 @@ fn probed_in(bench: &mut Bench, seconds: i64, talking: &[u16]) -> Vec<u16> {
 
 #[test]
 fn a_member_is_probed_after_a_round_of_silence_and_a_suspect_at_once() {
-    let mut bench = Bench::new(vec![address(2)]);
-    probed_in(&mut bench, 2, &[2, 3, 4]);
-    assert_eq!(probed_in(&mut bench, 25, &[2, 3, 4]), [0; 0]);
-    assert_eq!(bench.swim.poll_timeout(), bench.now + Millis(7_000), "nobody is woken before");
-    assert_eq!(probed_in(&mut bench, 6, &[2, 4]), [0; 0]);
-    assert_eq!(probed_in(&mut bench, 1, &[2, 4]), [3]);
-    assert_eq!(probed_in(&mut bench, 14, &[2, 4]), [3, 3]);
-    bench.input(Input::Gossip(vec![in_state(&other("4", 4, 10), MemberState::Suspect)]));
-    assert_eq!(probed_in(&mut bench, 1, &[]), [4]);
+    let mut fixture = Fixture::new(vec![address(2)]);
+    probed_in(&mut fixture, 2, &[2, 3, 4]);
+    assert_eq!(probed_in(&mut fixture, 25, &[2, 3, 4]), [0; 0]);
+    assert_eq!(fixture.swim.poll_timeout(), fixture.now + Millis(7_000), "no earlier wake-up");
+    assert_eq!(probed_in(&mut fixture, 6, &[2, 4]), [0; 0]);
+    assert_eq!(probed_in(&mut fixture, 1, &[2, 4]), [3]);
+    assert_eq!(probed_in(&mut fixture, 14, &[2, 4]), [3, 3]);
+    fixture.input(Input::Gossip(vec![in_state(&other("4", 4, 10), MemberState::Suspect)]));
+    assert_eq!(probed_in(&mut fixture, 1, &[]), [4]);
 }
 
 #[test]
-fn a_contact_point_that_is_no_members_address_is_probed_in_each_round() {
-    let mut bench = Bench::new(vec![address(9)]);
-    probed_in(&mut bench, 2, &[2, 3, 4]);
-    assert_eq!(probed_in(&mut bench, 21, &[2, 3, 4]), [9, 9, 9]);
+fn contact_point_without_a_matching_member_is_probed_in_each_round() {
+    let mut fixture = Fixture::new(vec![address(9)]);
+    probed_in(&mut fixture, 2, &[2, 3, 4]);
+    assert_eq!(probed_in(&mut fixture, 21, &[2, 3, 4]), [9, 9, 9]);
 }
 
 #[test]
-fn the_first_answer_makes_a_member_and_asks_it_for_all_others() {
-    let mut bench = Bench::new(vec![address(9)]);
-    let sent = bench.input(Input::Tick);
+fn first_response_adds_the_member_and_starts_a_sync() {
+    let mut fixture = Fixture::new(vec![address(9)]);
+    let sent = fixture.input(Input::Tick);
     let [Output::Send { token, .. }] = sent[..] else { panic!("{sent:?}") };
     let response = Response::Member(Box::new(other("0", 9, 10)));
-    let outputs = bench.input(Input::Response { token, response });
+    let outputs = fixture.input(Input::Response { token, response });
     assert!(outputs.contains(&Output::Event(Event::MemberAdded(other("0", 9, 10)))));
     let synced = outputs.iter().find_map(|output| match output {
         Output::Send { token, request: Request::Sync(own), .. } => {
@@ -231,126 +232,126 @@ fn the_first_answer_makes_a_member_and_asks_it_for_all_others() {
         _ => None,
     });
     let token = synced.expect("a synchronisation");
-    let all = vec![other("0", 9, 10), other("1", 8, 10), bench.swim.own().clone()];
-    let events = bench.events(Input::Response { token, response: Response::Members(all) });
+    let all = vec![other("0", 9, 10), other("1", 8, 10), fixture.swim.own().clone()];
+    let events = fixture.events(Input::Response { token, response: Response::Members(all) });
     assert_eq!(events, [Event::MemberAdded(other("1", 8, 10))]);
 }
 
 #[test]
-fn a_probe_teaches_the_prober_and_is_answered_with_ourselves() {
-    let mut bench = Bench::new(vec![]);
-    let own = bench.swim.own().clone();
-    let (response, outputs) = bench.ask(probe_of(other("0", 9, 10), own.clone()));
+fn probe_adds_the_prober_and_returns_the_local_member() {
+    let mut fixture = Fixture::new(vec![]);
+    let own = fixture.swim.own().clone();
+    let (response, outputs) = fixture.receive(probe_of(other("0", 9, 10), own.clone()));
     assert_eq!(response, Some(Response::Member(Box::new(own))));
     assert!(outputs.contains(&Output::Event(Event::MemberAdded(other("0", 9, 10)))));
 }
 
 #[test]
 fn suspicion_and_higher_incarnations_are_refuted() {
-    let mut bench = Bench::with_members(&["0"]);
-    let own = bench.swim.own().clone();
+    let mut fixture = Fixture::with_members(&["0"]);
+    let own = fixture.swim.own().clone();
     let suspected = in_state(&own, MemberState::Suspect);
-    let (_, outputs) = bench.ask(probe_of(other("0", 2, 10), suspected));
-    assert_eq!(bench.swim.own().incarnation, own.incarnation + 1);
-    let told = Output::Datagram { to: address(2), updates: vec![bench.swim.own().clone()] };
-    assert!(outputs.contains(&told), "told to all at once");
+    let (_, outputs) = fixture.receive(probe_of(other("0", 2, 10), suspected));
+    assert_eq!(fixture.swim.own().incarnation, own.incarnation + 1);
+    let notified = Output::Datagram { to: address(2), updates: vec![fixture.swim.own().clone()] };
+    assert!(outputs.contains(&notified), "broadcast immediately");
 
     let ahead = Member { incarnation: own.incarnation + 50, ..own.clone() };
-    bench.ask(probe_of(other("0", 2, 10), ahead));
-    assert_eq!(bench.swim.own().incarnation, own.incarnation + 51);
+    fixture.receive(probe_of(other("0", 2, 10), ahead));
+    assert_eq!(fixture.swim.own().incarnation, own.incarnation + 51);
 
     // A probe meant for a former owner of our address says nothing about us.
-    let stranger = Member { incarnation: i64::MAX, ..other("7", 1, 0) };
-    bench.ask(probe_of(other("0", 2, 10), stranger));
-    assert_eq!(bench.swim.own().incarnation, own.incarnation + 51);
+    let unknown = Member { incarnation: i64::MAX, ..other("7", 1, 0) };
+    fixture.receive(probe_of(other("0", 2, 10), unknown));
+    assert_eq!(fixture.swim.own().incarnation, own.incarnation + 51);
 }
 
 #[test]
 fn rumours_about_us_are_refuted_once() {
-    let mut bench = Bench::with_members(&["0"]);
-    let own = bench.swim.own().clone();
+    let mut fixture = Fixture::with_members(&["0"]);
+    let own = fixture.swim.own().clone();
     for state in [MemberState::Suspect, MemberState::Dead, MemberState::Suspect] {
-        bench.input(Input::Gossip(vec![in_state(&own, state)]));
+        fixture.input(Input::Gossip(vec![in_state(&own, state)]));
     }
-    assert_eq!(bench.swim.own().incarnation, own.incarnation + 1);
+    assert_eq!(fixture.swim.own().incarnation, own.incarnation + 1);
 }
 
 #[test]
-fn a_second_process_with_our_id_is_reported_once_and_not_outbid() {
-    let mut bench = Bench::with_members(&["0"]);
-    let own = bench.swim.own().clone();
+fn second_process_with_our_id_is_reported_once_and_not_refuted() {
+    let mut fixture = Fixture::with_members(&["0"]);
+    let own = fixture.swim.own().clone();
     let twin = Member { address: address(77), incarnation: i64::MAX, ..own.clone() };
-    let first = bench.events(Input::Gossip(vec![twin.clone()]));
+    let first = fixture.events(Input::Gossip(vec![twin.clone()]));
     assert_eq!(first, [Event::IdentityConflict(twin.clone())]);
-    assert_eq!(bench.events(Input::Gossip(vec![twin])), []);
-    assert_eq!(bench.swim.own(), &own);
+    assert_eq!(fixture.events(Input::Gossip(vec![twin])), []);
+    assert_eq!(fixture.swim.own(), &own);
 }
 
 #[test]
-fn newer_news_win_and_properties_are_merged() {
-    let mut bench = Bench::with_members(&["0"]);
+fn newer_updates_win_and_properties_are_merged() {
+    let mut fixture = Fixture::with_members(&["0"]);
     let with = |incarnation, name: &str| Member {
         properties: [(name.to_owned(), "v".to_owned())].into(),
         ..other("0", 2, incarnation)
     };
-    let events = bench.events(Input::Gossip(vec![with(11, "a"), with(12, "b"), with(10, "c")]));
+    let events = fixture.events(Input::Gossip(vec![with(11, "a"), with(12, "b"), with(10, "c")]));
     assert!(matches!(&events[..], [Event::MetadataChanged(_), Event::MetadataChanged(_)]));
-    let known = &bench.swim.member(&MemberId::new("0")).unwrap().member;
+    let known = &fixture.swim.member(&MemberId::new("0")).unwrap().member;
     assert_eq!(known.properties.keys().collect::<Vec<_>>(), ["a", "b"]);
     assert_eq!(known.incarnation, 12);
 }
 
 #[test]
 fn states_only_advance_at_the_same_incarnation() {
-    let mut bench = Bench::with_members(&["0"]);
+    let mut fixture = Fixture::with_members(&["0"]);
     let member = other("0", 2, 10);
     let suspected = in_state(&member, MemberState::Suspect);
-    let events = bench.events(Input::Gossip(vec![suspected.clone(), member.clone()]));
+    let events = fixture.events(Input::Gossip(vec![suspected.clone(), member.clone()]));
     assert_eq!(events, [Event::ReachabilityChanged(suspected)]);
-    assert_eq!(bench.state("0"), Some(MemberState::Suspect));
-    let events = bench.events(Input::Gossip(vec![other("0", 2, 11)]));
+    assert_eq!(fixture.state("0"), Some(MemberState::Suspect));
+    let events = fixture.events(Input::Gossip(vec![other("0", 2, 11)]));
     assert_eq!(events, [Event::ReachabilityChanged(other("0", 2, 11))]);
     let dead = in_state(&other("0", 2, 11), MemberState::Dead);
-    assert_eq!(bench.events(Input::Gossip(vec![dead.clone()])), [Event::MemberRemoved(dead)]);
+    assert_eq!(fixture.events(Input::Gossip(vec![dead.clone()])), [Event::MemberRemoved(dead)]);
 }
 
 #[test]
 fn another_version_or_a_later_start_replaces_the_member() {
-    let mut bench = Bench::with_members(&["0"]);
+    let mut fixture = Fixture::with_members(&["0"]);
     let upgraded = Member { version: Some(Version::new(8, 7, 0)), ..other("0", 2, 11) };
-    let events = bench.events(Input::Gossip(vec![upgraded.clone()]));
+    let events = fixture.events(Input::Gossip(vec![upgraded.clone()]));
     let expected = [Event::MemberRemoved(other("0", 2, 10)), Event::MemberAdded(upgraded.clone())];
     assert_eq!(events, expected);
 
     let later = Millis(START.0 + 1);
     let moved = Member { address: address(99), timestamp: later, incarnation: 12, ..upgraded };
-    let events = bench.events(Input::Gossip(vec![moved.clone()]));
+    let events = fixture.events(Input::Gossip(vec![moved.clone()]));
     assert!(matches!(&events[..], [Event::MemberRemoved(_), Event::MemberAdded(m)] if *m == moved));
 
-    // A JVM member that kept the old address of the new process does not take it back.
+    // A JVM member that still has the old address cannot revert the replacement.
     let stale = Member { version: Some(Version::new(8, 7, 0)), ..other("0", 2, 13) };
-    bench.input(Input::Gossip(vec![stale]));
-    let known = &bench.swim.member(&MemberId::new("0")).unwrap().member;
+    fixture.input(Input::Gossip(vec![stale]));
+    let known = &fixture.swim.member(&MemberId::new("0")).unwrap().member;
     assert_eq!((&known.address, known.incarnation), (&address(99), 13));
 }
 
 #[test]
 fn a_silent_member_is_suspected_then_dead_ten_seconds_later() {
-    let mut bench = Bench::with_members(&["0"]);
-    bench.run_alone(Millis(2_000));
-    assert_eq!(bench.state("0"), Some(MemberState::Suspect));
-    bench.run_alone(Millis(8_000));
-    assert_eq!(bench.state("0"), Some(MemberState::Suspect));
-    let outputs = bench.run_alone(Millis(3_000));
+    let mut fixture = Fixture::with_members(&["0"]);
+    fixture.run_alone(Millis(2_000));
+    assert_eq!(fixture.state("0"), Some(MemberState::Suspect));
+    fixture.run_alone(Millis(8_000));
+    assert_eq!(fixture.state("0"), Some(MemberState::Suspect));
+    let outputs = fixture.run_alone(Millis(3_000));
     let dead = in_state(&other("0", 2, 10), MemberState::Dead);
     assert!(outputs.contains(&Output::Event(Event::MemberRemoved(dead))));
-    assert_eq!(bench.swim.counters().deaths, 1);
+    assert_eq!(fixture.swim.counters().deaths, 1);
 }
 
 #[test]
-fn a_helper_that_reaches_the_member_clears_it() {
+fn successful_indirect_probe_prevents_suspicion() {
     for (reachable, expected) in [(true, MemberState::Alive), (false, MemberState::Suspect)] {
-        let mut bench = Bench::with_members(&["0", "1"]);
+        let mut fixture = Fixture::with_members(&["0", "1"]);
         let sends = |outputs: Vec<Output>| {
             let send = |output| match output {
                 Output::Send { token, request, to, .. } => Some((token, request, to)),
@@ -358,73 +359,75 @@ fn a_helper_that_reaches_the_member_clears_it() {
             };
             outputs.into_iter().filter_map(send).collect::<Vec<_>>()
         };
-        // The first probe went out when the members came; it is overdue now.
-        bench.now = bench.now + Millis(100);
-        let asked = sends(bench.input(Input::Tick));
-        let asked: Vec<_> = asked
+        // The first probe was sent when the members joined and is overdue now.
+        fixture.now = fixture.now + Millis(100);
+        let requests = sends(fixture.input(Input::Tick));
+        let requests: Vec<_> = requests
             .iter()
             .filter(|(_, request, _)| matches!(request, Request::ProbeFor(_)))
             .collect();
-        let [(token, Request::ProbeFor(target), to)] = &asked[..] else { panic!("{asked:?}") };
+        let [(token, Request::ProbeFor(target), to)] = &requests[..] else {
+            panic!("{requests:?}")
+        };
         assert_ne!(to, &target.address);
         let response = Response::Reachable(reachable);
-        bench.input(Input::Response { token: *token, response });
-        assert_eq!(bench.state(target.id.as_str()), Some(expected));
+        fixture.input(Input::Response { token: *token, response });
+        assert_eq!(fixture.state(target.id.as_str()), Some(expected));
     }
 }
 
 #[test]
-fn probes_on_behalf_report_who_answered() {
+fn indirect_probes_report_whether_the_target_responded() {
     for (answerer, reachable) in [("0", true), ("5", false)] {
-        let mut bench = Bench::new(vec![]);
-        let (response, outputs) = bench.ask(Request::ProbeFor(Box::new(other("0", 2, 10))));
+        let mut fixture = Fixture::new(vec![]);
+        let (response, outputs) = fixture.receive(Request::ProbeFor(Box::new(other("0", 2, 10))));
         assert_eq!(response, None);
         let token = outputs.iter().find_map(|output| match output {
             Output::Send { token, .. } => Some(*token),
             _ => None,
         });
         let response = Response::Member(Box::new(other(answerer, 2, 10)));
-        let outputs = bench.input(Input::Response { token: token.unwrap(), response });
+        let outputs = fixture.input(Input::Response { token: token.unwrap(), response });
         let response = Response::Reachable(reachable);
         assert_eq!(outputs, [Output::Reply { token: ReplyToken(5), response }]);
     }
 }
 
 #[test]
-fn the_dead_stay_dead_on_hearsay_and_come_back_in_person() {
-    let mut bench = Bench::with_members(&["0", "1"]);
+fn only_direct_contact_revives_a_dead_member() {
+    let mut fixture = Fixture::with_members(&["0", "1"]);
     let dead = in_state(&other("0", 2, 10), MemberState::Dead);
-    bench.input(Input::Gossip(vec![dead]));
-    assert_eq!(bench.events(Input::Gossip(vec![other("0", 2, 10)])), []);
-    assert_eq!(bench.swim.counters().stale, 1);
+    fixture.input(Input::Gossip(vec![dead]));
+    assert_eq!(fixture.events(Input::Gossip(vec![other("0", 2, 10)])), []);
+    assert_eq!(fixture.swim.counters().stale, 1);
 
-    let own = bench.swim.own().clone();
-    bench.ask(probe_of(other("0", 2, 10), own));
-    assert_eq!(bench.state("0"), Some(MemberState::Suspect), "until it outbids its death");
-    bench.input(Input::Gossip(vec![other("0", 2, 11)]));
-    assert_eq!(bench.state("0"), Some(MemberState::Alive));
+    let own = fixture.swim.own().clone();
+    fixture.receive(probe_of(other("0", 2, 10), own));
+    assert_eq!(fixture.state("0"), Some(MemberState::Suspect), "until it refutes its death");
+    fixture.input(Input::Gossip(vec![other("0", 2, 11)]));
+    assert_eq!(fixture.state("0"), Some(MemberState::Alive));
 }
 
 #[test]
 fn own_properties_are_announced_at_the_next_tick() {
-    let mut bench = Bench::with_members(&["0"]);
-    bench.run_alone(Millis(300));
-    let before = bench.swim.own().incarnation;
+    let mut fixture = Fixture::with_members(&["0"]);
+    fixture.run_alone(Millis(300));
+    let before = fixture.swim.own().incarnation;
     let set = |value: &str| Input::SetProperty { name: "p".into(), value: Some(value.into()) };
-    bench.input(set("v"));
-    assert_eq!(bench.swim.own().incarnation, before);
-    let outputs = bench.run_alone(Millis(250));
-    assert_eq!(bench.swim.own().incarnation, before + 1);
-    let own = bench.swim.own().clone();
+    fixture.input(set("v"));
+    assert_eq!(fixture.swim.own().incarnation, before);
+    let outputs = fixture.run_alone(Millis(250));
+    assert_eq!(fixture.swim.own().incarnation, before + 1);
+    let own = fixture.swim.own().clone();
     assert!(outputs.contains(&Output::Event(Event::MetadataChanged(own.clone()))));
     assert!(outputs.contains(&Output::Datagram { to: address(2), updates: vec![own] }));
-    bench.input(set("v"));
-    bench.run_alone(Millis(250));
-    assert_eq!(bench.swim.own().incarnation, before + 1, "nothing changed");
+    fixture.input(set("v"));
+    fixture.run_alone(Millis(250));
+    assert_eq!(fixture.swim.own().incarnation, before + 1, "nothing changed");
 }
 
 #[test]
-fn limits_refuse_and_count() {
+fn updates_over_the_limits_are_rejected_and_counted() {
     let mut config = SwimConfig::default();
     config.limits.members_max = 2;
     config.limits.property_bytes_max = 10;
@@ -439,15 +442,15 @@ fn limits_refuse_and_count() {
 }
 
 #[test]
-fn updates_are_cut_into_datagrams() {
-    let mut bench = Bench::with_members(&["0"]);
-    bench.run_alone(Millis(300));
+fn updates_are_split_into_datagrams() {
+    let mut fixture = Fixture::with_members(&["0"]);
+    fixture.run_alone(Millis(300));
     let large = |n: u16| Member {
         properties: [("p".to_owned(), "x".repeat(5_000))].into(),
         ..other(&n.to_string(), n, 10)
     };
-    bench.input(Input::Gossip((10..13).map(large).collect()));
-    let outputs = bench.run_alone(Millis(250));
+    fixture.input(Input::Gossip((10..13).map(large).collect()));
+    let outputs = fixture.run_alone(Millis(250));
     let sizes: Vec<_> = outputs
         .iter()
         .filter_map(|output| match output {
@@ -458,20 +461,20 @@ fn updates_are_cut_into_datagrams() {
     assert_eq!(sizes, [1; 6], "three updates to two members each");
 }
 
-/// The seconds of 150 in which we synchronise with a peer that probes us in each. `peer` gives it for a second,
-/// and whom else it tells of.
+/// The seconds, out of 150, in which we synchronise with a peer that probes us every second. `peer`
+/// returns that peer and the other members it reports at a given second.
 fn synchronisations(peer: impl Fn(i64) -> (Member, Vec<Member>)) -> Vec<i64> {
-    let (mut bench, mut seconds) = (Bench::new(vec![]), Vec::new());
+    let (mut fixture, mut seconds) = (Fixture::new(vec![]), Vec::new());
     for second in 0..150 {
-        bench.now = START + Millis(second * 1_000);
-        let ((peer, others), own) = (peer(second), bench.swim.own().clone());
-        let (_, mut outputs) = bench.ask(probe_of(peer.clone(), own.clone()));
-        outputs.extend(bench.input(Input::Tick));
+        fixture.now = START + Millis(second * 1_000);
+        let ((peer, others), own) = (peer(second), fixture.swim.own().clone());
+        let (_, mut outputs) = fixture.receive(probe_of(peer.clone(), own.clone()));
+        outputs.extend(fixture.input(Input::Tick));
         let all = [vec![peer, own], others].concat();
         for output in outputs {
             if let Output::Send { token, request: Request::Sync(_), .. } = output {
                 seconds.push(second);
-                bench.input(Input::Response { token, response: Response::Members(all.clone()) });
+                fixture.input(Input::Response { token, response: Response::Members(all.clone()) });
             }
         }
     }
@@ -479,14 +482,14 @@ fn synchronisations(peer: impl Fn(i64) -> (Member, Vec<Member>)) -> Vec<i64> {
 }
 
 #[test]
-fn synchronisations_get_rarer_once_all_members_are_met() {
-    let stranger = in_state(&other("1", 3, 10), MemberState::Suspect);
-    let seconds = synchronisations(|_| (other("0", 2, 10), vec![stranger.clone()]));
+fn syncs_back_off_after_contact_with_all_members() {
+    let unknown = in_state(&other("1", 3, 10), MemberState::Suspect);
+    let seconds = synchronisations(|_| (other("0", 2, 10), vec![unknown.clone()]));
     assert_eq!(seconds[..8], [0, 1, 2, 4, 8, 16, 26, 36], "the peer knows more than we do");
 }
 
 #[test]
-fn synchronisations_are_rarest_while_nothing_changes() {
+fn syncs_are_skipped_while_nothing_changes() {
     assert_eq!(synchronisations(|_| (other("0", 2, 10), vec![])), [0, 51, 111]);
     let changed = Member { properties: [("p".into(), "v".into())].into(), ..other("0", 2, 11) };
     let peer = |second| if second < 80 { other("0", 2, 10) } else { changed.clone() };
@@ -494,25 +497,26 @@ fn synchronisations_are_rarest_while_nothing_changes() {
 }
 
 #[test]
-fn a_change_of_our_own_makes_up_for_the_synchronisation_that_was_left_out() {
-    let (mut bench, peer) = (Bench::new(vec![]), other("0", 2, 10));
+fn local_change_triggers_a_skipped_sync() {
+    let (mut fixture, peer) = (Fixture::new(vec![]), other("0", 2, 10));
     let sync = |outputs: Vec<Output>| {
         outputs.into_iter().find_map(|output| match output {
             Output::Send { token, request: Request::Sync(_), .. } => Some(token),
             _ => None,
         })
     };
-    let own = bench.swim.own().clone();
-    let token = sync(bench.ask(probe_of(peer.clone(), own.clone())).1).expect("the first one");
-    bench.input(Input::Response {
+    let own = fixture.swim.own().clone();
+    let token =
+        sync(fixture.receive(probe_of(peer.clone(), own.clone())).1).expect("the first one");
+    fixture.input(Input::Response {
         token,
         response: Response::Members(vec![peer.clone(), own.clone()]),
     });
-    bench.now = START + Millis(20_000);
-    assert_eq!(sync(bench.ask(probe_of(peer, own)).1), None);
-    bench.now = START + Millis(21_000);
+    fixture.now = START + Millis(20_000);
+    assert_eq!(sync(fixture.receive(probe_of(peer, own)).1), None);
+    fixture.now = START + Millis(21_000);
     assert!(
-        sync(bench.input(Input::SetProperty { name: "p".into(), value: Some("v".into()) }))
+        sync(fixture.input(Input::SetProperty { name: "p".into(), value: Some("v".into()) }))
             .is_some()
     );
 }

@@ -47,8 +47,8 @@ impl Configuration {
         Self::new(self.topology.merge(&received.topology)?)
     }
 
-    /// Those of the announced partitions that take commands without a key; `None` where the
-    /// configuration names none of them.
+    /// The announced partitions that accept commands without a key, or `None` if the configuration
+    /// lists none of them.
     pub fn active(&self, announced: impl Iterator<Item = PartitionId>) -> Option<Vec<PartitionId>> {
         let requests = self.requests.as_ref()?;
         let mut active: Vec<_> = announced.filter(|id| requests.reach(*id)).collect();
@@ -56,7 +56,7 @@ impl Configuration {
         (!active.is_empty()).then_some(active)
     }
 
-    /// Its numbers, and the change under way.
+    /// The configuration's versions and the change in progress.
     pub fn view(&self) -> ConfigurationView {
         let change = self.topology.current_change.as_ref();
         let status = match change.map(|change| change.status()) {

@@ -1,11 +1,11 @@
-//! Which broker leads, follows, is healthy and where it listens: the cluster view, from gossip.
+//! The broker directory: roles, health and addresses of brokers, built from gossip.
 //!
-//! The topology feeds it membership events, cluster configurations and hints of connections, and
-//! publishes [`BrokerDirectory::view`] whenever something changed. Rules: cluster-protocol §4 and
-//! §5, command-api §6.1. Pure state; no IO, no clock.
+//! The topology feeds it membership events, cluster configurations and hints from connections, and
+//! publishes [`BrokerDirectory::view`] after each change. The rules are in cluster-protocol §4 and
+//! §5 and command-api §6.1. It uses no IO and no clock.
 //!
-//! Invariants: a broker is in at most one role per partition; a partition's term never falls; what
-//! left the cluster leads nothing; partitions are never forgotten.
+//! Invariants: a broker has at most one role per partition; a partition's term never decreases; a
+//! broker that left the cluster leads nothing; partitions are never removed.
 
 mod configuration;
 mod partitions;
@@ -26,14 +26,14 @@ use beegate_wire::swim::{Address, Member};
 pub use configuration::Configuration;
 use partitions::Partitions;
 
-/// What an event changed.
+/// A change caused by an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// A broker is new: job streams must be added to it.
+    /// A broker joined, and job streams must be registered with it.
     BrokerAdded(BrokerId),
-    /// A broker is gone, and its job streams with it.
+    /// A broker left, which ends its job streams.
     BrokerRemoved(BrokerId),
-    /// Roles, health or addresses of a known broker differ.
+    /// The roles, health or addresses of a known broker changed.
     BrokerChanged(BrokerId),
 }
 
@@ -47,14 +47,14 @@ struct Broker {
     health: Vec<(PartitionId, PartitionHealth)>,
 }
 
-/// State kept from gossip.
+/// The brokers and partitions of one partition group.
 #[derive(Debug, Default)]
 pub struct BrokerDirectory {
     version: u64,
-    /// The property with what brokers tell; none for that of the default partition group.
+    /// The member property that holds the broker info; `None` for the default partition group.
     property: Option<String>,
     /// Cluster size, partitions and replicas; `None` until a broker or configuration was seen.
-    numbers: Option<Numbers>,
+    numbers: Option<Dimensions>,
     /// In order of discovery.
     brokers: Vec<Broker>,
     partitions: Partitions,
@@ -62,39 +62,39 @@ pub struct BrokerDirectory {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Numbers {
+struct Dimensions {
     cluster_size: i32,
     partitions_count: i32,
     replication_factor: i32,
 }
 
 impl BrokerDirectory {
-    /// A directory that knows nothing.
+    /// Creates an empty directory for the default partition group.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The same for another partition group than the default one.
+    /// Creates an empty directory for a non-default partition group.
     #[must_use]
     pub fn of_group(group: &str) -> Self {
         Self { property: Some(broker_info::property_of(group)), ..Self::default() }
     }
 
-    /// Whether any broker takes part in a partition.
+    /// Whether any broker has a replica of any partition.
     #[must_use]
     pub fn has_replicas(&self) -> bool {
         self.brokers.iter().any(|broker| !broker.health.is_empty())
     }
 
-    /// Takes a membership event. Members without broker info are not brokers and change nothing.
-    /// Fails, changing nothing, when the info cannot be read.
+    /// Applies a membership event. Members without broker info are not brokers and are ignored. If
+    /// the info cannot be decoded, this fails and changes nothing.
     pub fn apply(&mut self, now: Millis, event: &Event) -> Result<Vec<Change>, PropertyError> {
         let changes = match event {
             Event::MemberAdded(member) | Event::MetadataChanged(member) => {
                 self.learn(now, member)?
             }
-            Event::MemberRemoved(member) => self.forget(member),
+            Event::MemberRemoved(member) => self.remove_broker(member),
             // A suspect broker still gets commands.
             Event::ReachabilityChanged(_) | Event::IdentityConflict(_) => Vec::new(),
         };
@@ -109,7 +109,7 @@ impl BrokerDirectory {
         };
         let mut info = BrokerInfo::from_property(property)?;
         info.node_id = self.id_of(&member.id, info.node_id);
-        self.numbers.get_or_insert(Numbers {
+        self.numbers.get_or_insert(Dimensions {
             cluster_size: info.cluster_size,
             partitions_count: info.partitions_count,
             replication_factor: info.replication_factor,
@@ -135,7 +135,7 @@ impl BrokerDirectory {
         }
     }
 
-    /// The id of the broker that this member is: its node id, unless a broker of another zone has it.
+    /// The broker id of a member: its node id, unless a broker in another zone already has that.
     fn id_of(&self, member: &MemberId, node: BrokerId) -> BrokerId {
         if let Some(known) = self.brokers.iter().find(|known| known.member == *member) {
             return known.id;
@@ -144,21 +144,22 @@ impl BrokerDirectory {
         node.namesakes().find(is_free).unwrap_or(node)
     }
 
-    /// Partitions and the cluster's numbers stay.
-    fn forget(&mut self, member: &Member) -> Vec<Change> {
+    /// Removes a broker. Its partitions and the cluster's dimensions remain.
+    fn remove_broker(&mut self, member: &Member) -> Vec<Change> {
         let Some(at) = self.brokers.iter().position(|broker| broker.member == member.id) else {
             return Vec::new();
         };
         let id = self.brokers.remove(at).id;
-        self.partitions.forget(id);
+        self.partitions.remove_broker(id);
         vec![Change::BrokerRemoved(id)]
     }
 
-    /// A broker said that it does not lead the partition, or it cannot be reached. For a moment it
-    /// counts as not leading, unless it answers or leads in a higher term; a leader that really
-    /// changed announces itself in that time. Moments that end without news grow to 2 s. News about
-    /// another leadership than the known one is stale and changes nothing. True when this changed
-    /// the view.
+    /// Records that a broker denied leading the partition or is unreachable, and returns whether
+    /// the view changed.
+    ///
+    /// The partition briefly counts as leaderless, until the broker responds or leads in a higher
+    /// term. A new leader announces itself within that time. The period grows up to 2 s if it keeps
+    /// expiring without an update. Reports about any other leader or term are stale and ignored.
     pub fn leader_lost(
         &mut self,
         now: Millis,
@@ -171,7 +172,7 @@ impl BrokerDirectory {
         changed
     }
 
-    /// A broker answered a command as leader of the partition. True when this changed the view.
+    /// Records that a broker responded as the partition's leader. Returns whether the view changed.
     pub fn leader_confirmed(
         &mut self,
         now: Millis,
@@ -190,7 +191,7 @@ impl BrokerDirectory {
         self.partitions.next_doubt_end()
     }
 
-    /// Ends doubts that are old enough. True when this changed the view.
+    /// Restores leaders whose doubt period has expired. Returns whether the view changed.
     pub fn handle_timeout(&mut self, now: Millis) -> bool {
         let changed = self.partitions.end_doubts(now);
         self.version += u64::from(changed);
@@ -218,10 +219,10 @@ impl BrokerDirectory {
         Ok(changed)
     }
 
-    /// Takes a configuration as it is.
+    /// Replaces the configuration without merging.
     pub fn configure(&mut self, configuration: Arc<Configuration>) {
         let topology = &configuration.topology;
-        self.numbers = Some(Numbers {
+        self.numbers = Some(Dimensions {
             cluster_size: count(topology.cluster_size()),
             partitions_count: count(topology.partitions_count()),
             replication_factor: count(topology.replication_factor()),
@@ -230,14 +231,14 @@ impl BrokerDirectory {
         self.version += 1;
     }
 
-    /// Grows with each change; the version of the next view.
+    /// The version of the next view. It increases with each change.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// The cluster as commands are routed by it. Members come from the gossip core; `own` is
-    /// ourselves.
+    /// Builds the view that commands are routed by. The members come from the gossip core; `own` is
+    /// the local member.
     #[must_use]
     pub fn view<'a>(
         &self,
@@ -245,7 +246,7 @@ impl BrokerDirectory {
         own: Option<&Member>,
         others: impl IntoIterator<Item = &'a KnownMember>,
     ) -> ClusterView {
-        let unknown = Numbers { cluster_size: -1, partitions_count: 0, replication_factor: 0 };
+        let unknown = Dimensions { cluster_size: -1, partitions_count: 0, replication_factor: 0 };
         let numbers = match self.property {
             None => self.numbers.unwrap_or(unknown),
             Some(_) => self.counted(),
@@ -269,7 +270,7 @@ impl BrokerDirectory {
             cluster_id: cluster_id.filter(|id| !id.is_empty()).map(Arc::from),
             awaits_configuration: false,
             configured_members: topology.map(|topology| topology.member_ids()).unwrap_or_default(),
-            // Of other groups no change is told.
+            // Configuration changes are reported only for the default group.
             configuration: configuration
                 .filter(|_| self.property.is_none())
                 .map(Configuration::view),
@@ -280,18 +281,19 @@ impl BrokerDirectory {
         }
     }
 
-    /// The numbers of another group than the default one, by what is announced: newer brokers tell none.
-    fn counted(&self) -> Numbers {
+    /// The dimensions of a non-default group, derived from the announced replicas because newer
+    /// brokers do not report them.
+    fn counted(&self) -> Dimensions {
         let partitions = self.partitions.views();
         let highest = partitions.iter().map(|partition| i32::from(partition.id.0)).max();
-        let told = self.numbers.map_or(0, |told| told.partitions_count);
+        let reported = self.numbers.map_or(0, |reported| reported.partitions_count);
         let replicas = partitions.iter().map(|partition| {
             let leaders = usize::from(partition.leader.is_some());
             leaders + partition.followers.len() + partition.inactive.len()
         });
-        Numbers {
+        Dimensions {
             cluster_size: count(self.brokers.len()),
-            partitions_count: highest.unwrap_or(0).max(told),
+            partitions_count: highest.unwrap_or(0).max(reported),
             replication_factor: count(replicas.max().unwrap_or(0)),
         }
     }

@@ -3,10 +3,10 @@
 use beegate_model::{BrokerId, Millis, PartitionId, PartitionRole, PartitionView};
 use beegate_wire::broker_info::BrokerInfo;
 
-/// How long a leader that denied or vanished is not believed to lead, at first. Short, because a
-/// leader that only lost a connection stays unused as long.
+/// The initial period for which a leader is distrusted after it denied leading or became
+/// unreachable. It is short, because a leader that only lost a connection is unused for as long.
 const DOUBT: Millis = Millis(250);
-/// A doubt that ended without news and came back is twice as long, this many times.
+/// How many times the period doubles when it expires without an update and the doubt recurs.
 const DOUBT_DOUBLINGS: u32 = 3;
 
 const FROM_GOSSIP: &str = "gossip";
@@ -19,9 +19,9 @@ const NEVER: &str = "never seen";
 struct Partition {
     id: PartitionId,
     leader: Option<BrokerId>,
-    /// A leader that is not believed to lead for the moment, and until when.
+    /// The leader that is currently distrusted, and until when.
     doubted: Option<(BrokerId, Millis)>,
-    /// Doubts about this leadership without a confirmation between them.
+    /// Consecutive doubts about this leader without a confirmation.
     doubts: u32,
     term: i64,
     followers: Vec<BrokerId>,
@@ -60,7 +60,7 @@ impl Partition {
         match role {
             // A stale claim leaves the broker in the role it had.
             PartitionRole::Leader if term < self.term => {}
-            // It says what it said before: no reason to end a doubt that came later.
+            // A repeated announcement does not clear a doubt that arose after the first one.
             PartitionRole::Leader if self.is_doubted(broker) && term == self.term => {}
             PartitionRole::Leader => {
                 if self.leader != Some(broker) || term > self.term {
@@ -116,7 +116,7 @@ impl Partition {
 pub(super) struct Partitions(Vec<Partition>);
 
 impl Partitions {
-    /// Takes all roles of a broker; roles it no longer lists are dropped.
+    /// Replaces all roles of a broker; roles it no longer lists are dropped.
     pub(super) fn learn(&mut self, now: Millis, info: &BrokerInfo) {
         let broker = info.node_id;
         for partition in &mut self.0 {
@@ -143,11 +143,11 @@ impl Partitions {
         self.0.iter_mut().find(|partition| partition.id == id)
     }
 
-    pub(super) fn forget(&mut self, broker: BrokerId) {
+    pub(super) fn remove_broker(&mut self, broker: BrokerId) {
         self.0.iter_mut().for_each(|partition| partition.drop_broker(broker));
     }
 
-    /// Only the leadership that the news is about: `broker` in `term`.
+    /// Distrusts the leader, but only if it is `broker` in `term`.
     pub(super) fn doubt(
         &mut self,
         now: Millis,

@@ -1,4 +1,4 @@
-//! The bookkeeping rules, on golden broker infos and configurations.
+//! Tests of the directory, using golden broker infos and configurations.
 
 use super::*;
 use crate::Swim;
@@ -64,7 +64,7 @@ fn leader(directory: &BrokerDirectory, partition: u16) -> Option<i32> {
 }
 
 #[test]
-fn knows_nothing_at_first() {
+fn starts_empty() {
     let view = view(&BrokerDirectory::new());
     let numbers = (view.cluster_size, view.partitions_count, view.replication_factor);
     assert_eq!(numbers, (-1, 0, 0));
@@ -72,7 +72,7 @@ fn knows_nothing_at_first() {
 }
 
 #[test]
-fn learns_brokers_in_order_and_keeps_the_first_numbers() {
+fn adds_brokers_in_order_and_keeps_the_first_dimensions() {
     let mut directory = BrokerDirectory::new();
     let changes = directory.apply(NOW, &added(&mixed())).unwrap();
     assert_eq!(changes, [Change::BrokerAdded(BrokerId(2))]);
@@ -107,7 +107,7 @@ fn a_leader_must_have_the_highest_term() {
     directory.apply(NOW, &added(&rival)).unwrap();
     let leaders = |directory: &BrokerDirectory| [1, 2, 3].map(|p| leader(directory, p).unwrap());
     assert_eq!(leaders(&directory), [0, 1, 1]);
-    // The loser announces what it is now.
+    // The former leader announces its new role.
     info.roles[1].1 = PartitionRole::Follower;
     info.roles.remove(2);
     directory.apply(NOW, &changed(&info)).unwrap();
@@ -118,7 +118,7 @@ fn a_leader_must_have_the_highest_term() {
 }
 
 #[test]
-fn what_leaves_leads_nothing_but_partitions_and_numbers_stay() {
+fn removed_broker_loses_its_roles_but_partitions_and_dimensions_remain() {
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
     let gone = Event::MemberRemoved(member(&three_partitions()));
@@ -131,7 +131,7 @@ fn what_leaves_leads_nothing_but_partitions_and_numbers_stay() {
 }
 
 #[test]
-fn brokers_of_two_zones_may_have_one_node_id() {
+fn brokers_in_two_zones_may_share_a_node_id() {
     let mut directory = BrokerDirectory::new();
     let mut west = three_partitions();
     west.roles.truncate(1);
@@ -170,7 +170,7 @@ fn gateways_and_suspicion_change_nothing_and_garbage_is_an_error() {
 }
 
 #[test]
-fn a_lost_leader_is_doubted_for_a_moment_or_until_it_is_confirmed() {
+fn lost_leader_is_doubted_until_timeout_or_confirmation() {
     let (one, zero) = (PartitionId(1), BrokerId(0));
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
@@ -190,7 +190,7 @@ fn a_lost_leader_is_doubted_for_a_moment_or_until_it_is_confirmed() {
 
     directory.leader_lost(NOW, one, zero, 1);
     directory.apply(NOW, &changed(&three_partitions())).unwrap();
-    assert_eq!(leader(&directory, 1), None, "it says what it said before");
+    assert_eq!(leader(&directory, 1), None, "a repeated announcement");
     let mut again = three_partitions();
     again.leader_terms[0].1 = 2;
     directory.apply(NOW, &changed(&again)).unwrap();
@@ -204,7 +204,7 @@ fn a_lost_leader_is_doubted_for_a_moment_or_until_it_is_confirmed() {
 }
 
 #[test]
-fn doubts_that_end_without_news_grow_to_two_seconds_and_begin_anew_after_an_answer() {
+fn doubt_period_backs_off_to_two_seconds_and_resets_on_a_response() {
     let (one, zero) = (PartitionId(1), BrokerId(0));
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
@@ -224,17 +224,17 @@ fn doubts_that_end_without_news_grow_to_two_seconds_and_begin_anew_after_an_answ
 }
 
 #[test]
-fn news_of_an_old_leader_does_not_depose_a_new_one() {
+fn stale_report_does_not_depose_a_new_leader() {
     let (one, zero) = (PartitionId(1), BrokerId(0));
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
-    // The same broker leads again, and what it was sent before is refused only now.
+    // The same broker leads again, and a command from its earlier term is rejected only now.
     let mut again = three_partitions();
     again.leader_terms[0].1 = 5;
     directory.apply(NOW, &changed(&again)).unwrap();
     assert!(!directory.leader_lost(NOW, one, zero, 1));
     assert!(!directory.leader_lost(NOW, one, zero, 4));
-    // Another one does.
+    // Another broker takes over.
     let mut rival = BrokerInfo { node_id: BrokerId(1), ..three_partitions() };
     rival.leader_terms[0].1 = 6;
     directory.apply(NOW, &added(&rival)).unwrap();
@@ -244,7 +244,7 @@ fn news_of_an_old_leader_does_not_depose_a_new_one() {
 }
 
 #[test]
-fn inactive_and_unhealthy_replicas_are_shown_and_a_dead_broker_is_not() {
+fn view_lists_inactive_and_unhealthy_replicas_but_no_dead_broker() {
     let mut directory = BrokerDirectory::new();
     let mut info = three_partitions();
     info.roles[1].1 = PartitionRole::Inactive;
@@ -253,20 +253,20 @@ fn inactive_and_unhealthy_replicas_are_shown_and_a_dead_broker_is_not() {
         row.1 = PartitionHealth::Dead;
     });
     directory.apply(NOW, &added(&info)).unwrap();
-    let shown = view(&directory);
+    let snapshot = view(&directory);
     let replicas: Vec<_> =
-        shown.brokers[0].replicas.iter().map(|r| (r.partition.0, r.role, r.health)).collect();
+        snapshot.brokers[0].replicas.iter().map(|r| (r.partition.0, r.role, r.health)).collect();
     let expected = [
         (1, PartitionRole::Leader, PartitionHealth::Healthy),
         (2, PartitionRole::Inactive, PartitionHealth::Unhealthy),
         (3, PartitionRole::Leader, PartitionHealth::Dead),
     ];
-    assert_eq!(replicas, expected, "health that is not told counts as unhealthy");
-    assert_eq!(shown.partition(2).unwrap().leader, None);
+    assert_eq!(replicas, expected, "unreported health counts as unhealthy");
+    assert_eq!(snapshot.partition(2).unwrap().leader, None);
     directory.apply(NOW, &Event::MemberRemoved(member(&info))).unwrap();
     let gone = view(&directory);
     assert!(gone.brokers.is_empty());
-    assert!(gone.partition(2).unwrap().inactive.is_empty(), "an inactive replica went with it");
+    assert!(gone.partition(2).unwrap().inactive.is_empty(), "its inactive replica was removed too");
 }
 
 /// The configuration of a cluster with `partitions` partitions of one broker and this field 2 in its
@@ -287,7 +287,7 @@ fn full() -> ClusterTopology {
 }
 
 #[test]
-fn the_configuration_overrides_the_numbers() {
+fn configuration_overrides_the_dimensions() {
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&mixed())).unwrap();
     let payload = vector!("topology-gossip-1-broker-3-partitions.hex");
@@ -378,11 +378,11 @@ fn a_broken_routing_state_is_rejected() {
 }
 
 #[test]
-fn configurations_of_the_same_version_are_mixed_by_member() {
+fn configurations_of_the_same_version_are_merged_by_member() {
     let full = full();
     let mut directory = BrokerDirectory::new();
-    let mut learn = |told: &ClusterTopology| {
-        let payload = configuration::encode(Some(told));
+    let mut learn = |received: &ClusterTopology| {
+        let payload = configuration::encode(Some(received));
         directory.learn_configuration(&payload)
     };
     assert_eq!(learn(&full), Ok(true));
@@ -398,11 +398,11 @@ fn configurations_of_the_same_version_are_mixed_by_member() {
 }
 
 #[test]
-fn what_a_newer_broker_plans_is_followed() {
+fn change_plan_of_a_newer_broker_is_applied() {
     let mut unknown = full();
     unknown.version += 1;
     unknown.current_change.as_mut().unwrap().pending_operations[0].step = None;
-    // Field 99 of the outer message, a number: nothing this gateway knows.
+    // Field 99 of the outer message is a number that this gateway does not know.
     let payload = [configuration::encode(Some(&unknown)), vec![0x98, 0x06, 0x07]].concat();
     let mut directory = BrokerDirectory::new();
     assert_eq!(directory.learn_configuration(&payload), Ok(true));
