@@ -1,11 +1,12 @@
-//! A member's network address, kept as the text it was announced with.
+//! A member's network address, stored exactly as it was advertised.
 
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Host text and port. The text is compared as text: brokers find the sender of a message among the
-/// gossip members by it, so `localhost` and `127.0.0.1` are two addresses (cluster-protocol §3.9).
+/// A host and port. Hosts are compared as strings, because that is how brokers match the sender of
+/// a message to a gossip member. `localhost` and `127.0.0.1` are different addresses
+/// (cluster-protocol §3.9).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address {
     /// Host name or IP address; an IPv6 address has no brackets here.
@@ -15,7 +16,7 @@ pub struct Address {
 }
 
 impl Address {
-    /// An address of these parts.
+    /// Creates an address.
     #[must_use]
     pub fn new(host: impl Into<Arc<str>>, port: u16) -> Self {
         Self { host: host.into(), port }
@@ -32,7 +33,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// Text is not `host:port`.
+/// The string is not of the form `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not an address of the form host:port")]
 pub struct InvalidAddress(pub String);
@@ -58,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_and_back() {
+    fn round_trips_through_a_string() {
         for text in ["127.0.0.1:26502", "broker-0.zeebe:1", "[::1]:65535"] {
             assert_eq!(text.parse::<Address>().unwrap().to_string(), text);
         }

@@ -1,7 +1,7 @@
-//! What a broker tells about itself: addresses, roles, terms, health (cluster-protocol §4).
+//! The broker info: a broker's addresses, roles, terms and health (cluster-protocol §4).
 //!
-//! Travels in gossip as the property [`PROPERTY`]: base64 of an SBE message. From 8.10 on there may be
-//! another one for each further partition group, see [`property_of`].
+//! It is gossiped in the property [`PROPERTY`] as a base64-encoded SBE message. From 8.10 on there
+//! may be another property for each additional partition group; see [`property_of`].
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -26,13 +26,13 @@ const TERM_BYTES: u16 = 12;
 /// Largest group: the count is one byte and 255 means "null".
 const GROUP_MAX: usize = 254;
 
-/// Name of the property that carries what a broker tells about its part in this partition group.
+/// Name of the property that carries the broker info for this partition group.
 #[must_use]
 pub fn property_of(group: &str) -> String {
     if group == DEFAULT_GROUP { PROPERTY.to_owned() } else { format!("{PROPERTY}:{group}") }
 }
 
-/// The partition group whose info a property of this name carries, if that is not the default one.
+/// The partition group that a broker info property belongs to, unless it is the default group.
 #[must_use]
 pub fn other_group(property: &str) -> Option<&str> {
     let group = property.strip_prefix(PROPERTY)?.strip_prefix(':')?;
@@ -52,33 +52,33 @@ pub struct BrokerInfo {
     pub replication_factor: i32,
     /// Address by API name, `host:port`.
     pub addresses: Vec<(String, String)>,
-    /// Its role in each partition it takes part in.
+    /// Its role in each partition that it replicates.
     pub roles: Vec<(PartitionId, PartitionRole)>,
     /// Terms of the partitions it leads.
     pub leader_terms: Vec<(PartitionId, i64)>,
-    /// Its version text.
+    /// Its version string.
     pub version: String,
     /// Health of its replicas.
     pub health: Vec<(PartitionId, PartitionHealth)>,
 }
 
-/// Why an info cannot be written.
+/// A list is too long to encode.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("broker info lists {found} {what}, at most {GROUP_MAX} fit")]
 pub struct TooMany {
-    /// Of what.
+    /// The kind of entries.
     pub what: &'static str,
-    /// How many.
+    /// The number of entries.
     pub found: usize,
 }
 
-/// Why a property value cannot be read.
+/// An error while decoding a property value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PropertyError {
     /// Not base64.
     #[error("property value is not base64: {0}")]
     Base64(#[from] base64::DecodeError),
-    /// Not the message it should be.
+    /// Not a valid broker info message.
     #[error("property value: {0}")]
     Content(#[from] DecodeError),
 }
@@ -98,14 +98,14 @@ impl BrokerInfo {
         found.map(|(_, term)| *term)
     }
 
-    /// Health of its replica of the partition; unhealthy when it says nothing.
+    /// Health of its replica of the partition; unhealthy if none is reported.
     #[must_use]
     pub fn health_of(&self, partition: PartitionId) -> PartitionHealth {
         let found = self.health.iter().find(|(id, _)| *id == partition);
         found.map_or(PartitionHealth::Unhealthy, |(_, health)| *health)
     }
 
-    /// The message.
+    /// Encodes the SBE message.
     pub fn encode(&self) -> Result<Vec<u8>, TooMany> {
         let mut out = Vec::new();
         for field in [BLOCK_BYTES, TEMPLATE, SCHEMA, SCHEMA_VERSION] {
@@ -140,7 +140,7 @@ impl BrokerInfo {
         Ok(out)
     }
 
-    /// Reads the message.
+    /// Decodes the SBE message.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = LittleEndian::new(bytes);
         let block = read_header(&mut reader)?;
@@ -164,12 +164,12 @@ impl BrokerInfo {
         })
     }
 
-    /// The property value.
+    /// Encodes the property value.
     pub fn to_property(&self) -> Result<String, TooMany> {
         Ok(STANDARD.encode(self.encode()?))
     }
 
-    /// Reads a property value.
+    /// Decodes a property value.
     pub fn from_property(value: &str) -> Result<Self, PropertyError> {
         Ok(Self::decode(&STANDARD.decode(value)?)?)
     }

@@ -1,7 +1,7 @@
-//! The cluster configuration brokers share, and requests to change it (cluster-protocol §5).
+//! The cluster configuration that brokers share, and requests to change it (cluster-protocol §5).
 //!
-//! Messages are generated from `proto/cluster.proto`. Two rules are here because every receiver must
-//! apply them alike: which payloads are refused, and how two configurations merge.
+//! The messages are generated from `proto/cluster.proto`. This module adds the two rules that all
+//! receivers must apply identically: which payloads are rejected, and how configurations merge.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +18,14 @@ mod generated {
 
 pub use generated::*;
 
-/// Subject under which brokers ask for the receiver's configuration and tell theirs.
+/// Subject on which a broker sends its configuration and requests the receiver's.
 pub const SYNC_SUBJECT: &str = "cluster-topology-sync";
-/// Subject under which a member that changed its configuration tells it; not answered.
+/// Subject of the one-way message with which a member publishes a changed configuration.
 pub const GOSSIP_SUBJECT: &str = "cluster-topology-gossip";
 
 /// Subjects of management requests (cluster-protocol §5.4).
 pub mod subject {
-    /// Asks for the configuration; no payload.
+    /// Requests the configuration; no payload.
     pub const QUERY: &str = "topology-query";
     /// [`super::MembersRequest`].
     pub const MEMBER_ADD: &str = "topology-member-add";
@@ -55,7 +55,7 @@ pub mod subject {
     pub const EXPORTER_ENABLE: &str = "topology-exporter-enable";
 }
 
-/// Why a configuration is refused. Keep the one we have.
+/// The reason a received configuration is rejected. The current one stays in effect.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ConfigurationError {
     /// Not protobuf of the expected shape.
@@ -64,7 +64,7 @@ pub enum ConfigurationError {
     /// The list of partitions ends within a number.
     #[error("cluster configuration has a broken list of partitions")]
     PartitionList,
-    /// Same version, other content.
+    /// The same version has different content.
     #[error("cluster configuration conflicts with ours at member `{member}`, version {version}")]
     Conflict {
         /// The member.
@@ -74,17 +74,17 @@ pub enum ConfigurationError {
     },
 }
 
-/// Which partitions take commands without a key.
+/// The partitions that accept commands without a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Requests {
     /// An explicit list, as brokers up to 8.7 send it.
     Listed(Vec<i32>),
-    /// All up to a number, or some while that number changes.
+    /// All partitions up to a count, or a subset while the count changes.
     Described(request_handling::Strategy),
 }
 
 impl Requests {
-    /// Whether the partition takes such commands.
+    /// Whether the partition accepts such commands.
     #[must_use]
     pub fn reach(&self, partition: PartitionId) -> bool {
         use request_handling::Strategy;
@@ -132,7 +132,7 @@ fn partition_list(mut bytes: &[u8]) -> Result<Vec<i32>, ConfigurationError> {
     Ok(list)
 }
 
-/// Payload that tells a configuration; empty when there is none.
+/// Encodes a configuration. The payload is empty for `None`.
 #[must_use]
 pub fn encode(topology: Option<&ClusterTopology>) -> Vec<u8> {
     GossipState { cluster_topology: topology.cloned(), ..Default::default() }.encode_to_vec()
@@ -179,7 +179,7 @@ fn default_group(mut grouped: GroupedConfiguration) -> Option<ClusterTopology> {
 }
 
 impl ClusterTopology {
-    /// The newer of two configurations, or a mixture of two that grew from the same version
+    /// The newer of two configurations, or their combination if both derive from the same version
     /// (cluster-protocol §5.2).
     pub fn merge(&self, other: &Self) -> Result<Self, ConfigurationError> {
         if self.version != other.version {
@@ -235,7 +235,7 @@ impl ClusterTopology {
         self.replicas().len()
     }
 
-    /// Replicas of the partition that has fewest; 0 without partitions.
+    /// The smallest replica count of any partition; 0 without partitions.
     #[must_use]
     pub fn replication_factor(&self) -> usize {
         self.replicas().into_values().min().unwrap_or(0)
@@ -252,14 +252,14 @@ impl ClusterTopology {
         }
     }
 
-    /// Ids of its members, by text order.
+    /// The member ids in lexicographic order.
     #[must_use]
     pub fn member_ids(&self) -> Vec<MemberId> {
         self.members.keys().map(|id| MemberId::new(id.as_str())).collect()
     }
 
-    /// The member that answers management requests: the smallest id by text order, `"0"` when there
-    /// is none (cluster-protocol §5.4).
+    /// The member that handles management requests: the lexicographically smallest id, or `"0"` if
+    /// there are no members (cluster-protocol §5.4).
     #[must_use]
     pub fn coordinator(&self) -> MemberId {
         MemberId::new(self.members.keys().next().map_or("0", String::as_str))

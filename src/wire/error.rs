@@ -1,4 +1,4 @@
-//! Why bytes could not be read.
+//! Decoding errors.
 
 /// A typed decoding failure. Offsets count from the start of the decoded unit, in bytes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -13,34 +13,34 @@ pub enum DecodeError {
         /// What was being read.
         what: &'static str,
     },
-    /// A value has another type than the protocol says.
+    /// A value does not have the type that the protocol requires.
     #[error("expected {expected} at byte {offset}, found {found:#04x}")]
     UnexpectedType {
-        /// Where.
+        /// The byte offset.
         offset: usize,
-        /// What should be there.
+        /// The expected type.
         expected: &'static str,
-        /// The byte that is.
+        /// The byte that was found.
         found: u8,
     },
     /// A number does not fit its field.
     #[error("number at byte {offset} is out of range for {what}")]
     OutOfRange {
-        /// Where.
+        /// The byte offset.
         offset: usize,
         /// The field's type.
         what: &'static str,
     },
-    /// Text is not UTF-8.
+    /// A string is not UTF-8.
     #[error("text at byte {offset} is not UTF-8")]
     InvalidUtf8 {
-        /// Where.
+        /// The byte offset.
         offset: usize,
     },
-    /// Nesting is deeper than the reader follows.
+    /// Nesting exceeds the depth limit.
     #[error("nesting deeper than {limit} levels at byte {offset}")]
     TooDeep {
-        /// Where.
+        /// The byte offset.
         offset: usize,
         /// The limit.
         limit: usize,
@@ -56,10 +56,10 @@ pub enum DecodeError {
     InProperty {
         /// Its name.
         property: &'static str,
-        /// Why.
+        /// The cause.
         cause: Box<DecodeError>,
     },
-    /// The message is another one than expected.
+    /// The message is not of the expected type.
     #[error("expected {expected}, received template {template} of schema {schema}")]
     UnexpectedTemplate {
         /// Its schema.
@@ -72,15 +72,15 @@ pub enum DecodeError {
     /// Anything else the protocol forbids.
     #[error("{what} at byte {offset}")]
     Invalid {
-        /// Where.
+        /// The byte offset.
         offset: usize,
-        /// What is wrong.
+        /// The cause.
         what: &'static str,
     },
 }
 
 impl DecodeError {
-    /// The same error, said of a property.
+    /// Attributes the error to a property.
     #[must_use]
     pub fn in_property(self, property: &'static str) -> Self {
         Self::InProperty { property, cause: Box::new(self) }

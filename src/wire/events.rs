@@ -1,4 +1,4 @@
-//! The event service: who wants which topics, and the one event there is (cluster-protocol §7).
+//! The event service: topic subscriptions and the `jobsAvailable` event (cluster-protocol §7).
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::DecodeError;
 use super::broker_info::PropertyError;
 use super::kryo::{Basic, Collection, Reader, Writer, class};
 
-/// Name of the member property that lists the topics the member wants.
+/// Name of the member property that lists the member's subscribed topics.
 pub const TOPICS_PROPERTY: &str = "event-service-topics-subscribed";
 /// Topic, and subject, of the event that jobs of a type became available.
 pub const JOBS_AVAILABLE: &str = "jobsAvailable";
@@ -27,7 +27,7 @@ pub fn topics_from_property(value: &str) -> Result<BTreeSet<String>, PropertyErr
     Ok(decode_topics(&STANDARD.decode(value)?)?)
 }
 
-/// A set of topics as bytes.
+/// Encodes a set of topics.
 #[must_use]
 pub fn encode_topics(topics: &BTreeSet<String>) -> Vec<u8> {
     let mut writer = Writer::new();

@@ -1,17 +1,18 @@
-//! Heartbeats of brokers from 8.6.7 on, and when to send or miss one (cluster-protocol §9).
+//! Heartbeat messages and timers, for brokers from 8.6.7 on (cluster-protocol §9).
 //!
 //! | peer | initiator (we dialled) | acceptor (it dialled us) |
 //! |---|---|---|
-//! | up to 8.6.6 | answers ours with status 1; never sends any | sends none; ours would break it |
-//! | 8.6.7 to 8.7 | sends its own as *request* frames; swallows ours | sends its own; wants ours |
-//! | 8.8 | answers or refuses ours | asks with a setup message first; we refuse it by status 1 |
+//! | up to 8.6.6 | replies to ours with status 1; sends none | sends none; ours would break it |
+//! | 8.6.7 to 8.7 | sends its own as *request* frames; does not reply to ours | sends its own; expects ours |
+//! | 8.8 | accepts or rejects ours | sends a setup request first, which we reject with status 1 |
 //!
-//! So an initiator always sends, and whatever the peer is, something comes back. It gives the peer up
-//! when nothing does, also while it keeps writing other things: a connection whose peer is gone without
-//! a word takes requests for as long as the kernel repeats them, which is a quarter of an hour. An
-//! acceptor does both only after the peer's first heartbeat.
+//! An initiator therefore always sends heartbeats, and every peer sends something back. If nothing
+//! arrives, the initiator closes the connection, even while it is writing other frames: a
+//! connection to a vanished peer accepts writes for as long as the kernel retransmits, about 15
+//! minutes. An acceptor sends and expects heartbeats only after the peer's first one.
 //!
-//! A peer that refuses heartbeats does not wait for them. It gets fewer while nothing is asked of it.
+//! A peer that rejects heartbeats does not depend on them, so it gets fewer while the connection is
+//! idle.
 
 use bytes::BufMut;
 
@@ -19,32 +20,32 @@ use super::DecodeError;
 use super::little_endian::LittleEndian;
 use beegate_model::Millis;
 
-/// Subject of heartbeats. Swallow requests to it, on inbound and outbound connections alike.
+/// Subject of heartbeats. Requests to it get no reply, on inbound and outbound connections alike.
 pub const HEARTBEAT_SUBJECT: &str = "internal-heartbeat";
 /// Send a heartbeat after this long without writing anything.
 pub const INTERVAL: Millis = Millis(5_000);
-/// The same on a connection at rest, see [`Heartbeat::rest`].
+/// The interval on an idle connection; see [`Heartbeat::rest`].
 const INTERVAL_AT_REST: Millis = Millis(30_000);
 /// Close after this long without reading anything.
 pub const TIMEOUT: Millis = Millis(15_000);
 
-/// Who opened the connection.
+/// Our role on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// We did.
+    /// We opened the connection.
     Initiator,
-    /// The peer did.
+    /// The peer opened the connection.
     Acceptor,
 }
 
-/// What is due on a connection.
+/// The next action on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
-    /// Nothing before this time; `None` when nothing is ever due by itself.
+    /// Nothing to do before this time; `None` if no timer is running.
     At(Option<Millis>),
     /// Send a heartbeat now, and report it with [`Heartbeat::sent`].
     Send,
-    /// The peer is gone; close.
+    /// The peer timed out: close the connection.
     GiveUp,
 }
 
@@ -56,16 +57,16 @@ pub struct Heartbeat {
     last_read: Millis,
     last_heartbeat: Millis,
     /// The first heartbeat sent since the last read.
-    unanswered: Option<Millis>,
+    first_unacked: Option<Millis>,
     peer_takes_part: bool,
     peer_refuses: bool,
     /// Whether the peer sent something after our last write.
-    answered: bool,
+    read_since_write: bool,
     resting: bool,
 }
 
 impl Heartbeat {
-    /// Timers of a connection that was established now.
+    /// Starts the timers of a new connection.
     #[must_use]
     pub fn new(role: Role, now: Millis) -> Self {
         Self {
@@ -73,61 +74,61 @@ impl Heartbeat {
             last_write: now,
             last_read: now,
             last_heartbeat: now,
-            unanswered: None,
+            first_unacked: None,
             peer_takes_part: false,
             peer_refuses: false,
-            answered: false,
+            read_since_write: false,
             resting: false,
         }
     }
 
-    /// Bytes were written.
+    /// Records that bytes were written.
     pub fn wrote(&mut self, now: Millis) {
         self.last_write = self.last_write.max(now);
         if std::mem::take(&mut self.resting) {
-            // Until now the peer owed nothing.
+            // The peer was not expected to send anything until now.
             self.read(now);
         }
-        self.answered = false;
+        self.read_since_write = false;
     }
 
-    /// A heartbeat was written.
+    /// Records that a heartbeat was written.
     pub fn sent(&mut self, now: Millis) {
         self.wrote(now);
         self.last_heartbeat = self.last_heartbeat.max(now);
-        self.unanswered.get_or_insert(now);
+        self.first_unacked.get_or_insert(now);
     }
 
-    /// Bytes were read.
+    /// Records that bytes were read.
     pub fn read(&mut self, now: Millis) {
         self.last_read = self.last_read.max(now);
-        self.unanswered = None;
-        self.answered = true;
+        self.first_unacked = None;
+        self.read_since_write = true;
     }
 
-    /// A heartbeat of the peer, or its answer to one of ours, was read.
+    /// Records a heartbeat from the peer, or its reply to one of ours.
     pub fn peer_takes_part(&mut self) {
         self.peer_takes_part = true;
     }
 
-    /// The peer answered a heartbeat by saying that it knows none.
+    /// Records that the peer rejected a heartbeat as unsupported.
     pub fn peer_refuses(&mut self) {
         self.peer_refuses = true;
     }
 
-    /// No request waits for a reply. That holds until the next write.
+    /// Marks the connection as idle, with no pending request, until the next write.
     pub fn rest(&mut self) {
-        self.resting = self.peer_refuses && self.answered;
+        self.resting = self.peer_refuses && self.read_since_write;
     }
 
-    /// What is due now, and if nothing is, when to ask again.
+    /// The action that is due now, or the time of the next check.
     #[must_use]
     pub fn due(&self, now: Millis) -> Due {
         if self.role == Role::Acceptor && !self.peer_takes_part {
             return Due::At(None);
         }
         let silent_since =
-            if self.peer_takes_part { Some(self.last_read) } else { self.unanswered };
+            if self.peer_takes_part { Some(self.last_read) } else { self.first_unacked };
         let give_up = silent_since.filter(|_| !self.resting).map(|since| since + TIMEOUT);
         if give_up.is_some_and(|at| now >= at) {
             return Due::GiveUp;
@@ -139,7 +140,8 @@ impl Heartbeat {
         Due::At(Some(give_up.map_or(send, |at| at.min(send))))
     }
 
-    /// After writing nothing; and when the peer is silent, whatever was written.
+    /// A heartbeat is due after a pause in writing, and also when the peer is silent despite our
+    /// writes.
     fn next_send(&self) -> Millis {
         let idle = self.last_write + INTERVAL;
         let send = match self.role {
@@ -147,7 +149,7 @@ impl Heartbeat {
             Role::Initiator => idle.min(self.last_read.max(self.last_heartbeat) + INTERVAL),
             Role::Acceptor => idle,
         };
-        // At whole seconds, so that connections with one clock share a wake-up.
+        // Round to whole seconds, so that connections with the same clock share a wake-up.
         Millis(send.0 - send.0 % 1_000)
     }
 }
@@ -160,16 +162,16 @@ const SCHEMA_VERSION: u16 = 2;
 pub enum Message {
     /// Announces heartbeats; first request of an 8.8 initiator on each connection.
     SetupRequest {
-        /// After how long without reading the initiator wants to be given up, in ms.
+        /// The read timeout that the initiator requests, in milliseconds.
         timeout_ms: u32,
-        /// Whether heartbeats shall carry a payload.
+        /// Whether heartbeats carry a payload.
         send_payload: bool,
     },
-    /// Answers the announcement.
+    /// The response to a setup request.
     SetupResponse {
-        /// Whether heartbeats will be answered.
+        /// Whether heartbeats will get responses.
         enabled: bool,
-        /// Whether heartbeats shall carry a payload.
+        /// Whether heartbeats carry a payload.
         send_payload: bool,
     },
     /// Payload of a heartbeat.
@@ -177,7 +179,7 @@ pub enum Message {
         /// When it was sent.
         sent_at: Millis,
     },
-    /// Payload of its answer.
+    /// Payload of a heartbeat response.
     Response {
         /// When the heartbeat was received.
         received_at: Millis,
@@ -185,7 +187,7 @@ pub enum Message {
 }
 
 impl Message {
-    /// The payload.
+    /// Encodes the payload.
     #[must_use]
     pub fn encode(self) -> Vec<u8> {
         let mut out = Vec::with_capacity(16);
@@ -217,7 +219,7 @@ impl Message {
         out
     }
 
-    /// Reads a payload.
+    /// Decodes a payload.
     pub fn decode(payload: &[u8]) -> Result<Self, DecodeError> {
         const WHAT: &str = "a heartbeat message";
         let mut reader = LittleEndian::new(payload);
@@ -249,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_peer_that_refuses_heartbeats_gets_fewer_at_rest() {
+    fn only_a_peer_that_rejects_heartbeats_gets_fewer_when_idle() {
         let mut timers = Heartbeat::new(Role::Initiator, Millis(0));
         timers.sent(Millis(5_003));
         timers.read(Millis(5_004));
@@ -260,15 +262,19 @@ mod tests {
         timers.rest();
         assert_eq!(timers.due(Millis(10_000)), Due::At(Some(Millis(35_000))));
 
-        let mut asked = timers.clone();
-        asked.wrote(Millis(19_000));
-        asked.rest();
-        assert_eq!(asked.due(Millis(21_000)), Due::At(Some(Millis(24_000))), "it has its time");
+        let mut busy = timers.clone();
+        busy.wrote(Millis(19_000));
+        busy.rest();
+        assert_eq!(
+            busy.due(Millis(21_000)),
+            Due::At(Some(Millis(24_000))),
+            "the normal interval applies"
+        );
 
         assert_eq!(timers.due(Millis(35_010)), Due::Send);
         timers.sent(Millis(35_010));
         timers.rest();
-        assert_eq!(timers.due(Millis(50_010)), Due::GiveUp, "no rest without an answer");
+        assert_eq!(timers.due(Millis(50_010)), Due::GiveUp, "not idle without a reply");
     }
 
     const fn at(seconds: i64) -> Millis {
@@ -276,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn initiator_asks_a_silent_peer_and_gives_it_up_when_nothing_comes_back() {
+    fn initiator_probes_a_silent_peer_and_times_out() {
         let mut heartbeat = Heartbeat::new(Role::Initiator, at(0));
         assert_eq!(heartbeat.due(at(4)), Due::At(Some(at(5))));
         assert_eq!(heartbeat.due(at(5)), Due::Send);
@@ -294,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn writing_all_the_time_does_not_keep_a_dead_connection() {
+    fn continuous_writes_do_not_keep_a_dead_connection_open() {
         let mut heartbeat = Heartbeat::new(Role::Initiator, at(0));
         for second in 1..20 {
             heartbeat.wrote(at(second));
@@ -308,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_to_other_requests_are_enough() {
+    fn replies_to_other_requests_keep_the_connection_open() {
         let mut heartbeat = Heartbeat::new(Role::Initiator, at(0));
         for second in 1..100 {
             heartbeat.wrote(at(second));
@@ -318,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_of_a_peer_with_heartbeats_is_its_end() {
+    fn silent_peer_with_heartbeats_times_out() {
         let mut heartbeat = Heartbeat::new(Role::Initiator, at(0));
         heartbeat.read(at(2));
         heartbeat.peer_takes_part();
@@ -330,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn acceptor_keeps_still_until_the_peer_begins() {
+    fn acceptor_waits_for_the_first_heartbeat() {
         let mut heartbeat = Heartbeat::new(Role::Acceptor, at(0));
         assert_eq!(heartbeat.due(at(100)), Due::At(None));
         heartbeat.read(at(100));

@@ -1,8 +1,8 @@
-//! Bytes ↔ values of the Zeebe protocols. No IO, no clock, no actor.
+//! Encoding and decoding of the Zeebe protocols, without IO, clocks or actors.
 //!
-//! Two layers. *Values* are what commands carry: [`record`] and [`msgpack`]; the frontends use them
-//! directly. *Protocol* is how they travel (framing, SBE envelopes, gossip messages): only the
-//! connections, the topology and the embedded broker use those.
+//! There are two layers. *Values* are the contents of commands ([`record`] and [`msgpack`]), and
+//! the frontends use them directly. *Protocol* is their transport (framing, SBE envelopes, gossip
+//! messages), which only the connections, the topology and the embedded broker use.
 
 pub mod address;
 pub mod broker_info;

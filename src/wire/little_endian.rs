@@ -2,7 +2,7 @@
 
 use super::DecodeError;
 
-/// Reads fixed-width integers and length-prefixed text.
+/// Reads fixed-width integers and length-prefixed strings.
 #[derive(Clone, Debug)]
 pub(super) struct LittleEndian<'a> {
     bytes: &'a [u8],
@@ -55,7 +55,7 @@ impl<'a> LittleEndian<'a> {
         self.array(what).map(i64::from_le_bytes)
     }
 
-    /// Text with a 32-bit length.
+    /// A string with a 32-bit length.
     pub(super) fn text(&mut self, what: &'static str) -> Result<&'a str, DecodeError> {
         let length = self.u32(what)? as usize;
         let offset = self.pos;

@@ -1,7 +1,7 @@
-//! Variable-length integers: base 128, low group first, the high bit says "more".
+//! Variable-length integers: base 128, low group first, with the high bit as continuation flag.
 //!
-//! The 64-bit form has at most nine bytes and the ninth carries eight value bits
-//! (cluster-protocol §1.3), which is where it differs from protobuf's.
+//! Unlike protobuf's, the 64-bit form has at most nine bytes, and the ninth carries eight value
+//! bits (cluster-protocol §1.3).
 
 use bytes::BufMut;
 
@@ -31,7 +31,8 @@ pub fn write_u64(out: &mut impl BufMut, mut value: u64) {
     out.put_u8(value as u8);
 }
 
-/// Reads a 32-bit varint from the front of `bytes`: value and length, or `None` when it is cut off.
+/// Reads a 32-bit varint from the front of `bytes`. Returns its value and length, or `None` if it
+/// is truncated.
 pub fn read_u32(bytes: &[u8]) -> Result<Option<(u32, usize)>, Overlong> {
     let mut value = 0u32;
     for index in 0..5 {
@@ -47,7 +48,8 @@ pub fn read_u32(bytes: &[u8]) -> Result<Option<(u32, usize)>, Overlong> {
     Err(Overlong)
 }
 
-/// Reads a 64-bit varint from the front of `bytes`: value and length, or `None` when it is cut off.
+/// Reads a 64-bit varint from the front of `bytes`. Returns its value and length, or `None` if it
+/// is truncated.
 #[must_use]
 pub fn read_u64(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut value = 0u64;
@@ -96,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn borders() {
+    fn boundary_values() {
         let mut out = Vec::new();
         write_u64(&mut out, u64::MAX);
         assert_eq!(out, [0xff; 9]);

@@ -1,4 +1,4 @@
-//! Reading frames, however the stream was cut.
+//! Incremental frame decoding.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -19,7 +19,7 @@ pub struct FrameDecoder {
     sender: Option<Address>,
 }
 
-/// Where the parts of a complete or incomplete frame lie, counted from its first byte.
+/// Offsets of the parts of a possibly incomplete frame, from its first byte.
 struct Head {
     id: i64,
     payload_start: usize,
@@ -27,7 +27,7 @@ struct Head {
 }
 
 impl FrameDecoder {
-    /// A decoder for a fresh connection that refuses payloads above `frame_bytes_max`.
+    /// Creates a decoder for a new connection. It rejects payloads above `frame_bytes_max`.
     #[must_use]
     pub fn new(version: ProtocolVersion, frame_bytes_max: usize) -> Self {
         Self { version, frame_bytes_max, sender: None }
@@ -39,8 +39,8 @@ impl FrameDecoder {
         self.sender.as_ref()
     }
 
-    /// Takes the next frame off the front of `input`, or nothing while it is incomplete. After an
-    /// error the stream is out of step: close the connection.
+    /// Removes the next frame from the front of `input`, or returns `None` if it is incomplete.
+    /// After an error the stream is out of sync and the connection must be closed.
     pub fn decode(&mut self, input: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
         if self.sender.is_none() {
             let Some((sender, len)) = self.read_sender(input)? else { return Ok(None) };

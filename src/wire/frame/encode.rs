@@ -1,4 +1,4 @@
-//! Writing frames.
+//! Frame encoding.
 
 use std::net::IpAddr;
 
@@ -11,8 +11,8 @@ use super::message::{
 use crate::address::Address;
 use crate::varint;
 
-/// Writes the frames of one direction of a connection. The first one is preceded by our advertised
-/// address, as the protocol wants it (cluster-protocol §1.2).
+/// Writes the frames of one direction of a connection. The protocol requires our advertised address
+/// before the first one (cluster-protocol §1.2).
 #[derive(Clone, Debug)]
 pub struct FrameEncoder {
     /// Sender address in wire form; empty once written.
@@ -49,8 +49,8 @@ impl FrameEncoder {
         Ok(Self { preamble })
     }
 
-    /// Appends a request frame to `out`. Fails, leaving `out` alone, when the subject or the payload
-    /// is longer than the format can say.
+    /// Appends a request frame to `out`. Fails, leaving `out` unchanged, if the subject or the
+    /// payload is too long for the format.
     pub fn request(
         &mut self,
         out: &mut BytesMut,
@@ -61,7 +61,7 @@ impl FrameEncoder {
         self.request_with(out, id, subject, payload.len(), |out| out.put_slice(payload))
     }
 
-    /// The same for a payload of `len` bytes that `write` appends.
+    /// Appends a request frame whose payload of `len` bytes is written by `write`.
     pub fn request_with(
         &mut self,
         out: &mut BytesMut,
@@ -82,8 +82,8 @@ impl FrameEncoder {
         Ok(())
     }
 
-    /// Appends a reply frame to `out`. Fails, leaving `out` alone, when the payload is longer than
-    /// the format can say.
+    /// Appends a reply frame to `out`. Fails, leaving `out` unchanged, if the payload is too long
+    /// for the format.
     pub fn reply(
         &mut self,
         out: &mut BytesMut,

@@ -1,4 +1,4 @@
-//! The six bytes each side sends first.
+//! The handshake: the six bytes that each side sends first.
 
 use bytes::{Buf, BytesMut};
 
@@ -7,12 +7,12 @@ use bytes::{Buf, BytesMut};
 pub enum ProtocolVersion {
     /// Sender address as IP octets.
     V1,
-    /// Sender address as text.
+    /// Sender address as a string.
     V2,
 }
 
 impl ProtocolVersion {
-    /// What an initiator offers.
+    /// The version that an initiator offers.
     pub const LATEST: ProtocolVersion = ProtocolVersion::V2;
 
     /// The version with this number on the wire.
@@ -35,30 +35,30 @@ impl ProtocolVersion {
     }
 }
 
-/// Number that stands for a cluster name on the wire: Java's `String.hashCode`, over UTF-16 units
+/// The hash that identifies a cluster name on the wire: Java's `String.hashCode`, over UTF-16 units
 /// with wrapping arithmetic (cluster-protocol §1.1).
 #[must_use]
 pub fn cluster_preamble(name: &str) -> i32 {
     name.encode_utf16().fold(0, |hash: i32, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
 }
 
-/// Why two ends do not talk.
+/// The reason a handshake failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
-    /// The other end belongs to a cluster of another name.
-    #[error("peer is of another cluster: preamble {found:#010x}, expected {expected:#010x}")]
+    /// The peer belongs to a cluster with a different name.
+    #[error("peer belongs to another cluster: preamble {found:#010x}, expected {expected:#010x}")]
     OtherCluster {
         /// Our preamble.
         expected: i32,
-        /// Theirs.
+        /// The peer's preamble.
         found: i32,
     },
-    /// The acceptor answered with a version we do not speak.
-    #[error("peer answered with unknown protocol version {0}")]
+    /// The acceptor chose a version that we do not support.
+    #[error("peer responded with unknown protocol version {0}")]
     UnknownVersion(i16),
 }
 
-/// What either side sends first. The version is a plain number: a peer may offer one we do not know.
+/// A handshake message. The version is a plain number, because a peer may offer an unknown one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Handshake {
     /// The cluster's preamble.
@@ -68,17 +68,17 @@ pub struct Handshake {
 }
 
 impl Handshake {
-    /// Length on the wire in bytes. Write it in one write and read the answer before anything else:
-    /// a JVM acceptor drops whatever arrives in the same segment.
+    /// Length on the wire in bytes. Send it in one write, and read the response before sending
+    /// more: a JVM acceptor drops any other bytes in the same segment.
     pub const LEN: usize = 6;
 
-    /// What an initiator sends.
+    /// The initiator's handshake.
     #[must_use]
     pub const fn offer(preamble: i32) -> Self {
         Self { preamble, version: ProtocolVersion::LATEST.to_wire() }
     }
 
-    /// Bytes on the wire.
+    /// Encodes the handshake.
     #[must_use]
     pub fn encode(self) -> [u8; Self::LEN] {
         let [a, b, c, d] = self.preamble.to_be_bytes();
@@ -86,29 +86,30 @@ impl Handshake {
         [a, b, c, d, e, f]
     }
 
-    /// From bytes on the wire.
+    /// Decodes a handshake.
     #[must_use]
     pub fn decode(bytes: [u8; Self::LEN]) -> Self {
         let [a, b, c, d, e, f] = bytes;
         Self { preamble: i32::from_be_bytes([a, b, c, d]), version: i16::from_be_bytes([e, f]) }
     }
 
-    /// Takes a handshake off the front of `input`, or nothing while fewer than six bytes are there.
+    /// Removes a handshake from the front of `input`, or returns `None` if it has fewer than six
+    /// bytes.
     pub fn take(input: &mut BytesMut) -> Option<Self> {
         let bytes: [u8; Self::LEN] = input.get(..Self::LEN)?.try_into().ok()?;
         input.advance(Self::LEN);
         Some(Self::decode(bytes))
     }
 
-    /// Acceptor's side: what to answer to an offer and which version then holds. On an error close
-    /// without a byte, as a JVM broker does.
+    /// The acceptor's side: returns the response to an offer and the negotiated version. On an
+    /// error, close the connection without a response, as a JVM broker does.
     pub fn accept(self, our_preamble: i32) -> Result<(Handshake, ProtocolVersion), HandshakeError> {
         self.check_cluster(our_preamble)?;
         let version = ProtocolVersion::from_wire(self.version).unwrap_or(ProtocolVersion::LATEST);
         Ok((Handshake { preamble: our_preamble, version: version.to_wire() }, version))
     }
 
-    /// Initiator's side: which version holds after the acceptor's answer.
+    /// The initiator's side: checks the acceptor's response and returns the negotiated version.
     pub fn confirm(self, our_preamble: i32) -> Result<ProtocolVersion, HandshakeError> {
         self.check_cluster(our_preamble)?;
         ProtocolVersion::from_wire(self.version).ok_or(HandshakeError::UnknownVersion(self.version))
@@ -136,11 +137,12 @@ mod tests {
     }
 
     #[test]
-    fn acceptor_keeps_known_versions_and_answers_unknown_ones_with_its_latest() {
-        for (offered, answered) in [(1, 1), (2, 2), (9, 2), (-1, 2)] {
-            let (answer, version) = Handshake { preamble: 7, version: offered }.accept(7).unwrap();
-            assert_eq!((answer.preamble, answer.version), (7, answered));
-            assert_eq!(version.to_wire(), answered);
+    fn acceptor_keeps_known_versions_and_falls_back_to_its_latest() {
+        for (offered, chosen) in [(1, 1), (2, 2), (9, 2), (-1, 2)] {
+            let (response, version) =
+                Handshake { preamble: 7, version: offered }.accept(7).unwrap();
+            assert_eq!((response.preamble, response.version), (7, chosen));
+            assert_eq!(version.to_wire(), chosen);
         }
     }
 

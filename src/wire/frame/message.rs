@@ -17,7 +17,8 @@ pub(super) const TYPE_REPLY: u8 = 2;
 pub enum Status {
     /// Handled; the payload is the result.
     Ok,
-    /// Nobody listens to the subject; the payload repeats it. Certainly not executed.
+    /// The subject has no handler, so the request was not executed. The payload repeats the
+    /// subject.
     NoHandler,
     /// The handler failed; the payload is its message or empty.
     HandlerException,
@@ -50,7 +51,7 @@ impl Status {
     }
 }
 
-/// Name of a handler at the receiver: text that is a view of the received bytes.
+/// The name of a handler at the receiver: a string that shares the received bytes.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Subject(Bytes);
 
@@ -62,13 +63,13 @@ impl Subject {
         }
     }
 
-    /// The text.
+    /// The subject as a string.
     #[must_use]
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.0).expect("checked when it was made")
     }
 
-    /// The text's bytes, as a status-1 reply carries them.
+    /// The subject's bytes, as a status-1 reply carries them.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         self.0.clone()
@@ -102,27 +103,27 @@ impl PartialEq<str> for Subject {
 /// One message of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
-    /// Asks the receiver's handler for `subject`.
+    /// A request to the receiver's handler for `subject`.
     Request {
         /// Message id; the reply repeats it.
         id: i64,
-        /// Which handler.
+        /// Selects the handler.
         subject: Subject,
-        /// What the handler reads.
+        /// The handler's input.
         payload: Bytes,
     },
-    /// Answers a request of this connection.
+    /// The reply to a request on this connection.
     Reply {
         /// Id of the request.
         id: i64,
         /// Outcome.
         status: Status,
-        /// Result, subject or error text, see [`Status`].
+        /// The result, subject or error message; see [`Status`].
         payload: Bytes,
     },
 }
 
-/// Why a byte stream is not a sequence of frames. The connection cannot be used any further.
+/// A framing error. The connection is unusable afterwards.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// A frame announces more than the limit.
@@ -142,10 +143,10 @@ pub enum FrameError {
     /// Subject length outside the format.
     #[error("subject of {0} bytes, at most {SUBJECT_BYTES_MAX} are allowed")]
     SubjectTooLong(usize),
-    /// Subject is not text.
+    /// The subject is not UTF-8.
     #[error("subject is not UTF-8")]
     SubjectNotUtf8,
-    /// A reply with a status this version does not know.
+    /// A reply has an unknown status.
     #[error("unknown reply status {0:#04x}")]
     UnknownStatus(u8),
     /// The sender address before the first frame cannot be read.

@@ -1,11 +1,11 @@
 //! Framing of the TCP messaging transport: handshake, sender address, request and reply frames.
 //!
-//! Lowest layer of every connection, outbound (to brokers) and inbound (from brokers and other
-//! gateways). Bytes in, frames out; sockets, timeouts and request tables are elsewhere.
-//! Source: cluster-protocol §1. States: `src/wire/LIFECYCLE.md`.
+//! This is the lowest layer of every connection, outbound (to brokers) and inbound (from brokers
+//! and other gateways). It converts between bytes and frames; sockets, timeouts and request tables
+//! are elsewhere. The source is cluster-protocol §1, and `src/wire/LIFECYCLE.md` lists the states.
 //!
-//! Invariants: any split of a byte stream gives the same frames; nothing is allocated by an
-//! announced length; payloads are views of the input buffer.
+//! Invariants: any split of a byte stream yields the same frames; an announced length never
+//! determines an allocation; payloads are views of the input buffer.
 
 mod decode;
 mod encode;

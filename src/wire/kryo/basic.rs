@@ -16,7 +16,7 @@ pub enum Basic {
     Bytes(Option<Vec<u8>>),
     /// A byte buffer.
     Buffer {
-        /// Whether it lay outside the heap.
+        /// Whether it was allocated off-heap.
         direct: bool,
         /// Its byte order mark.
         little_endian: bool,
@@ -50,7 +50,7 @@ impl Basic {
         Ok(Self::Buffer { direct, little_endian, bytes })
     }
 
-    /// The payload that is exactly this object.
+    /// Encodes this object as a payload.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::new();

@@ -1,4 +1,4 @@
-//! Reading.
+//! The Kryo reader.
 
 use std::borrow::Cow;
 
@@ -21,7 +21,7 @@ pub struct Reader<'a> {
 pub struct Collection {
     /// Number of elements announced. Never trust it for an allocation.
     pub len: u32,
-    /// Class of all elements; `None` when each element brings its own.
+    /// Class of all elements; `None` if each element has its own class tag.
     pub class: Option<u32>,
     /// Whether each element of `class` is preceded by a null marker.
     pub nullable: bool,
@@ -175,7 +175,7 @@ impl<'a> Reader<'a> {
         Ok(String::from_utf8(bytes).expect("no byte has its high bit"))
     }
 
-    /// `count` UTF-16 units, each on its own as one to three bytes.
+    /// Reads `count` UTF-16 units, each encoded separately in one to three bytes.
     fn utf16_units(&mut self, count: u32) -> Result<String, DecodeError> {
         const WHAT: &str = "a string";
         let offset = self.pos;

@@ -1,4 +1,4 @@
-//! Writing, with the same chunk cuts as the JVM's writer.
+//! The Kryo writer. It splits chunks at the same positions as the JVM's.
 
 use bytes::BufMut;
 
@@ -24,7 +24,7 @@ impl Writer {
         Self::default()
     }
 
-    /// What was written.
+    /// Returns the written bytes.
     #[must_use]
     pub fn into_bytes(self) -> Vec<u8> {
         debug_assert!(self.levels.is_empty(), "an object was not ended");
@@ -50,7 +50,7 @@ impl Writer {
         }
     }
 
-    /// Makes room for a value that is never cut.
+    /// Reserves capacity for a value that must not be split across chunks.
     fn require(&mut self, len: usize) {
         let level = self.levels.len();
         if self.levels.last().is_some_and(|buffer| CHUNK_BYTES - buffer.len() < len) {
@@ -58,7 +58,7 @@ impl Writer {
         }
     }
 
-    /// Writes a level's buffer into the enclosing level as a chunk, and that one in turn.
+    /// Flushes a level's buffer as a chunk into the enclosing level, and then flushes that level.
     fn flush(&mut self, level: usize) {
         let Some(above) = level.checked_sub(1) else { return };
         let mut chunk = std::mem::take(&mut self.levels[above]);
@@ -77,7 +77,7 @@ impl Writer {
         self.fill(self.levels.len(), bytes);
     }
 
-    /// Bytes that may be cut anywhere.
+    /// Bytes that may be split anywhere.
     pub fn raw(&mut self, bytes: &[u8]) {
         self.fill(self.levels.len(), bytes);
     }
@@ -226,10 +226,10 @@ impl Writer {
     }
 }
 
-/// What `write` puts into `room`.
-fn short(room: &mut [u8], write: impl FnOnce(&mut &mut [u8])) -> &[u8] {
-    let mut rest = &mut *room;
+/// Returns the bytes that `write` puts into `scratch`.
+fn short(scratch: &mut [u8], write: impl FnOnce(&mut &mut [u8])) -> &[u8] {
+    let mut rest = &mut *scratch;
     write(&mut rest);
     let unused = rest.len();
-    &room[..room.len() - unused]
+    &scratch[..scratch.len() - unused]
 }

@@ -15,9 +15,9 @@ const VERSION: u16 = 0;
 pub struct AdminRequest {
     /// Target partition.
     pub partition: u16,
-    /// What to do.
+    /// The operation.
     pub kind: AdminRequestType,
-    /// The broker that is meant; none means whoever leads.
+    /// The target broker; `None` means the leader.
     pub broker: Option<u16>,
     /// Process instance to ban, -1 otherwise.
     pub key: i64,
@@ -61,7 +61,7 @@ impl Message for AdminRequest {
     }
 }
 
-/// Answer to [`AdminRequest`].
+/// The response to an [`AdminRequest`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AdminResponse {
     /// JSON, or empty.
@@ -88,7 +88,7 @@ impl Message for AdminResponse {
     }
 }
 
-/// The payload came with 8.6 without a new schema version: 8.5 simply ends before it.
+/// The payload was added in 8.6 without a new schema version. Messages of 8.5 end before it.
 fn optional_payload(body: &mut Body<'_>) -> Result<Bytes, DecodeError> {
     if body.has_var(0) { body.var("payload") } else { Ok(Bytes::new()) }
 }

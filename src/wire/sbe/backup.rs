@@ -12,12 +12,12 @@ use beegate_model::{BackupRequestType, BackupStatusCode};
 const SCHEMA: u16 = 1;
 const VERSION: u16 = 0;
 
-/// Asks a partition's leader to take, show, list or delete backups.
+/// A request to a partition's leader to take, query, list or delete backups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BackupRequest {
     /// Target partition.
     pub partition: u16,
-    /// What to do.
+    /// The operation.
     pub kind: BackupRequestType,
     /// The backup, -1 for LIST.
     pub backup_id: i64,
@@ -146,7 +146,7 @@ impl Message for BackupStatusResponse {
     }
 }
 
-/// One line of a [`BackupListResponse`].
+/// One entry of a [`BackupListResponse`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupListEntry {
     /// The backup.
@@ -163,10 +163,10 @@ pub struct BackupListEntry {
     pub broker_version: String,
 }
 
-/// The backups a partition knows.
+/// The backups of a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BackupListResponse {
-    /// At most 65535 can be written; more are cut off.
+    /// At most 65535 are encoded; the rest are dropped.
     pub backups: Vec<BackupListEntry>,
 }
 
@@ -207,7 +207,7 @@ impl Message for BackupListResponse {
         let mut body = Body::open::<Self>(input)?;
         let [b0, b1, n0, n1, ..] = body.take::<8>("the group of backups")?;
         let entry_length = u16::from_le_bytes([b0, b1]);
-        // The count is the sender's claim: the list grows with what is really there.
+        // The count is untrusted, so the list grows only with the entries actually read.
         let mut backups = Vec::new();
         for _ in 0..u16::from_le_bytes([n0, n1]) {
             body.enter_entry(entry_length)?;

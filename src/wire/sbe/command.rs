@@ -10,7 +10,8 @@ use beegate_model::{ErrorCode, RecordType, RejectionType, ValueType};
 const SCHEMA: u16 = 0;
 const VERSION: u16 = 5;
 
-/// What an absent authorization means: an empty AuthInfo, that is "default tenant only".
+/// The default for an absent authorization: an empty AuthInfo, which grants only the default
+/// tenant.
 const NO_AUTHORIZATION: Bytes = Bytes::from_static(&[0x80]);
 
 /// A command for a partition, topic `command-api-<partition>`.
@@ -20,7 +21,7 @@ pub struct ExecuteCommandRequest {
     pub partition: u16,
     /// Key of the addressed entity, -1 if the command has none.
     pub key: i64,
-    /// Number of the value type; kept raw so that a broker can name what it does not know.
+    /// The value type, as a raw number so that a broker can report unknown ones.
     pub value_type: u8,
     /// Intent, see [`beegate_model::intent`].
     pub intent: u8,
@@ -28,8 +29,8 @@ pub struct ExecuteCommandRequest {
     pub operation_reference: i64,
     /// The record.
     pub value: Bytes,
-    /// The AuthInfo. Data that is absent altogether (before version 4, or cut off after the value)
-    /// reads as the empty map; data of length 0 stays empty, which brokers refuse.
+    /// The AuthInfo. If it is absent (before version 4, or truncated after the value), it decodes
+    /// as the empty map. Data of length 0 stays empty, which brokers reject.
     pub authorization: Bytes,
 }
 
@@ -86,7 +87,7 @@ impl Message for ExecuteCommandRequest {
     }
 }
 
-/// A broker's answer to a command it processed: an event, or a rejection.
+/// A broker's response to a command that it processed: an event or a rejection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExecuteCommandResponse {
     /// Partition that processed the command.
@@ -103,7 +104,7 @@ pub struct ExecuteCommandResponse {
     pub rejection_type: RejectionType,
     /// The record.
     pub value: Bytes,
-    /// Why it was rejected, for humans.
+    /// The human-readable rejection reason.
     pub rejection_reason: String,
 }
 
@@ -152,12 +153,12 @@ impl Message for ExecuteCommandResponse {
     }
 }
 
-/// A broker's answer to a request it could not process.
+/// A broker's response to a request that it could not process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ErrorResponse {
-    /// What kind of failure.
+    /// The error code.
     pub code: ErrorCode,
-    /// The same for humans.
+    /// The human-readable message.
     pub message: String,
 }
 
@@ -188,7 +189,7 @@ impl Message for ErrorResponse {
     }
 }
 
-/// Asks a partition for the process id of an entity, topic `query-api-<partition>`.
+/// A query for the process id of an entity, topic `query-api-<partition>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExecuteQueryRequest {
     /// Target partition.
@@ -230,7 +231,7 @@ impl Message for ExecuteQueryRequest {
     }
 }
 
-/// Answer to [`ExecuteQueryRequest`].
+/// The response to an [`ExecuteQueryRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExecuteQueryResponse {
     /// Id of the process the entity belongs to.

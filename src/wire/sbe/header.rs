@@ -4,14 +4,14 @@ use bytes::{BufMut, BytesMut};
 
 use crate::error::DecodeError;
 
-/// What a message is and how long its fixed part is.
+/// Identifies a message's type and the length of its fixed part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
     /// Length of the block of fixed fields, in bytes.
     pub block_length: u16,
-    /// Which message.
+    /// The message type.
     pub template_id: u16,
-    /// Which schema the template belongs to.
+    /// The schema that the template belongs to.
     pub schema_id: u16,
     /// Version of that schema at the sender.
     pub version: u16,

@@ -1,8 +1,8 @@
-//! Tables of fixed fields, and the two sides that use them: [`Block`] writes, [`Body`] reads.
+//! Layouts of fixed fields, with their writer ([`Block`]) and reader ([`Body`]).
 //!
 //! A message is an 8-byte header, a block of fixed fields and length-prefixed data. The reader
-//! takes the block's length from the received header, so fields that newer brokers add are passed
-//! over and fields that older ones lack read as null (command-api §1.1).
+//! takes the block's length from the received header, so fields that newer brokers add are skipped
+//! and fields that older ones lack read as null (command-api §1.1).
 
 use std::marker::PhantomData;
 
@@ -11,7 +11,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use super::header::Header;
 use crate::error::DecodeError;
 
-/// A message: what its header says, and its codec.
+/// An SBE message: its header values and its codec.
 pub trait Message {
     /// Schema number.
     const SCHEMA: u16;
@@ -30,7 +30,7 @@ pub trait Message {
     /// Decodes the message, header included. Bytes after it are ignored.
     ///
     /// # Errors
-    /// [`DecodeError::UnexpectedTemplate`] for another message, else what is wrong with the bytes.
+    /// [`DecodeError::UnexpectedTemplate`] for another message type, or any other decoding error.
     fn decode(input: &Bytes) -> Result<Self, DecodeError>
     where
         Self: Sized;
@@ -97,7 +97,7 @@ fixed! {
     i64, -1;
 }
 
-/// Place of a fixed field in its block.
+/// The position of a fixed field in its block.
 #[derive(Clone, Copy)]
 pub(super) struct Field<T> {
     offset: usize,
@@ -135,7 +135,8 @@ impl<const N: usize> Block<N> {
         out.put_slice(&self.0);
     }
 
-    /// Appends header and block, leaving room for `var_data` bytes that the caller appends.
+    /// Appends header and block, and reserves capacity for the `var_data` bytes that the caller
+    /// appends.
     pub fn begin<M: Message>(self, out: &mut BytesMut, var_data: usize) {
         const { assert!(N == M::BLOCK_LENGTH as usize, "block and header disagree") };
         out.reserve(Header::LEN + N + var_data);
@@ -196,7 +197,7 @@ impl<'a> Body<'a> {
         }
         match self.block.get(field.offset..field.offset + T::WIDTH).and_then(T::get) {
             Some(value) => Ok(value),
-            // Nobody checks versions strictly: a short block is an older layout.
+            // Versions are not checked strictly: a short block means an older layout.
             None if field.since > 0 => Ok(T::NULL),
             None => Err(DecodeError::UnexpectedEnd {
                 offset: Header::LEN + self.block.len(),
@@ -224,7 +225,7 @@ impl<'a> Body<'a> {
         Ok(self.input.slice(start..start + len))
     }
 
-    /// The next length-prefixed text. It is for humans: what is not UTF-8 in it is replaced.
+    /// The next length-prefixed string. It is only displayed, so invalid UTF-8 is replaced.
     pub fn text(&mut self, what: &'static str) -> Result<String, DecodeError> {
         Ok(String::from_utf8_lossy(&self.var(what)?).into_owned())
     }

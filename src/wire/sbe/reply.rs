@@ -1,4 +1,4 @@
-//! Which of two messages a broker answered with (command-api §1.5).
+//! A broker's reply, which is either a response or an error (command-api §1.5).
 
 use bytes::Bytes;
 
@@ -7,12 +7,12 @@ use super::header::Header;
 use super::layout::Message;
 use crate::error::DecodeError;
 
-/// A broker's reply: what was asked for, or an error.
+/// A broker's reply: the expected response or an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply<T> {
     /// The request was processed.
     Response(T),
-    /// It was not.
+    /// The request was not processed.
     Error(ErrorResponse),
 }
 
@@ -23,7 +23,7 @@ impl<T: Message> Reply<T> {
     /// Decodes a reply.
     ///
     /// # Errors
-    /// [`DecodeError::UnexpectedTemplate`] for any other message, else what is wrong with the bytes.
+    /// [`DecodeError::UnexpectedTemplate`] for another message type, or any other decoding error.
     pub fn decode(input: &Bytes) -> Result<Self, DecodeError> {
         if Header::decode(input)?.is::<ErrorResponse>() {
             return ErrorResponse::decode(input).map(Self::Error);

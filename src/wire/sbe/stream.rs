@@ -25,10 +25,10 @@ fn read_id(body: &Body<'_>) -> Result<Uuid, DecodeError> {
     Ok(Uuid::from_u64_pair(body.get(ID_HIGH)?, body.get(ID_LOW)?))
 }
 
-/// Tells a broker of a stream, topic `stream-add`.
+/// Registers a stream with a broker, topic `stream-add`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddStreamRequest {
-    /// The gateway's name for the stream.
+    /// The stream id, chosen by the gateway.
     pub id: Uuid,
     /// Job type, UTF-8.
     pub stream_type: Bytes,
@@ -60,7 +60,7 @@ impl Message for AddStreamRequest {
     }
 }
 
-/// Takes a stream back, topic `stream-remove`.
+/// Unregisters a stream, topic `stream-remove`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoveStreamRequest {
     /// The stream.
@@ -136,20 +136,20 @@ macro_rules! acknowledgements {
 }
 
 acknowledgements! {
-    /// The stream is known.
+    /// The stream was added.
     AddStreamResponse = 403;
-    /// The stream is gone.
+    /// The stream was removed.
     RemoveStreamResponse = 404;
     /// The job was delivered.
     PushStreamResponse = 405;
 }
 
-/// One of the causes of a [`StreamError`]: what happened with one client.
+/// One cause of a [`StreamError`]: the failure of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamErrorDetail {
     /// Kind of failure.
     pub code: StreamErrorCode,
-    /// The same for humans.
+    /// The human-readable message.
     pub message: String,
 }
 
@@ -158,9 +158,9 @@ pub struct StreamErrorDetail {
 pub struct StreamError {
     /// Kind of failure.
     pub code: StreamErrorCode,
-    /// The same for humans.
+    /// The human-readable message.
     pub message: String,
-    /// At most 255 can be written; more are cut off.
+    /// At most 255 are encoded; the rest are dropped.
     pub details: Vec<StreamErrorDetail>,
 }
 
@@ -176,7 +176,7 @@ impl Message for StreamError {
     const BLOCK_LENGTH: u16 = 1;
     const NAME: &'static str = "stream ErrorResponse";
 
-    // The text comes before the group, other than the schema says.
+    // Contrary to the schema, the message comes before the group.
     fn encode(&self, out: &mut BytesMut) {
         let message = self.message.as_bytes();
         let block = Block::<1>::new().put(Self::CODE, self.code.to_wire());

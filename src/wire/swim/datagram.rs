@@ -18,22 +18,22 @@ pub struct Datagram {
     pub source: Address,
     /// Name of the handler.
     pub subject: String,
-    /// What the handler reads.
+    /// The handler's input.
     pub payload: Vec<u8>,
 }
 
-/// Why a datagram was not read. Ignore the datagram.
+/// The reason a datagram could not be decoded. Such datagrams are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatagramError {
-    /// It belongs to a cluster of another name.
-    #[error("datagram is of another cluster: preamble {0:#010x}")]
+    /// It belongs to a cluster with a different name.
+    #[error("datagram belongs to another cluster: preamble {0:#010x}")]
     OtherCluster(i32),
     /// Its length field and its length differ.
     #[error("datagram announces {announced} bytes and has {found}")]
     WrongLength {
-        /// Announced.
+        /// The announced length.
         announced: u32,
-        /// Found.
+        /// The actual length.
         found: usize,
     },
     /// Its content cannot be read.
@@ -42,7 +42,7 @@ pub enum DatagramError {
 }
 
 impl Datagram {
-    /// The datagram's bytes; `preamble` stands for the cluster's name.
+    /// Encodes the datagram. `preamble` identifies the cluster.
     #[must_use]
     pub fn encode(&self, preamble: i32) -> Vec<u8> {
         let mut writer = Writer::new();
@@ -60,7 +60,7 @@ impl Datagram {
         out
     }
 
-    /// Reads a datagram of the cluster that `preamble` stands for.
+    /// Decodes a datagram of the cluster that `preamble` identifies.
     pub fn decode(bytes: &[u8], preamble: i32) -> Result<Self, DatagramError> {
         let mut header = Reader::new(bytes);
         let found = i32::swap_bytes(header.i32_le("a preamble")?);

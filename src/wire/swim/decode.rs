@@ -1,4 +1,5 @@
-//! Reading membership payloads: fields in any order, unknown ones skipped, any chunk cuts.
+//! Decoding of membership payloads. It accepts any field order and chunk boundaries, and skips
+//! unknown fields.
 
 use std::sync::Arc;
 
@@ -49,7 +50,7 @@ fn whole<T>(
     Ok(value)
 }
 
-/// Fields of a member collected while they come in any order.
+/// The fields of a member, collected in any order.
 #[derive(Default)]
 struct MemberFields {
     address: Option<Address>,
@@ -157,7 +158,7 @@ impl Decoder {
         match name {
             "address" => fields.address = read_address(reader)?,
             "id" => {
-                // Listed twice; in a member that was passed on, the second one is null.
+                // Listed twice. In a relayed member the second one is null.
                 let id = self.member_id(reader, &mut fields.original)?;
                 fields.id = fields.id.take().or(id);
             }

@@ -1,4 +1,4 @@
-//! Writing membership payloads.
+//! Encoding of membership payloads.
 
 use super::member::Member;
 use super::original::{

@@ -1,4 +1,4 @@
-//! A member of the cluster, and the limits of what is read of members.
+//! A cluster member, and the limits for decoding members.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,15 +8,15 @@ use super::version::Version;
 use crate::address::Address;
 use beegate_model::{MemberId, MemberState, Millis};
 
-/// Most members a received list may have.
+/// Maximum number of members in a received list.
 pub const MEMBERS_MAX: u32 = 4096;
-/// Most properties a received member may have; Zeebe uses two.
+/// Maximum number of properties of a received member; Zeebe uses two.
 pub const PROPERTIES_MAX: u32 = 64;
 
-/// What a member tells about itself, by name. Sorted, so that equal maps have equal bytes.
+/// A member's properties by name. Sorted, so that equal maps have equal encodings.
 pub type Properties = BTreeMap<String, String>;
 
-/// A member of the cluster as somebody knows it (cluster-protocol §3.3).
+/// One member's view of a cluster member (cluster-protocol §3.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     /// Its id.
@@ -27,18 +27,18 @@ pub struct Member {
     pub version: Option<Version>,
     /// When its process started, by its own clock.
     pub timestamp: Millis,
-    /// Grows with each change it makes to itself; decides which of two opinions is newer.
+    /// Incremented by the member on each change. It decides which of two updates is newer.
     pub incarnation: i64,
-    /// The sender's opinion of it; none for placeholders.
+    /// Its state according to the sender; `None` for placeholders.
     pub state: Option<MemberState>,
-    /// What it tells about itself.
+    /// The properties that it advertises.
     pub properties: Properties,
     /// The fields as they arrived, if they hold more than the above.
     pub original: Option<Arc<Original>>,
 }
 
 impl Member {
-    /// Stands for a contact point whose member is not known yet (cluster-protocol §3.5).
+    /// A placeholder for a contact point whose member is not known yet (cluster-protocol §3.5).
     #[must_use]
     pub fn placeholder(id: MemberId, address: Address) -> Self {
         Self {

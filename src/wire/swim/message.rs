@@ -8,7 +8,7 @@ use crate::error::DecodeError;
 pub const PROBE_SUBJECT: &str = "atomix-membership-probe";
 /// Subject of synchronisations.
 pub const SYNC_SUBJECT: &str = "atomix-membership-sync";
-/// Subject of requests to probe somebody on the sender's behalf.
+/// Subject of indirect probes.
 pub const PROBE_REQUEST_SUBJECT: &str = "atomix-membership-probe-request";
 /// Subject of gossip datagrams.
 pub const GOSSIP_SUBJECT: &str = "atomix-membership-gossip";
@@ -16,20 +16,21 @@ pub const GOSSIP_SUBJECT: &str = "atomix-membership-gossip";
 /// A membership request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Asks whether the receiver lives; answered with [`Response::Member`].
+    /// A liveness probe. The response is [`Response::Member`].
     Probe {
-        /// The asking member itself.
+        /// The sender.
         prober: Box<Member>,
-        /// The receiver as the asking member knows it.
+        /// The sender's view of the receiver.
         target: Box<Member>,
     },
-    /// Asks for all members; carries the asking member, answered with [`Response::Members`].
+    /// A request for all members, which carries the sender. The response is [`Response::Members`].
     Sync(Box<Member>),
-    /// Asks to probe this member on the sender's behalf; answered with [`Response::Reachable`].
+    /// A request to probe this member on the sender's behalf. The response is
+    /// [`Response::Reachable`].
     ProbeFor(Box<Member>),
 }
 
-/// Kinds of membership requests; says how to read the response.
+/// The kind of a membership request, which determines how its response is decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RequestKind {
     /// [`Request::Probe`].
@@ -43,16 +44,16 @@ pub enum RequestKind {
 /// A membership response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// The answering member itself.
+    /// The responder.
     Member(Box<Member>),
-    /// All members the answering one knows, itself included.
+    /// All members that the responder knows, including itself.
     Members(Vec<Member>),
-    /// Whether the member asked about answered.
+    /// Whether the probed member responded.
     Reachable(bool),
 }
 
 impl RequestKind {
-    /// The kind a subject stands for; `None` when it is not a membership subject.
+    /// The kind for a subject; `None` if it is not a membership subject.
     #[must_use]
     pub fn from_subject(subject: &str) -> Option<Self> {
         match subject {
@@ -85,7 +86,7 @@ impl RequestKind {
         })
     }
 
-    /// Reads the payload that answers a request of this kind.
+    /// Decodes the response to a request of this kind.
     pub fn decode_response(self, payload: &[u8]) -> Result<Response, DecodeError> {
         Ok(match self {
             Self::Probe => Response::Member(Box::new(decode::member(payload)?)),
@@ -106,7 +107,7 @@ impl Request {
         }
     }
 
-    /// The payload.
+    /// Encodes the payload.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         match self {
@@ -117,7 +118,7 @@ impl Request {
 }
 
 impl Response {
-    /// The payload.
+    /// Encodes the payload.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         match self {

@@ -1,8 +1,8 @@
-//! Membership messages: members, requests, replies, datagrams (cluster-protocol §3).
+//! Membership messages: members, requests, replies and datagrams (cluster-protocol §3).
 //!
-//! The gossip core speaks the values of this module; the topology and the embedded broker turn them
-//! into payloads and datagrams here. Encoding is byte-identical to the JVM's, decoding accepts any
-//! field order, unknown fields and any chunk cuts.
+//! The gossip core works with the types of this module, and the topology and the embedded broker
+//! convert them to payloads and datagrams here. Encoding is byte-identical to the JVM's. Decoding
+//! accepts any field order, unknown fields and any chunk boundaries.
 
 mod datagram;
 mod decode;

@@ -14,18 +14,18 @@ pub struct Version {
     pub minor: i32,
     /// Patch number.
     pub patch: i32,
-    /// What follows the hyphen, such as `SNAPSHOT`; none for a release.
+    /// The suffix after the hyphen, such as `SNAPSHOT`; `None` for a release.
     pub pre_release: Option<String>,
 }
 
 impl Version {
-    /// A release.
+    /// Creates a release version.
     #[must_use]
     pub const fn new(major: i32, minor: i32, patch: i32) -> Self {
         Self { major, minor, patch, pre_release: None }
     }
 
-    /// The release it is a version of.
+    /// The release that this version belongs to.
     #[must_use]
     pub fn release(&self) -> Release {
         Release::of(&self.to_string())
@@ -42,7 +42,7 @@ impl fmt::Display for Version {
     }
 }
 
-/// Text is not `major.minor.patch[-pre]`.
+/// The string is not of the form `major.minor.patch[-pre]`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a version of the form major.minor.patch")]
 pub struct InvalidVersion(pub String);
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_and_back() {
+    fn round_trips_through_a_string() {
         assert_eq!("8.6.0".parse(), Ok(Version::new(8, 6, 0)));
         let snapshot: Version = "8.7.1-SNAPSHOT+abc".parse().unwrap();
         assert_eq!(snapshot.to_string(), "8.7.1-SNAPSHOT");

@@ -68,7 +68,7 @@ pub struct GroupMember {
 /// The configuration.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ClusterTopology {
-    /// Grows with each finished change; the higher version wins as a whole.
+    /// Increases with each completed change. The higher version replaces the lower one.
     #[prost(int64, tag = "1")]
     pub version: i64,
     /// Brokers by member id.
@@ -80,10 +80,10 @@ pub struct ClusterTopology {
     /// The last finished change.
     #[prost(message, optional, tag = "3")]
     pub last_change: ::core::option::Option<CompletedChange>,
-    /// The change under way.
+    /// The change in progress.
     #[prost(message, optional, tag = "4")]
     pub current_change: ::core::option::Option<ClusterChangePlan>,
-    /// How commands without a key are spread; absent unless partition scaling is on.
+    /// How commands without a key are distributed; absent unless partition scaling is enabled.
     #[prost(message, optional, tag = "5")]
     pub routing_state: ::core::option::Option<RoutingState>,
     /// The id of the cluster, from 8.8 on.
@@ -93,13 +93,13 @@ pub struct ClusterTopology {
 /// A broker's part in the configuration.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MemberState {
-    /// Grows with each change of this member; the higher version wins.
+    /// Increases with each change of this member; the higher version wins.
     #[prost(int64, tag = "1")]
     pub version: i64,
     /// When it last changed.
     #[prost(message, optional, tag = "2")]
     pub last_updated: ::core::option::Option<Timestamp>,
-    /// How far it has joined or left.
+    /// Its lifecycle state.
     #[prost(enumeration = "State", tag = "3")]
     pub state: i32,
     /// Its partitions by id.
@@ -109,7 +109,7 @@ pub struct MemberState {
 /// A member's replica of a partition.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PartitionState {
-    /// How far it has joined or left.
+    /// Its lifecycle state.
     #[prost(enumeration = "State", tag = "1")]
     pub state: i32,
     /// Priority in leader elections.
@@ -142,7 +142,7 @@ pub struct ExporterState {
     /// Whether it runs.
     #[prost(enumeration = "ExporterStatus", tag = "1")]
     pub state: i32,
-    /// Grows each time it is enabled.
+    /// Increases each time it is enabled.
     #[prost(int64, tag = "2")]
     pub metadata_version: i64,
     /// Exporter whose position it took over.
@@ -159,14 +159,14 @@ pub struct RoutingState {
     /// Pre-releases of 8.8 wrote a RequestHandling here.
     #[prost(bytes = "vec", tag = "2")]
     pub active_partitions: ::prost::alloc::vec::Vec<u8>,
-    /// How a message finds its partition.
+    /// How messages are assigned to partitions.
     #[prost(message, optional, tag = "3")]
     pub message_correlation: ::core::option::Option<MessageCorrelation>,
     /// The partitions that accept commands without a key, from 8.8 on.
     #[prost(message, optional, tag = "4")]
     pub request_handling: ::core::option::Option<RequestHandling>,
 }
-/// Partitions that take commands without a key.
+/// The partitions that accept commands without a key.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RequestHandling {
     #[prost(oneof = "request_handling::Strategy", tags = "1, 2")]
@@ -176,35 +176,35 @@ pub struct RequestHandling {
 pub mod request_handling {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Strategy {
-        /// All.
+        /// All partitions.
         #[prost(message, tag = "1")]
         AllPartitions(super::AllPartitions),
-        /// Some, while the number of partitions changes.
+        /// A subset, while the number of partitions changes.
         #[prost(message, tag = "2")]
         ActivePartitions(super::ActivePartitions),
     }
 }
-/// Partitions 1 to this.
+/// All partitions from 1 to a count.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AllPartitions {
-    /// That number.
+    /// The number of partitions.
     #[prost(sint32, tag = "1")]
     pub partition_count: i32,
 }
 /// Partitions 1 to the base, and others above it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ActivePartitions {
-    /// The highest of the first.
+    /// Partitions 1 to this count are active.
     #[prost(sint32, tag = "1")]
     pub base_partition_count: i32,
-    /// Those above it that take commands.
+    /// Partitions above the base count that accept commands.
     #[prost(sint32, repeated, tag = "2")]
     pub additional_active_partitions: ::prost::alloc::vec::Vec<i32>,
-    /// Those above it that do not yet.
+    /// Partitions above the base count that do not accept commands yet.
     #[prost(sint32, repeated, tag = "3")]
     pub inactive_partitions: ::prost::alloc::vec::Vec<i32>,
 }
-/// How a message finds its partition.
+/// How messages are assigned to partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MessageCorrelation {
     #[prost(oneof = "message_correlation::Correlation", tags = "1")]
@@ -222,29 +222,29 @@ pub mod message_correlation {
 /// Hash of the correlation key modulo the number of partitions.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HashMod {
-    /// That number.
+    /// The number of partitions.
     #[prost(sint32, tag = "1")]
     pub partition_count: i32,
 }
-/// A change under way.
+/// A change in progress.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ClusterChangePlan {
     /// Number of the change.
     #[prost(int64, tag = "1")]
     pub id: i64,
-    /// Grows with each completed operation; the higher version wins.
+    /// Increases with each completed operation; the higher version wins.
     #[prost(int32, tag = "2")]
     pub version: i32,
-    /// How far it is.
+    /// Its status.
     #[prost(enumeration = "ChangeStatus", tag = "3")]
     pub status: i32,
     /// When it began.
     #[prost(message, optional, tag = "4")]
     pub started_at: ::core::option::Option<Timestamp>,
-    /// Done.
+    /// The completed operations.
     #[prost(message, repeated, tag = "5")]
     pub completed_operations: ::prost::alloc::vec::Vec<CompletedOperation>,
-    /// To do, in order.
+    /// The pending operations, in order.
     #[prost(message, repeated, tag = "6")]
     pub pending_operations: ::prost::alloc::vec::Vec<Operation>,
 }
@@ -277,7 +277,7 @@ pub struct CompletedOperation {
 /// One step of a change.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Operation {
-    /// The broker that does it.
+    /// The broker that executes it.
     #[prost(string, tag = "1")]
     pub member_id: ::prost::alloc::string::String,
     #[prost(oneof = "operation::Step", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
@@ -299,7 +299,7 @@ pub mod operation {
         /// Leaves the cluster.
         #[prost(message, tag = "5")]
         MemberLeave(super::Nothing),
-        /// Takes another election priority.
+        /// Changes the election priority.
         #[prost(message, tag = "6")]
         PartitionReconfigurePriority(super::PartitionPriority),
         /// Makes these members the only replicas.
@@ -474,7 +474,7 @@ pub struct EnableExporterRequest {
     #[prost(bool, tag = "3")]
     pub dry_run: bool,
 }
-/// Answer to every request.
+/// The response to any request.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Response {
     #[prost(oneof = "response::Response", tags = "1, 2, 3")]
@@ -484,7 +484,7 @@ pub struct Response {
 pub mod response {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Response {
-        /// It was refused or failed.
+        /// The request was rejected or failed.
         #[prost(message, tag = "1")]
         Error(super::Error),
         /// The change was planned.
@@ -495,7 +495,7 @@ pub mod response {
         ClusterTopology(super::ClusterTopology),
     }
 }
-/// A refusal.
+/// An error response.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Error {
     #[prost(enumeration = "RequestErrorCode", tag = "1")]
@@ -508,13 +508,13 @@ pub struct Error {
 pub struct TopologyChangeResponse {
     #[prost(int64, tag = "1")]
     pub change_id: i64,
-    /// Members now.
+    /// The current members.
     #[prost(btree_map = "string, message", tag = "2")]
     pub current_topology: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
         MemberState,
     >,
-    /// Members when it is done.
+    /// The members after the change.
     #[prost(btree_map = "string, message", tag = "3")]
     pub expected_topology: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
@@ -629,7 +629,7 @@ impl ChangeStatus {
         }
     }
 }
-/// Kind of refusal.
+/// The kind of error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum RequestErrorCode {
