@@ -1,6 +1,6 @@
-//! The one error of the data path, and the one table from it to gRPC status and HTTP problem.
+//! The error type of the data path, and its mapping to gRPC statuses and HTTP problems.
 //!
-//! Texts and codes follow the JVM gateway, because clients parse them (command-api §5,
+//! Messages and codes follow the JVM gateway, because clients parse them (command-api §5,
 //! gateway-behaviour §2.1, rest-v2 §3.1).
 
 use std::time::Duration;
@@ -9,15 +9,15 @@ use tonic::Code;
 
 use beegate_model::{ErrorCode, PartitionId, RejectionType, Release};
 
-/// Why a command has no success reply.
+/// The reason a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GatewayError {
-    /// The broker processed the command and refused it.
+    /// The broker processed the command and rejected it.
     #[error("Command '{intent}' rejected with code '{rejection}': {reason}")]
     Rejected {
         /// Name of the command's intent.
         intent: &'static str,
-        /// The kind of refusal.
+        /// The rejection type.
         rejection: RejectionType,
         /// The broker's reason.
         reason: String,
@@ -27,34 +27,34 @@ pub enum GatewayError {
     Broker {
         /// The broker's error code.
         code: ErrorCode,
-        /// The broker's text.
+        /// The broker's message.
         message: String,
     },
     /// No reply in time; the command may have been executed.
     #[error("Time out between gateway and broker: {cause}")]
     Timeout {
-        /// Which timer ran out.
+        /// Describes the timeout that expired.
         cause: String,
     },
     /// The client's input cannot be translated.
     #[error("{0}")]
     InvalidArgument(String),
-    /// The caller may not act for this tenant.
+    /// The caller is not authorized for this tenant.
     #[error("{0}")]
     TenantNotAuthorized(String),
-    /// The key or the partition number names a partition nobody has seen.
+    /// The key or partition id refers to an unknown partition.
     #[error(
         "Expected to execute command on partition {0}, but either it does not exist, or the \
          gateway is not yet aware of it"
     )]
     PartitionNotFound(i64),
-    /// No broker was seen yet.
+    /// No broker is known yet.
     #[error(
         "Expected to send the request to a partition in the topology, but gateway does not know \
          broker topology. Please try again later. If the error persists contact your zeebe operator."
     )]
     NoTopology,
-    /// No partition was seen yet, so a correlation key cannot be hashed.
+    /// No partition is known yet, so a correlation key cannot be hashed.
     #[error(
         "Expected to pick partition for message with correlation key '{correlation_key}', but \
          topology contains no partitions"
@@ -66,7 +66,7 @@ pub enum GatewayError {
     /// The leader's version is too old for the command; nothing was sent.
     #[error(
         "Expected to send command '{intent}' of {value_type} to partition {partition}, but its \
-         leader has version {version}, and only brokers from {since} know it"
+         leader has version {version}, and only brokers from {since} support it"
     )]
     Unsupported {
         /// Name of the command's intent.
@@ -77,13 +77,13 @@ pub enum GatewayError {
         partition: u16,
         /// The leader's version.
         version: String,
-        /// The first release that knows it.
+        /// The first release that supports the command.
         since: Release,
     },
     /// The partition has inactive replicas and no leader.
     #[error("The partition {0} is currently INACTIVE with no leader.")]
     PartitionInactive(i64),
-    /// Every partition that could take the command failed; none executed it.
+    /// The command failed on every eligible partition, and none executed it.
     #[error(
         "Expected to execute the command on one of the partitions, but all failed; there are no \
          more partitions available to retry. Please try again. If the error persists contact your \
@@ -102,22 +102,22 @@ pub enum GatewayError {
         /// The polled type.
         job_type: String,
     },
-    /// Activated jobs could not be handed to the client; they were given back.
+    /// Activated jobs could not be sent to the client and were yielded.
     #[error("{reason}")]
     JobsNotSent {
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// No connection to the leader: refused, or no leader known. Not executed.
+    /// The connection to the leader was refused, or no leader is known. Not executed.
     #[error("{detail}")]
     Connect {
-        /// Which address and why, naming the partition.
+        /// The address, the cause and the partition.
         detail: String,
     },
-    /// Connecting took too long. Not executed.
+    /// Connecting timed out. Not executed.
     #[error("{detail}")]
     ConnectTimeout {
-        /// Which address, naming the partition.
+        /// The address and the partition.
         detail: String,
     },
     /// The broker has no handler for the partition: it does not lead it. Not executed.
@@ -130,17 +130,17 @@ pub enum GatewayError {
         /// The broker's address.
         address: String,
     },
-    /// The connection went away before the reply; the command may have been executed.
+    /// The connection closed before the reply; the command may have been executed.
     #[error("{detail}")]
     ConnectionClosed {
-        /// Which connection, naming the partition.
+        /// The connection and the partition.
         detail: String,
     },
     /// The broker that the command was sent to stopped leading its partition before the reply; the
     /// command may have been executed.
     #[error("{detail}")]
     LeaderChanged {
-        /// Which broker, why, naming the partition.
+        /// The broker, the cause and the partition.
         detail: String,
     },
     /// One of the gateway's own limits is reached; nothing was sent.
@@ -148,20 +148,20 @@ pub enum GatewayError {
     Overloaded {
         /// The configuration key of the limit.
         limit: &'static str,
-        /// What would have been over it.
+        /// What would have exceeded the limit.
         detail: String,
     },
-    /// What the caller or the tenant may use is used up; nothing was sent.
+    /// The quota of the caller or tenant is exhausted; nothing was sent.
     #[error("quota `{quota}` reached: {detail}")]
     QuotaExceeded {
         /// The configuration key of the quota.
         quota: &'static str,
-        /// Whose it is, and how much.
+        /// The quota's owner and size.
         detail: String,
         /// When to try again.
         retry_after: Duration,
     },
-    /// A part of the gateway was restarted while it held the command.
+    /// An actor was restarted while it held the command.
     #[error(
         "{actor} {}was restarted while it handled the command; {}",
         of_partition(*.partition),
@@ -170,40 +170,41 @@ pub enum GatewayError {
     ActorRestarted {
         /// The actor's kind.
         actor: &'static str,
-        /// The partition, if it serves only one: then the command may have been sent.
+        /// The actor's partition, if it serves only one. In that case the command may have been
+        /// sent.
         partition: Option<PartitionId>,
     },
-    /// The gateway is stopping.
+    /// The gateway is shutting down.
     #[error("gateway is shutting down")]
     ShuttingDown,
     /// The idempotency key was used for another request.
     #[error(
-        "Expected every request with the same idempotency key to be the same, but another one was \
-         made with it; use a new key for each process instance"
+        "Expected every request with the same idempotency key to be the same, but the key was used \
+         for a different request; use a new key for each process instance"
     )]
     IdempotencyKeyReused,
-    /// A creation with the same idempotency key may have been executed, but its answer is not
-    /// known.
+    /// A creation with the same idempotency key may have been executed, but its result is unknown.
     #[error(
         "A creation with this idempotency key was tried, and it is not known whether there is a \
-         process instance: {cause}; look for it before you try with a new key"
+         process instance: {cause}; search for the instance before retrying with a new key"
     )]
     OutcomeUnknown {
         /// How the attempt ended.
         cause: String,
     },
-    /// Anything else; the text names the cause.
+    /// Any other error; the message names the cause.
     #[error("Unexpected error occurred during the request processing: {0}")]
     Internal(String),
 }
 
-/// What a broker names when it finds a command too large (command-api §5.1). It has no code of its own.
+/// Occurs in a broker's message when a command is too large (command-api §5.1). There is no error
+/// code for this case.
 const OVER_THE_LIMIT: &str = "maxMessageSize";
 
-/// When to try again where nothing tells.
+/// The default retry delay.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The recorded text, and the cause if it tells which partition is concerned.
+/// The JVM gateway's message, followed by the cause if that names the partition.
 fn with_partition(recorded: &str, cause: &str) -> String {
     if cause.contains("partition") { format!("{recorded}: {cause}") } else { recorded.to_owned() }
 }
@@ -216,10 +217,11 @@ fn of_partition(partition: Option<PartitionId>) -> String {
     partition.map_or_else(String::new, |partition| format!("of partition {partition} "))
 }
 
-/// What a failure means to a client. Closed on purpose: a new error finds its class here.
+/// The category of an error as a client sees it. Exhaustive on purpose: every new error must be
+/// assigned a class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ErrorClass {
-    /// The request itself is wrong.
+    /// The request is invalid.
     InvalidArgument,
     /// The entity does not exist.
     NotFound,
@@ -227,37 +229,37 @@ pub enum ErrorClass {
     AlreadyExists,
     /// The entity is in the wrong state.
     FailedPrecondition,
-    /// The tenant is not granted, or nobody is named.
+    /// The tenant is not granted, or the caller is anonymous.
     PermissionDenied,
-    /// The caller may not do this.
+    /// The caller lacks the permission.
     Forbidden,
     /// A broker or all partitions are overloaded.
     ResourceExhausted,
     /// A limit of this gateway is reached.
     Overloaded,
-    /// The caller uses more than its share.
+    /// The caller exceeded its quota.
     QuotaExceeded,
     /// No leader or no connection; nothing was executed.
     Unavailable,
-    /// Something broke while waiting, and the command may have been executed: no client library may
-    /// repeat it by itself.
+    /// The request was interrupted and the command may have been executed, so client libraries must
+    /// not retry it automatically.
     Aborted,
     /// No reply in time.
     DeadlineExceeded,
-    /// Jobs could not be handed over.
+    /// Jobs could not be delivered.
     Cancelled,
-    /// What the command would write is more than a broker writes at once.
+    /// The command would write more than a broker's maximum batch size.
     TooLarge,
     /// The brokers are too old.
     Unimplemented,
-    /// A rejection without a class of its own.
+    /// A rejection that has no specific class.
     Unknown,
     /// Everything else.
     Internal,
 }
 
 impl ErrorClass {
-    /// All classes with their gRPC code and default HTTP status: the table.
+    /// All classes with their gRPC code and default HTTP status.
     pub const TABLE: &'static [(ErrorClass, Code, u16)] = &[
         (ErrorClass::InvalidArgument, Code::InvalidArgument, 400),
         (ErrorClass::NotFound, Code::NotFound, 404),
@@ -293,7 +295,7 @@ impl ErrorClass {
 }
 
 impl GatewayError {
-    /// What the failure means to a client.
+    /// The error's class.
     #[must_use]
     pub fn class(&self) -> ErrorClass {
         match self {
@@ -353,7 +355,7 @@ impl GatewayError {
         self.class().grpc_code()
     }
 
-    /// The text of the gRPC status.
+    /// The message of the gRPC status.
     #[must_use]
     pub fn grpc_message(&self) -> String {
         match self {
@@ -372,8 +374,8 @@ impl GatewayError {
     #[must_use]
     pub fn http_status(&self) -> u16 {
         match self {
-            // The JVM gateway knows neither broker overload of all partitions nor missing
-            // topology as classes of their own on REST (command-api §5.3).
+            // Over REST, the JVM gateway has no specific status for overload of all partitions or
+            // for a missing topology (command-api §5.3).
             Self::NoTopology | Self::NoPartitionForMessage { .. } | Self::JobsExhausted { .. } => {
                 500
             }
@@ -407,7 +409,7 @@ impl GatewayError {
             Self::NoTopology | Self::NoPartitionForMessage { .. } => {
                 "io.camunda.zeebe.broker.client.api.NoTopologyAvailableException"
             }
-            // What such a broker would answer if it were asked.
+            // The code that such a broker would respond with.
             Self::Unsupported { .. } => ErrorCode::UnsupportedMessage.name(),
             Self::PartitionInactive(_) => {
                 "io.camunda.zeebe.broker.client.api.PartitionInactiveException"
@@ -433,8 +435,8 @@ impl GatewayError {
         }
     }
 
-    /// The detail of the HTTP problem document. It begins as with the JVM gateway, whose texts name
-    /// neither the partition nor the cause.
+    /// The detail of the HTTP problem document. It starts with the JVM gateway's message, which
+    /// names neither the partition nor the cause.
     #[must_use]
     pub fn http_detail(&self) -> String {
         match self {
@@ -474,7 +476,7 @@ impl GatewayError {
         }
     }
 
-    /// What 8.6 says over REST of a broker's error that it does not expect.
+    /// The REST message of 8.6 for an unexpected broker error.
     #[must_use]
     pub fn unexpected(&self) -> String {
         let code = match self {
@@ -484,8 +486,8 @@ impl GatewayError {
         format!("Received an unexpected error from the broker, code: {code}, message: {self}")
     }
 
-    /// Why the answer is RESOURCE_EXHAUSTED, for programs: `BACKPRESSURE`, `DISK_FULL`,
-    /// `GATEWAY_LIMIT`, `QUOTA_EXCEEDED` or `NO_PARTITION`; `None` for every other answer.
+    /// The machine-readable reason for RESOURCE_EXHAUSTED: `BACKPRESSURE`, `DISK_FULL`,
+    /// `GATEWAY_LIMIT`, `QUOTA_EXCEEDED` or `NO_PARTITION`. `None` for every other status.
     #[must_use]
     pub fn exhausted_reason(&self) -> Option<&'static str> {
         match self {
@@ -495,7 +497,7 @@ impl GatewayError {
             Self::JobsExhausted { .. } => Some("BACKPRESSURE"),
             Self::AllPartitionsFailed { attempts } => {
                 let reasons = || attempts.iter().filter_map(Self::exhausted_reason);
-                // A full disk stays full; back-pressure is what waiting helps against.
+                // Waiting helps against back-pressure, but not against a full disk.
                 reasons()
                     .find(|one| *one == "BACKPRESSURE")
                     .or_else(|| reasons().next())
@@ -507,7 +509,7 @@ impl GatewayError {
         }
     }
 
-    /// When to try again, if the answer is RESOURCE_EXHAUSTED.
+    /// The retry delay, if the status is RESOURCE_EXHAUSTED.
     #[must_use]
     pub fn retry_after(&self) -> Option<Duration> {
         match self {

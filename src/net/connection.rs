@@ -1,10 +1,11 @@
-//! A connection after its handshake: frames in bursts in both directions.
+//! An established connection, which reads and writes frames in batches.
 //!
-//! The owner pumps it: one task may hold both halves in a `select!`, or two tasks one half each.
-//! All operations are cancel-safe: what was read or not yet written stays in the half's buffer.
+//! The owner drives it: one task may hold both halves in a `select!`, or two tasks one half each.
+//! All operations are cancel-safe, because partial reads and unwritten bytes stay in the half's
+//! buffer.
 //!
-//! Invariants: a read yields every complete frame it brought; writing collects frames in one buffer
-//! that [`FramedWriter::flush`] sends with as few system calls as the socket takes.
+//! Invariants: a read returns every complete frame that it received; written frames are collected
+//! in one buffer, which [`FramedWriter::flush`] sends with as few system calls as possible.
 
 use std::io;
 use std::time::Duration;
@@ -17,16 +18,16 @@ use beegate_wire::address::Address;
 use beegate_wire::frame::{Frame, FrameDecoder, FrameEncoder, FrameError, Status};
 use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 
-/// Room made for reads, in bytes.
+/// Capacity reserved for reads, in bytes.
 const READ_CHUNK: usize = 16 << 10;
-/// Room that is enough for one more read.
-const READ_ROOM_MIN: usize = 4 << 10;
-/// Most room that is made for a frame of which nothing has come.
-const READ_ROOM_MAX: usize = 60 << 10;
-/// A write buffer that grew above this is given back once it is empty.
-const WRITE_BUFFER_KEPT: usize = 64 << 10;
+/// Spare capacity that is enough for another read.
+const READ_SPARE_MIN: usize = 4 << 10;
+/// Maximum capacity reserved for a frame before any of it has arrived.
+const READ_SPARE_MAX: usize = 60 << 10;
+/// A write buffer that grew beyond this capacity is freed once it is empty.
+const WRITE_BUFFER_RETAINED: usize = 64 << 10;
 
-/// Why a connection ended.
+/// The reason a connection ended.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
     /// The peer closed it, possibly within a frame.
@@ -35,14 +36,14 @@ pub enum ConnectionError {
     /// The socket failed.
     #[error("connection failed: {0}")]
     Io(#[from] io::Error),
-    /// The peer's bytes are no frames.
+    /// The peer sent invalid frames.
     #[error("unreadable frame: {0}")]
     Frame(#[from] FrameError),
-    /// Nothing was heard of the peer for too long.
-    #[error("nothing heard of the peer for {0:?}")]
+    /// Nothing was received from the peer for too long.
+    #[error("nothing received from the peer for {0:?}")]
     Silent(Duration),
-    /// The peer does not take what we write.
-    #[error("the peer did not take our bytes for {0:?}")]
+    /// The peer stopped reading.
+    #[error("the peer accepted no data for {0:?}")]
     Stalled(Duration),
 }
 
@@ -61,7 +62,8 @@ pub struct FramedReader<R> {
     io: R,
     buffer: BytesMut,
     decoder: FrameDecoder,
-    /// Size of the last frames. With room for as much, the next one takes one read and is never moved.
+    /// Size of the recent frames. With this much capacity, the next frame needs one read and no
+    /// copy.
     expected: usize,
 }
 
@@ -84,12 +86,12 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
             }
             if frames.len() > before {
                 let count = frames.len() - before;
-                self.expected = ((bytes - self.buffer.len()) / count).min(READ_ROOM_MAX);
+                self.expected = ((bytes - self.buffer.len()) / count).min(READ_SPARE_MAX);
                 return Ok(count);
             }
-            let room = self.expected.saturating_sub(self.buffer.len()) + READ_ROOM_MIN;
-            if self.buffer.capacity() - self.buffer.len() < room {
-                self.buffer.reserve(room.max(READ_CHUNK));
+            let needed = self.expected.saturating_sub(self.buffer.len()) + READ_SPARE_MIN;
+            if self.buffer.capacity() - self.buffer.len() < needed {
+                self.buffer.reserve(needed.max(READ_CHUNK));
             }
             if self.io.read_buf(&mut self.buffer).await? == 0 {
                 return Err(ConnectionError::Closed);
@@ -119,15 +121,15 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
         Self { io, buffer: BytesMut::new(), encoder }
     }
 
-    /// Appends a request to the burst.
+    /// Appends a request to the write buffer.
     ///
     /// # Errors
-    /// Subject or payload too long for the format; the burst is unchanged.
+    /// The subject or payload is too long for the format. The buffer is unchanged.
     pub fn request(&mut self, id: i64, subject: &str, payload: &[u8]) -> Result<(), FrameError> {
         self.encoder.request(&mut self.buffer, id, subject, payload)
     }
 
-    /// The same for a command, which is encoded straight into the burst.
+    /// Appends a command, encoding it directly into the write buffer.
     ///
     /// # Errors
     /// As [`FramedWriter::request`].
@@ -141,21 +143,21 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
         self.encoder.request_with(&mut self.buffer, id, subject, len, |out| command.encode(out))
     }
 
-    /// Appends a reply to the burst.
+    /// Appends a reply to the write buffer.
     ///
     /// # Errors
-    /// Payload too long for the format; the burst is unchanged.
+    /// The payload is too long for the format. The buffer is unchanged.
     pub fn reply(&mut self, id: i64, status: Status, payload: &[u8]) -> Result<(), FrameError> {
         self.encoder.reply(&mut self.buffer, id, status, payload)
     }
 
-    /// Bytes not yet handed to the socket.
+    /// Number of bytes not yet written to the socket.
     #[must_use]
     pub fn buffered(&self) -> usize {
         self.buffer.len()
     }
 
-    /// Hands the burst to the socket. When it is cancelled, the rest stays for the next call.
+    /// Writes the buffer to the socket. If this is cancelled, the next call writes the rest.
     ///
     /// # Errors
     /// The connection is unusable after any error.
@@ -165,25 +167,25 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
                 return Err(ConnectionError::Io(io::ErrorKind::WriteZero.into()));
             }
         }
-        if self.buffer.capacity() > WRITE_BUFFER_KEPT {
+        if self.buffer.capacity() > WRITE_BUFFER_RETAINED {
             self.buffer = BytesMut::new();
         }
         self.io.flush().await?;
         Ok(())
     }
 
-    /// Like [`FramedWriter::flush`], but gives up once the peer takes no byte for `patience`.
+    /// Like [`FramedWriter::flush`], but fails if the peer accepts no bytes for `stall_timeout`.
     ///
     /// # Errors
     /// The connection is unusable after any error.
-    pub async fn flush_within(&mut self, patience: Duration) -> Result<(), ConnectionError> {
+    pub async fn flush_within(&mut self, stall_timeout: Duration) -> Result<(), ConnectionError> {
         loop {
             let before = self.buffered();
-            if let Ok(result) = tokio::time::timeout(patience, self.flush()).await {
+            if let Ok(result) = tokio::time::timeout(stall_timeout, self.flush()).await {
                 return result;
             }
             if self.buffered() == before {
-                return Err(ConnectionError::Stalled(patience));
+                return Err(ConnectionError::Stalled(stall_timeout));
             }
         }
     }

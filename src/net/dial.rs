@@ -17,75 +17,75 @@ use beegate_wire::frame::{
     FrameDecoder, FrameEncoder, FrameError, Handshake, HandshakeError, ProtocolVersion,
 };
 
-/// How an alert of TLS begins (RFC 8446, section 5.1): what a peer says that wants it.
+/// The first bytes of a TLS alert (RFC 8446, section 5.1), which a peer that requires TLS sends.
 const TLS_ALERT: [u8; 2] = [21, 3];
 
-/// Why no connection was opened. Nothing was sent over it in any case.
+/// An error while opening a connection. No message was sent in any of these cases.
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
     /// The host name has no address.
     #[error("cannot resolve {address}: {source}")]
     Resolve {
-        /// Whom we wanted.
+        /// The peer's address.
         address: Address,
-        /// The resolver's reason.
+        /// The underlying error.
         source: io::Error,
     },
-    /// No address of the host took the connection; the reason is the last one's.
+    /// No address of the host accepted the connection. The error is that of the last attempt.
     #[error("cannot connect to {address}: {source}")]
     Connect {
-        /// Whom we wanted.
+        /// The peer's address.
         address: Address,
-        /// The system's reason.
+        /// The underlying error.
         source: io::Error,
     },
-    /// It took too long.
+    /// Connecting timed out.
     #[error("connecting to {address} timed out after {after:?}")]
     Timeout {
-        /// Whom we wanted.
+        /// The peer's address.
         address: Address,
-        /// How long we waited.
+        /// The timeout.
         after: Duration,
     },
-    /// There is no TLS with the peer: it does not speak it, or shows a certificate that ours does not
-    /// trust.
+    /// The TLS handshake failed: the peer does not support TLS, or its certificate is not trusted.
     #[error("TLS with {address} failed: {source}")]
     Tls {
-        /// Whom we wanted.
+        /// The peer's address.
         address: Address,
-        /// The library's reason.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The peer closed during the handshake: it is of another cluster, or overloaded, or wants TLS.
+    /// The peer closed the connection during the handshake: it belongs to another cluster, is
+    /// overloaded, or requires TLS.
     #[error(
-        "{address} closed the connection during the handshake: is it of another cluster, or does it \
-         want TLS?"
+        "{address} closed the connection during the handshake: it may belong to another cluster \
+         or require TLS"
     )]
     Closed {
-        /// Whom we wanted.
+        /// The peer's address.
         address: Address,
     },
-    /// The peer's answer is no handshake of this cluster.
+    /// The peer's response is not a valid handshake for this cluster.
     #[error("handshake with {address} failed: {source}")]
     Handshake {
-        /// Whom we wanted.
+        /// The peer's address.
         address: Address,
-        /// What is wrong.
+        /// The cause.
         source: HandshakeError,
     },
-    /// Our own address cannot be said in the version that the peer chose.
-    #[error("cannot introduce ourselves to {address}: {source}")]
+    /// Our address cannot be encoded in the protocol version that the peer chose.
+    #[error("cannot encode the sender address for {address}: {source}")]
     Sender {
-        /// Whom we wanted.
+        /// The peer's address.
         address: Address,
-        /// What is wrong.
+        /// The cause.
         source: FrameError,
     },
 }
 
 impl Endpoint {
-    /// Opens a connection to `address`, within the endpoint's connect timeout. The addresses of a name
-    /// are tried in order; after a failure it is resolved anew.
+    /// Opens a connection to `address` within the endpoint's connect timeout. The addresses of a
+    /// name are tried in order. After a failure, the next attempt resolves the name again.
     ///
     /// # Errors
     /// See [`DialError`].
@@ -94,9 +94,9 @@ impl Endpoint {
         let timeout = |_| DialError::Timeout { address: address.clone(), after };
         let dialed = tokio::time::timeout(after, self.dial_unlimited(address)).await;
         dialed.map_err(timeout).and_then(|dialed| dialed).inspect_err(|error| {
-            self.resolver().forget(address);
+            self.resolver().evict(address);
             if matches!(error, DialError::Tls { .. } | DialError::Closed { .. }) {
-                self.complain(error);
+                self.warn_incompatible(error);
             }
         })
     }
@@ -129,19 +129,20 @@ impl Endpoint {
         let offer = Handshake::offer(self.preamble()).encode();
         write.write_all(&offer).await.map_err(lost)?;
         write.flush().await.map_err(lost)?;
-        let mut answer = [0; Handshake::LEN];
-        read.read_exact(&mut answer).await.map_err(lost)?;
-        if answer.starts_with(&TLS_ALERT) {
+        let mut response = [0; Handshake::LEN];
+        read.read_exact(&mut response).await.map_err(lost)?;
+        if response.starts_with(&TLS_ALERT) {
             return Err(DialError::Closed { address: address.clone() });
         }
-        let version = Handshake::decode(answer)
+        let version = Handshake::decode(response)
             .confirm(self.preamble())
             .map_err(|source| DialError::Handshake { address: address.clone(), source })?;
         self.framed::<S>(read, write, version, BytesMut::new())
             .map_err(|source| DialError::Sender { address: address.clone(), source })
     }
 
-    /// Both halves of a connection whose handshake is done; `received` came after it already.
+    /// Builds both halves of an established connection. `received` holds any bytes that followed
+    /// the handshake.
     pub(super) fn framed<S: Transport>(
         &self,
         read: S::Read,

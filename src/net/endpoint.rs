@@ -15,19 +15,19 @@ use beegate_tls::ClusterTls;
 use beegate_wire::address::Address;
 use beegate_wire::frame::cluster_preamble;
 
-/// How often at most the log hears of peers that cannot be talked to.
-const COMPLAIN_EVERY: Duration = Duration::from_secs(10);
+/// Minimum interval between warnings about incompatible peers.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Limits of an endpoint's connections.
 #[derive(Clone, Copy, Debug)]
 pub struct EndpointOptions {
-    /// For resolving, connecting and the handshake together.
+    /// Total timeout for resolving, connecting and the handshake.
     pub connect_timeout: Duration,
     /// Largest payload of a received frame, in bytes.
     pub frame_bytes_max: usize,
 }
 
-/// Cheap to clone; clones share the message-id counter.
+/// The local end of the messaging transport. Cheap to clone; clones share the message-id counter.
 #[derive(Clone, Debug)]
 pub struct Endpoint {
     inner: Arc<Inner>,
@@ -42,42 +42,43 @@ struct Inner {
     options: EndpointOptions,
     resolver: Resolver,
     traffic: Arc<Traffic>,
-    /// When the log was last told of a peer that cannot be talked to.
-    complained: Mutex<Option<Instant>>,
+    /// When an incompatible peer was last logged.
+    last_warning: Mutex<Option<Instant>>,
 }
 
 impl Endpoint {
-    /// An endpoint of the cluster with this name. `advertised` is sent as text before the first
-    /// frame of every connection; peers look the sender up by it (cluster-protocol §3.9), so it must
-    /// be the address that gossip announces.
+    /// Creates an endpoint in the named cluster. `advertised` is sent as a string before the first
+    /// frame of every connection. Peers look up the sender by it (cluster-protocol §3.9), so it
+    /// must match the address announced in gossip.
     #[must_use]
     pub fn new(cluster_name: &str, advertised: Address, options: EndpointOptions) -> Self {
         let preamble = cluster_preamble(cluster_name);
         let next_id = AtomicI64::new(1);
         let traffic = Arc::<Traffic>::default();
-        let (resolver, complained) = (Resolver::new(traffic.lookups()), Mutex::new(None));
-        let inner = Inner { preamble, advertised, next_id, options, resolver, traffic, complained };
+        let (resolver, last_warning) = (Resolver::new(traffic.lookups()), Mutex::new(None));
+        let inner =
+            Inner { preamble, advertised, next_id, options, resolver, traffic, last_warning };
         Self { inner: Arc::new(inner), tls: None }
     }
 
-    /// The same with TLS on all its connections, opened and accepted.
+    /// Enables TLS on all outbound and inbound connections.
     #[must_use]
     pub fn secured(self, tls: Option<ClusterTls>) -> Self {
         Self { tls, ..self }
     }
 
-    /// What its connections are secured with.
+    /// The TLS settings, if TLS is enabled.
     pub(super) fn tls(&self) -> Option<&ClusterTls> {
         self.tls.as_ref()
     }
 
-    /// The address peers know us by.
+    /// The address advertised to peers.
     #[must_use]
     pub fn advertised(&self) -> &Address {
         &self.inner.advertised
     }
 
-    /// The number that stands for the cluster's name in handshakes and datagrams.
+    /// The hash of the cluster's name, used in handshakes and datagrams.
     #[must_use]
     pub fn preamble(&self) -> i32 {
         self.inner.preamble
@@ -89,31 +90,31 @@ impl Endpoint {
         self.inner.options
     }
 
-    /// Turns the names of peers into addresses.
+    /// The resolver for peers' host names.
     pub(super) fn resolver(&self) -> &Resolver {
         &self.inner.resolver
     }
 
-    /// What is sent from here, in numbers.
+    /// Counters of outgoing traffic.
     #[must_use]
     pub fn traffic(&self) -> &Arc<Traffic> {
         &self.inner.traffic
     }
 
-    /// Tells the log of an error that means that this member and a peer are set up differently. Peers
-    /// are dialled again and again, so it is told now and then.
-    pub(super) fn complain(&self, error: &impl Display) {
-        // It is one value, whole at every moment.
-        let mut last = self.inner.complained.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Logs an error caused by a configuration mismatch with a peer. The warning is rate-limited,
+    /// because peers are dialled repeatedly.
+    pub(super) fn warn_incompatible(&self, error: &impl Display) {
+        // A single value cannot be left inconsistent, so poisoning is harmless.
+        let mut last = self.inner.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
         let now = instant();
-        if last.is_none_or(|last| now.duration_since(last) >= COMPLAIN_EVERY) {
+        if last.is_none_or(|last| now.duration_since(last) >= WARNING_INTERVAL) {
             *last = Some(now);
             log::warn!("event=member_not_understood cause=\"{error}\"");
         }
     }
 
-    /// The id for the next message, counted over all connections (cluster-protocol §1.4). Those for commands
-    /// count by themselves.
+    /// Returns the next message id, counted across all connections (cluster-protocol §1.4). Command
+    /// connections have their own counters.
     #[must_use]
     pub fn next_message_id(&self) -> i64 {
         self.inner.next_id.fetch_add(1, Ordering::Relaxed)

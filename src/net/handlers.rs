@@ -1,7 +1,7 @@
-//! Who handles which subject, and the way back for the answer.
+//! Request handlers by subject, and the [`Responder`] that sends their replies.
 //!
-//! A handler is called on the connection's task and must not block; it answers through its
-//! [`Responder`], now or later, from any thread. Handlers that wait are async functions.
+//! A handler is called on the connection's task and must not block. It responds immediately or
+//! later, from any thread. Handlers that need to wait are async functions.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -18,28 +18,28 @@ use beegate_wire::frame::{Status, Subject};
 /// A request from a peer.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// What it is about.
+    /// The subject, which selects the handler.
     pub subject: Subject,
     /// Its content.
     pub payload: Bytes,
-    /// The sender's advertised address, as it says itself.
+    /// The advertised address that the sender claims.
     pub sender: Address,
 }
 
-/// What a peer gets.
+/// The result of an async handler.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HandlerReply {
     /// Status 0 and these bytes.
     Reply(Bytes),
-    /// Status 2 and this text.
+    /// Status 2 and this message.
     Error(String),
-    /// Nothing: the subject has one-way messages only.
+    /// No reply, for subjects with one-way messages.
     Nothing,
 }
 
 /// Handles the requests of a subject.
 pub trait Handler: Send + Sync + 'static {
-    /// Handles one request without blocking. Dropping the responder answers nothing, ever.
+    /// Handles one request without blocking. If the responder is dropped, no reply is sent.
     fn handle(&self, message: Message, responder: Responder);
 }
 
@@ -56,35 +56,35 @@ where
 #[derive(Default)]
 pub struct Handlers {
     by_subject: HashMap<Box<str>, Arc<dyn Handler>>,
-    /// Takes requests for all other subjects.
+    /// The fallback for all other subjects.
     others: Option<Arc<dyn Handler>>,
 }
 
 impl Handlers {
-    /// No handlers: every request is answered with status 1.
+    /// Creates an empty set, which replies to every request with status 1.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes requests for `subject`; replaces its earlier handler.
+    /// Registers the handler for `subject`, replacing any earlier one.
     pub fn on(&mut self, subject: &str, handler: impl Handler) {
         self.by_subject.insert(subject.into(), Arc::new(handler));
     }
 
-    /// Takes requests for `subject` with an async function, run as a task of its own.
+    /// Registers an async handler for `subject`. Each call runs as a separate task.
     pub fn on_async<F, A>(&mut self, subject: &str, handler: F)
     where
         F: Fn(Message) -> A + Send + Sync + 'static,
         A: Future<Output = HandlerReply> + Send + 'static,
     {
         self.on(subject, move |message: Message, responder: Responder| {
-            let answer = handler(message);
-            task::spawn(async move { responder.answer(answer.await) });
+            let result = handler(message);
+            task::spawn(async move { responder.respond(result.await) });
         });
     }
 
-    /// Takes requests for subjects without a handler of their own.
+    /// Registers the fallback for subjects without a handler.
     pub fn otherwise(&mut self, handler: impl Handler) {
         self.others = Some(Arc::new(handler));
     }
@@ -102,8 +102,8 @@ impl fmt::Debug for Handlers {
     }
 }
 
-/// An answer on its way to the connection's writer. The permit is freed once it is dropped, so a
-/// peer that does not read its replies gets no more requests in.
+/// A reply queued for the connection's writer. Dropping it releases the permit, so a peer that does
+/// not read its replies cannot send more requests.
 #[derive(Debug)]
 pub(super) struct Outgoing {
     pub id: i64,
@@ -112,7 +112,7 @@ pub(super) struct Outgoing {
     pub permit: Option<OwnedSemaphorePermit>,
 }
 
-/// The way back to who sent a request. Answering after the peer went away does nothing.
+/// Sends the reply to a request. It does nothing if the peer has disconnected.
 #[derive(Debug)]
 pub struct Responder {
     id: i64,
@@ -134,7 +134,7 @@ impl Responder {
         self.send(Status::Ok, payload);
     }
 
-    /// Status 2 with a text.
+    /// Status 2 with a message.
     pub fn error(self, text: impl Into<String>) {
         self.send(Status::HandlerException, Bytes::from(text.into()));
     }
@@ -144,22 +144,22 @@ impl Responder {
         self.send(Status::NoHandler, subject.to_bytes());
     }
 
-    /// The answer of an async handler.
-    pub fn answer(self, answer: HandlerReply) {
-        match answer {
+    /// Sends the result of an async handler.
+    pub fn respond(self, result: HandlerReply) {
+        match result {
             HandlerReply::Reply(payload) => self.reply(payload),
             HandlerReply::Error(text) => self.error(text),
             HandlerReply::Nothing => {}
         }
     }
 
-    /// Takes the request out of the connection's budget, for answers that may come much later. The
-    /// caller then limits how many it holds.
+    /// Releases the request's share of the connection's budget, for replies that may take a long
+    /// time. The caller must then limit how many requests it holds.
     pub fn hold(&mut self) {
         self.permit = None;
     }
 
-    /// Whether the connection is gone, so that an answer would reach nobody.
+    /// Whether the connection is closed, so that a reply would be dropped.
     #[must_use]
     pub fn is_closed(&self) -> bool {
         self.replies.is_closed()

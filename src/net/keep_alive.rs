@@ -1,6 +1,6 @@
 //! The heartbeat timers of one connection, in terms of frames and instants.
 //!
-//! Which side sends when, and who may be given up, is decided by [`beegate_wire::heartbeat`].
+//! [`beegate_wire::heartbeat`] decides when each side sends and when a peer has timed out.
 
 use std::time::{Duration, Instant};
 
@@ -10,17 +10,17 @@ use beegate_wire::heartbeat::{self, Heartbeat, Role};
 
 pub use beegate_wire::heartbeat::HEARTBEAT_SUBJECT;
 
-/// Silence after which a peer that takes part in heartbeats counts as gone.
+/// Read timeout for a peer that supports heartbeats.
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(heartbeat::TIMEOUT.0 as u64);
 
-/// What is due on a connection.
+/// The next action on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Due {
-    /// Nothing before this time; `None` when nothing is ever due by itself.
+    /// Nothing to do before this time; `None` if no timer is running.
     At(Option<Instant>),
-    /// Send a heartbeat and tell [`KeepAlive::sent`].
+    /// Send a heartbeat and call [`KeepAlive::sent`].
     Send,
-    /// The peer is gone: close.
+    /// The peer timed out: close the connection.
     Close,
 }
 
@@ -33,29 +33,30 @@ pub struct KeepAlive {
 }
 
 impl KeepAlive {
-    /// For a connection established now.
+    /// Starts the timers of a new connection.
     #[must_use]
     pub fn new(role: Role, now: Instant) -> Self {
         Self { timers: Heartbeat::new(role, Millis(0)), start: now, last_sent: None }
     }
 
-    /// Bytes came from the peer.
+    /// Records that bytes were received.
     pub fn read(&mut self, now: Instant) {
         self.timers.read(self.millis(now));
     }
 
-    /// Bytes went to the peer.
+    /// Records that bytes were written.
     pub fn wrote(&mut self, now: Instant) {
         self.timers.wrote(self.millis(now));
     }
 
-    /// A heartbeat with this message id goes to the peer.
+    /// Records that a heartbeat with this message id was sent.
     pub fn sent(&mut self, id: i64, now: Instant) {
         self.last_sent = Some(id);
         self.timers.sent(self.millis(now));
     }
 
-    /// Takes note of a received frame; true if it is about heartbeats and nobody else's business.
+    /// Inspects a received frame. Returns true if it belongs to the heartbeat protocol and needs no
+    /// further handling.
     pub fn intercept(&mut self, frame: &Frame) -> bool {
         let mine = match frame {
             Frame::Request { subject, .. } => *subject == *HEARTBEAT_SUBJECT,
@@ -70,7 +71,7 @@ impl KeepAlive {
         mine
     }
 
-    /// No request waits for a reply.
+    /// Records that no request is waiting for a reply.
     pub fn idle(&mut self) {
         self.timers.rest();
     }
@@ -102,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_about_heartbeats_are_swallowed_and_start_the_watch() {
+    fn heartbeat_frames_are_intercepted_and_start_the_timeout() {
         let start = Instant::now();
         let second = Duration::from_secs(1);
         let mut alive = KeepAlive::new(Role::Initiator, start);
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn an_acceptor_stays_quiet_until_it_sees_one() {
+    fn acceptor_sends_no_heartbeat_until_it_receives_one() {
         let start = Instant::now();
         let mut alive = KeepAlive::new(Role::Acceptor, start);
         let later = start + Duration::from_secs(60);

@@ -1,17 +1,17 @@
-//! Sockets: the messaging transport of the cluster, its client and server side, and the driver of
-//! the gossip core.
+//! The cluster's messaging transport, client and server side, and the driver of the gossip core.
 //!
-//! Above [`beegate_wire::frame`] and [`beegate_gossip`], below the actors and the embedded broker,
-//! which both use it: a gateway and a broker are the same kind of peer here.
+//! This crate sits above [`beegate_wire::frame`] and [`beegate_gossip`], and below the actors and
+//! the embedded broker. Gateways and brokers are the same kind of peer at this level.
 //!
 //! ```text
 //! Endpoint ─┬─ dial ───▶ Connection (reader + writer)   one per leader, driven by its owner
 //!           ├─ Messenger ─▶ pooled connections           internal API: streams, events, topology
-//!           └─ listen ◀── Handlers by subject            everything peers ask of us
+//!           └─ listen ◀── Handlers by subject            all incoming requests
 //! ```
 //!
-//! Invariants: one message-id counter and one sender address per [`Endpoint`]; every queue, buffer
-//! and connection count fed from outside has a limit; nothing is allocated by an announced length.
+//! Invariants: each [`Endpoint`] has one message-id counter and one sender address; every queue,
+//! buffer and connection count that peers can grow has a limit; an announced length never
+//! determines an allocation.
 
 pub mod connection;
 pub mod dial;
@@ -44,5 +44,6 @@ pub use reply::{RequestError, counted_as};
 pub use stream::Stream;
 pub use transport::Transport;
 
-/// Subject that asks an embedded broker to hand a partition over: `PARTITION BROKER`, in digits.
+/// Subject of the request that makes an embedded broker transfer a partition's leadership. The
+/// payload is `PARTITION BROKER`, in decimal.
 pub const HAND_OVER: &str = "beegate-hand-over-partition";

@@ -1,8 +1,8 @@
-//! The server side: accepts connections and hands their requests to the handlers.
+//! The server side: accepts connections and dispatches their requests to the handlers.
 //!
-//! Invariants: at most `connections` connections; a connection's unanswered requests weigh at most
-//! `in_flight_bytes`, beyond that it is not read until answers have left; hostile bytes end their own
-//! connection only.
+//! Invariants: there are at most `connections` connections; a connection is not read while its
+//! pending requests exceed `in_flight_bytes`; malformed input closes only the connection it arrived
+//! on.
 
 use std::io;
 use std::net::SocketAddr;
@@ -35,19 +35,20 @@ use beegate_wire::heartbeat::Role;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Weight unit of the in-flight budget; every request weighs at least one.
 const BUDGET_UNIT: usize = 1 << 10;
-/// Replies encoded into one burst.
+/// Maximum number of replies per write.
 const REPLIES_PER_BURST: usize = 256;
 
 /// Limits of a server.
 #[derive(Clone, Copy, Debug)]
 pub struct ServeOptions {
-    /// Connections at a time; further ones are closed at once.
+    /// Maximum number of connections. Further ones are closed immediately.
     pub connections: usize,
-    /// Unanswered requests per connection, by the size of their payloads and at least 1 KiB each.
+    /// Budget for a connection's pending requests. Each counts with its payload size, and at least
+    /// 1 KiB.
     pub in_flight_bytes: usize,
-    /// Limit for a peer's handshake.
+    /// Timeout for a peer's handshake.
     pub handshake_timeout: Duration,
-    /// A peer that takes no byte of its replies for this long is disconnected.
+    /// A peer that reads none of its replies for this long is disconnected.
     pub write_timeout: Duration,
 }
 
@@ -70,7 +71,7 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Binds `host:port`; port 0 takes a free one. Must be called within a tokio runtime.
+    /// Binds `host:port`; port 0 picks a free one. Must be called within a tokio runtime.
     ///
     /// # Errors
     /// The host has no address, or the port is taken.
@@ -79,16 +80,16 @@ impl Listener {
         Ok(Self { tcp: sockets::listen(&candidates).await?, helpers: Vec::new() })
     }
 
-    /// The same with runtimes that serve connections by turns with its own.
+    /// Distributes connections round-robin over these runtimes and the listener's own.
     #[must_use]
     pub fn helped_by(self, helpers: Vec<Handle>) -> Self {
         Self { helpers, ..self }
     }
 
-    /// Where it listens.
+    /// The bound address.
     ///
     /// # Errors
-    /// The system does not tell.
+    /// The system call fails.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.tcp.local_addr()
     }
@@ -122,7 +123,7 @@ impl Listener {
                     );
                 }
                 Ok((stream, peer)) => {
-                    // IPv4 as it is usually written.
+                    // Show IPv4-mapped addresses as IPv4.
                     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
                     sockets::tune_accepted(&stream);
                     let (endpoint, handlers) = (endpoint.clone(), Arc::clone(&handlers));
@@ -158,19 +159,19 @@ async fn serve_peer(
     }
 }
 
-/// Why an accepted connection ended other than by the peer's wish.
+/// The reason an accepted connection ended, other than a close by the peer.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     /// The peer sent no complete handshake in time, or closed before.
     #[error("no handshake")]
     NoHandshake,
-    /// There is no TLS with the peer.
+    /// The TLS handshake failed.
     #[error("TLS failed: {0}")]
     Tls(io::Error),
-    /// The peer is of another cluster.
+    /// The peer belongs to another cluster.
     #[error(transparent)]
     Handshake(#[from] HandshakeError),
-    /// Our address cannot be said in the peer's version.
+    /// Our address cannot be encoded in the peer's protocol version.
     #[error(transparent)]
     Sender(#[from] FrameError),
     /// The established connection failed.
@@ -178,10 +179,10 @@ pub enum ServeError {
     Connection(#[from] ConnectionError),
 }
 
-/// Serves one connection from its handshake to its end.
+/// Serves one connection, starting with the handshake.
 ///
 /// # Errors
-/// Anything but the peer closing it between two frames or within one.
+/// See [`ServeError`]. A close by the peer is not an error, even within a frame.
 pub async fn serve_connection<S: Transport>(
     stream: S,
     endpoint: &Endpoint,
@@ -196,7 +197,7 @@ pub async fn serve_connection<S: Transport>(
         };
     let (replies, outgoing) = mpsc::unbounded_channel();
     let units = (options.in_flight_bytes / BUDGET_UNIT).clamp(1, Semaphore::MAX_PERMITS);
-    let intake = Intake {
+    let inbound = Inbound {
         number: CONNECTIONS.fetch_add(1, Ordering::Relaxed),
         handlers,
         replies,
@@ -206,8 +207,8 @@ pub async fn serve_connection<S: Transport>(
         heartbeats: tokio::sync::Notify::new(),
     };
     let ended = select! {
-        ended = intake.read(reader) => ended,
-        ended = intake.write(writer, outgoing, endpoint, options.write_timeout) => ended,
+        ended = inbound.read(reader) => ended,
+        ended = inbound.write(writer, outgoing, endpoint, options.write_timeout) => ended,
     };
     match ended {
         Err(ConnectionError::Closed) | Ok(()) => Ok(()),
@@ -215,8 +216,8 @@ pub async fn serve_connection<S: Transport>(
     }
 }
 
-/// The acceptor's side of the handshake. What the peer sent beyond it, or how it was cut, does not
-/// matter here, unlike at a JVM acceptor (cluster-protocol §1.1).
+/// Runs the acceptor's side of the handshake. Unlike a JVM acceptor, it tolerates trailing bytes
+/// and any segmentation (cluster-protocol §1.1).
 async fn accept<S: Transport>(stream: S, endpoint: &Endpoint) -> Result<Connection<S>, ServeError> {
     let (mut read, mut write) = stream.into_halves();
     let mut received = BytesMut::with_capacity(256);
@@ -229,29 +230,29 @@ async fn accept<S: Transport>(stream: S, endpoint: &Endpoint) -> Result<Connecti
             Ok(_) => {}
         }
     };
-    let (answer, version) = offer.accept(endpoint.preamble())?;
-    write.write_all(&answer.encode()).await.map_err(ConnectionError::from)?;
+    let (response, version) = offer.accept(endpoint.preamble())?;
+    write.write_all(&response.encode()).await.map_err(ConnectionError::from)?;
     write.flush().await.map_err(ConnectionError::from)?;
     Ok(endpoint.framed::<S>(read, write, version, received)?)
 }
 
-/// How many connections were accepted so far, in this process.
+/// Number of connections that this process has accepted.
 static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 
-/// What the two directions of an accepted connection share.
-struct Intake<'a> {
-    /// Tells connections apart in the log: message ids are only unique within one.
+/// State shared by the read and write halves of an accepted connection.
+struct Inbound<'a> {
+    /// Identifies the connection in the log, because message ids are unique only per connection.
     number: u64,
     handlers: &'a Handlers,
     replies: mpsc::UnboundedSender<Outgoing>,
     budget: Arc<Semaphore>,
     units: u32,
     keep_alive: Mutex<KeepAlive>,
-    /// Tells the writing side that the peer knows heartbeats.
+    /// Notifies the write half that the peer supports heartbeats.
     heartbeats: tokio::sync::Notify,
 }
 
-impl Intake<'_> {
+impl Inbound<'_> {
     async fn read<R: AsyncRead + Unpin>(
         &self,
         mut reader: FramedReader<R>,
@@ -274,7 +275,7 @@ impl Intake<'_> {
             self.heartbeats.notify_one();
             return;
         }
-        // We ask nothing on a connection that we accepted, so replies are strays.
+        // We send no requests on accepted connections, so replies are ignored.
         let Frame::Request { id, subject, payload } = frame else { return };
         let weight = 1 + u32::try_from(payload.len() / BUDGET_UNIT).unwrap_or(u32::MAX - 1);
         let weight = weight.min(self.units);
@@ -299,7 +300,7 @@ impl Intake<'_> {
         mut writer: FramedWriter<W>,
         mut outgoing: mpsc::UnboundedReceiver<Outgoing>,
         endpoint: &Endpoint,
-        patience: Duration,
+        stall_timeout: Duration,
     ) -> Result<(), ConnectionError> {
         let mut burst = Vec::new();
         loop {
@@ -330,8 +331,8 @@ impl Intake<'_> {
                 );
                 encode(&mut writer, reply)?;
             }
-            writer.flush_within(patience).await?;
-            // Only now: the permits count what has not left yet.
+            writer.flush_within(stall_timeout).await?;
+            // Release the permits only after the flush, because they account for unsent replies.
             burst.clear();
             self.clock(|clock| clock.wrote(instant()));
         }
@@ -355,7 +356,7 @@ fn encode<W: AsyncWrite + Unpin>(
     }
 }
 
-/// Waits until `due`; forever when there is none.
+/// Sleeps until `due`, or forever if it is `None`.
 pub(super) async fn sleep_until(due: Option<Instant>) {
     match due {
         Some(due) => tokio::time::sleep_until(due.into()).await,

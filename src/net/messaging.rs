@@ -1,10 +1,10 @@
-//! The client side for the internal API: requests and one-way messages to any address.
+//! The client side of the internal API: requests and one-way messages to any address.
 //!
-//! One pooled connection per address carries all subjects, many requests in flight. It is opened
-//! when first needed, opened again after it broke, and closed after a while without use. SWIM asks
-//! over fresh connections instead, as its JVM peers do (cluster-protocol §1.6).
+//! One pooled connection per address multiplexes all subjects and requests. It is opened on first
+//! use, reopened after a failure, and closed when idle. SWIM uses a new connection per request
+//! instead, like its JVM peers (cluster-protocol §1.6).
 //!
-//! Commands to partition leaders do not go this way; their owner dials for itself.
+//! Commands to partition leaders use separate connections, which their owners dial.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -34,7 +34,7 @@ pub struct Messenger {
 struct Pool {
     endpoint: Endpoint,
     options: MessengerOptions,
-    /// Ordered, so that they also end in an order that a simulation can repeat.
+    /// Ordered, so that connections close in a deterministic order in simulations.
     peers: Mutex<BTreeMap<Address, mpsc::Sender<Outgoing>>>,
 }
 
@@ -45,14 +45,14 @@ impl Messenger {
         Self { inner: Arc::new(Pool { endpoint, options, peers: Mutex::default() }) }
     }
 
-    /// The endpoint it sends as.
+    /// The local endpoint.
     #[must_use]
     pub fn endpoint(&self) -> &Endpoint {
         &self.inner.endpoint
     }
 
-    /// Asks `subject` at `address` over the pooled connection. `timeout` covers connecting too.
-    /// Dropping the future gives the request up; it may still be handled.
+    /// Sends a request over the pooled connection. `timeout` includes connecting. Dropping the
+    /// future abandons the request, but the peer may still handle it.
     ///
     /// # Errors
     /// See [`RequestError`].
@@ -63,9 +63,9 @@ impl Messenger {
         payload: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, RequestError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.enqueue(address, Outgoing { subject: subject.into(), payload, reply: Some(reply) })?;
-        match tokio::time::timeout(timeout, answer).await {
+        match tokio::time::timeout(timeout, response).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(RequestError::Closed {
                 address: address.clone(),
@@ -75,7 +75,7 @@ impl Messenger {
         }
     }
 
-    /// Sends a message nobody answers. It is lost without notice when there is no connection.
+    /// Sends a one-way message. It is silently lost if no connection can be opened.
     ///
     /// # Errors
     /// [`RequestError::Overloaded`].
@@ -83,7 +83,7 @@ impl Messenger {
         self.enqueue(address, Outgoing { subject: subject.into(), payload: body, reply: None })
     }
 
-    /// Asks over a connection of its own, closed afterwards. `timeout` covers everything.
+    /// Sends a request over a new connection and then closes it. `timeout` covers all steps.
     ///
     /// # Errors
     /// See [`RequestError`].
@@ -95,8 +95,8 @@ impl Messenger {
         timeout: Duration,
     ) -> Result<Bytes, RequestError> {
         let mut sent = None;
-        let asking = self.fresh(address, subject, payload, &mut sent);
-        if let Ok(result) = tokio::time::timeout(timeout, asking).await {
+        let exchange = self.fresh(address, subject, payload, &mut sent);
+        if let Ok(result) = tokio::time::timeout(timeout, exchange).await {
             return result;
         }
         if let Some(sent) = sent {
@@ -119,8 +119,8 @@ impl Messenger {
             address: address.clone(),
             reason: error.to_string(),
         };
-        let asked = endpoint.next_message_id();
-        writer.request(asked, subject, &payload)?;
+        let request_id = endpoint.next_message_id();
+        writer.request(request_id, subject, &payload)?;
         let row = endpoint.traffic().row(&address.to_string(), subject);
         *sent = Some(row.request_sent(payload.len(), instant()));
         let mut ended = |outcome| {
@@ -138,11 +138,11 @@ impl Messenger {
                 .map_err(closed)?;
             for frame in frames.drain(..) {
                 match frame {
-                    Frame::Reply { id, status, payload } if id == asked => {
+                    Frame::Reply { id, status, payload } if id == request_id => {
                         ended(counted_as(status));
                         return outcome(address, subject, status, payload);
                     }
-                    // Heartbeats of the peer.
+                    // The peer's heartbeats.
                     Frame::Reply { .. } | Frame::Request { .. } => {}
                 }
             }
@@ -157,7 +157,7 @@ impl Messenger {
             Some(queue) => match queue.try_send(message) {
                 Ok(()) => return Ok(()),
                 Err(mpsc::error::TrySendError::Full(_)) => return Err(overloaded()),
-                // Its connection is just being given up: open a new one.
+                // The connection is closing: open a new one.
                 Err(mpsc::error::TrySendError::Closed(message)) => message,
             },
         };

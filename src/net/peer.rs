@@ -5,7 +5,7 @@
 //!                          └──failed: all queued requests fail──▲
 //! ```
 //!
-//! Invariant: every request gets exactly one outcome, unless its caller gave it up.
+//! Invariant: every request gets exactly one outcome, unless its caller abandoned it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,19 +28,19 @@ use beegate_wire::address::Address;
 use beegate_wire::frame::{Frame, FrameError};
 use beegate_wire::heartbeat::Role;
 
-/// Messages encoded into one burst.
+/// Maximum number of messages per write.
 const MESSAGES_PER_BURST: usize = 256;
-/// A peer that takes no byte for this long is given up.
-const WRITE_PATIENCE: Duration = Duration::from_secs(10);
+/// A peer that accepts no bytes for this long is disconnected.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Limits of a messenger.
 #[derive(Clone, Copy, Debug)]
 pub struct MessengerOptions {
-    /// Addresses with a pooled connection at a time.
+    /// Maximum number of pooled connections.
     pub peers: usize,
-    /// Messages that wait for one connection.
+    /// Maximum number of queued messages per connection.
     pub queued_per_peer: usize,
-    /// Requests without answer on one connection.
+    /// Maximum number of pending requests per connection.
     pub in_flight_per_peer: usize,
     /// A pooled connection is closed after this long without use.
     pub idle_timeout: Duration,
@@ -77,14 +77,14 @@ impl Outgoing {
 struct Pending {
     subject: Box<str>,
     reply: oneshot::Sender<Result<Bytes, RequestError>>,
-    asked: PendingRequest,
+    tracker: PendingRequest,
 }
 
 impl Pending {
-    /// Passes the result on; who waits no more has run out of time.
+    /// Delivers the result. If the caller is no longer waiting, the request counts as timed out.
     fn settle(self, result: Result<Bytes, RequestError>, outcome: Outcome) {
         let late = self.reply.send(result).is_err();
-        self.asked.ended(if late { Outcome::Timeout } else { outcome }, instant());
+        self.tracker.ended(if late { Outcome::Timeout } else { outcome }, instant());
     }
 }
 
@@ -119,7 +119,8 @@ impl Peer {
             match self.endpoint.dial(&self.address).await {
                 Ok(connection) => {
                     if self.connected(connection, first).await == Ended::Idle {
-                        // From here on senders open another; what is queued is still sent.
+                        // From now on senders open a new connection. Queued messages are still
+                        // sent.
                         self.messages.close();
                     }
                 }
@@ -161,7 +162,7 @@ impl Peer {
         Ended::Broken
     }
 
-    /// Runs the connection until it breaks (error) or was idle for long (ok).
+    /// Runs the connection until it fails (`Err`) or reaches the idle timeout (`Ok`).
     async fn pump(
         &mut self,
         connection: Connection<Stream>,
@@ -181,7 +182,7 @@ impl Peer {
             let due = match keep_alive.due(now) {
                 Due::Close => return Err(ConnectionError::Silent(HEARTBEAT_TIMEOUT)),
                 Due::Send => {
-                    self.let_go();
+                    self.drop_abandoned();
                     if self.pending.is_empty() && now - used >= self.options.idle_timeout {
                         return Ok(());
                     }
@@ -203,7 +204,7 @@ impl Peer {
                     }
                     result?;
                 }
-                result = writer.flush_within(WRITE_PATIENCE), if unsent => {
+                result = writer.flush_within(WRITE_TIMEOUT), if unsent => {
                     result?;
                     keep_alive.wrote(instant());
                 }
@@ -236,8 +237,8 @@ impl Peer {
                     let row = traffic.row(&self.address.to_string(), &message.subject);
                     let bytes = message.payload.len();
                     if let Outgoing { subject, reply: Some(reply), .. } = message {
-                        let asked = row.request_sent(bytes, instant());
-                        self.pending.insert(id, Pending { subject, reply, asked });
+                        let tracker = row.request_sent(bytes, instant());
+                        self.pending.insert(id, Pending { subject, reply, tracker });
                     } else {
                         row.message_sent(bytes);
                     }
@@ -250,23 +251,23 @@ impl Peer {
     fn is_full(&mut self) -> bool {
         let limit = self.options.in_flight_per_peer;
         if self.pending.len() >= limit {
-            self.let_go();
+            self.drop_abandoned();
         }
         self.pending.len() >= limit
     }
 
-    /// Drops the requests whose callers ran out of time.
-    fn let_go(&mut self) {
+    /// Drops the requests whose callers timed out.
+    fn drop_abandoned(&mut self) {
         let late = self.pending.iter().filter(|(_, pending)| pending.reply.is_closed());
         for id in late.map(|(id, _)| *id).collect::<Vec<_>>() {
             if let Some(late) = self.pending.remove(&id) {
-                late.asked.ended(Outcome::Timeout, instant());
+                late.tracker.ended(Outcome::Timeout, instant());
             }
         }
     }
 
-    /// Ids nobody waits for are replies to one-way messages, or late ones. A peer does not ask
-    /// anything on a connection that we opened.
+    /// Completes the request that a reply belongs to. Unknown ids belong to one-way messages or
+    /// late replies. Peers send no requests on connections that we opened.
     fn settle(&mut self, frame: Frame) {
         let Frame::Reply { id, status, payload } = frame else { return };
         if let Some(pending) = self.pending.remove(&id) {

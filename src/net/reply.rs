@@ -1,4 +1,4 @@
-//! How a request to a peer ends.
+//! Outcomes of requests to peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,28 +10,28 @@ use beegate_metrics::messaging::Outcome;
 use beegate_wire::address::Address;
 use beegate_wire::frame::{FrameError, Status};
 
-/// Why a request has no result.
+/// The reason a request failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum RequestError {
     /// No connection; the request was not sent.
     #[error(transparent)]
     Connect(#[from] Arc<DialError>),
-    /// No answer in time; the request may have been handled.
+    /// The request timed out; it may have been handled.
     #[error("request {subject} to {address} timed out in {after:?}")]
     Timeout {
         /// The subject.
         subject: String,
-        /// Whom we asked.
+        /// The peer's address.
         address: Address,
-        /// How long we waited.
+        /// The timeout.
         after: Duration,
     },
-    /// The connection ended before the answer; the request may have been handled.
+    /// The connection closed before the reply; the request may have been handled.
     #[error("connection to {address} ended: {reason}")]
     Closed {
-        /// Whom we asked.
+        /// The peer's address.
         address: Address,
-        /// How it ended.
+        /// The cause.
         reason: String,
     },
     /// The peer has no handler for the subject; the request was not handled.
@@ -39,27 +39,27 @@ pub enum RequestError {
     NoHandler {
         /// The subject.
         subject: String,
-        /// Whom we asked.
+        /// The peer's address.
         address: Address,
     },
     /// The peer's handler failed.
     #[error("remote handler failed: {0}")]
     Remote(String),
-    /// The peer did not understand us.
+    /// The peer reported a protocol error.
     #[error("the peer reports a protocol violation")]
     Protocol,
     /// Subject or payload is too long for the format.
     #[error(transparent)]
     TooLarge(#[from] FrameError),
-    /// Too many messages wait for this peer; this one was not sent.
-    #[error("too many messages wait for {address}")]
+    /// Too many messages are queued for this peer; this one was not sent.
+    #[error("too many messages are queued for {address}")]
     Overloaded {
-        /// Whom we wanted to ask.
+        /// The peer's address.
         address: Address,
     },
 }
 
-/// How a reply is counted.
+/// The metrics outcome of a reply status.
 #[must_use]
 pub fn counted_as(status: Status) -> Outcome {
     match status {
@@ -70,7 +70,7 @@ pub fn counted_as(status: Status) -> Outcome {
     }
 }
 
-/// What a reply means to who asked.
+/// Converts a reply into the caller's result.
 pub(super) fn outcome(
     address: &Address,
     subject: &str,

@@ -1,10 +1,9 @@
-//! Names to addresses, for members that are told by name.
+//! Name resolution, with a cache, for members that advertise a host name.
 //!
-//! A name with a dot is asked for as absolute first: with the search domains and `ndots:5` of a
-//! Kubernetes pod it would otherwise be tried under every search domain before, which can take longer
-//! than a probe may. Answers are kept for a few seconds, because every gossip
-//! datagram needs one, and forgotten when a connection to them fails, because a broker that moved
-//! has a new one.
+//! A name with a dot is first looked up as an absolute name. With the search domains and `ndots:5`
+//! of a Kubernetes pod it would otherwise be tried under every search domain first, which can
+//! exceed the probe timeout. Results are cached for a few seconds, because every gossip datagram
+//! needs one. They are evicted when a connection fails, because the broker may have moved.
 
 use std::collections::HashMap;
 use std::io;
@@ -17,26 +16,26 @@ use beegate_metrics::messaging::Lookups;
 use beegate_runtime::clock::instant;
 use beegate_wire::address::Address;
 
-/// How long an answer is used.
-const FRESH: Duration = Duration::from_secs(5);
-/// Names kept at a time; over it all are forgotten and asked again.
+/// How long a result is cached.
+const CACHE_TTL: Duration = Duration::from_secs(5);
+/// Capacity of the cache. It is cleared when it is full.
 const NAMES_MAX: usize = 4096;
 
-/// Resolves names and keeps the answers for a while.
+/// Resolves names and briefly caches the results.
 #[derive(Debug, Default)]
 pub struct Resolver {
-    known: Mutex<HashMap<Box<str>, Known>>,
+    known: Mutex<HashMap<Box<str>, CacheEntry>>,
     lookups: Arc<Lookups>,
 }
 
 #[derive(Clone, Debug)]
-struct Known {
+struct CacheEntry {
     addresses: Vec<IpAddr>,
     since: Instant,
 }
 
 impl Resolver {
-    /// Knows no name; counts there what it asks.
+    /// Creates a resolver with an empty cache that counts its lookups in `lookups`.
     pub(super) fn new(lookups: Arc<Lookups>) -> Self {
         Self { known: Mutex::default(), lookups }
     }
@@ -44,7 +43,7 @@ impl Resolver {
     /// The socket addresses behind `address`. Never empty.
     ///
     /// # Errors
-    /// The system resolver's, or [`io::ErrorKind::NotFound`].
+    /// The lookup fails, or finds no address ([`io::ErrorKind::NotFound`]).
     pub async fn resolve(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
         let port = address.port;
         if let Ok(ip) = address.host.parse::<IpAddr>() {
@@ -59,7 +58,7 @@ impl Resolver {
             known.clear();
         }
         let since = instant();
-        known.insert((&*address.host).into(), Known { addresses: addresses.clone(), since });
+        known.insert((&*address.host).into(), CacheEntry { addresses: addresses.clone(), since });
         Ok(with_port(&addresses, port))
     }
 
@@ -78,8 +77,8 @@ impl Resolver {
         Err(last)
     }
 
-    /// Asks anew next time: nobody answered at the address.
-    pub fn forget(&self, address: &Address) {
+    /// Evicts a name whose addresses were unreachable, so that it is resolved again.
+    pub fn evict(&self, address: &Address) {
         self.known().remove(&*address.host);
     }
 
@@ -87,11 +86,11 @@ impl Resolver {
         let known = self.known();
         let found = known
             .get(host)
-            .filter(|known| instant().saturating_duration_since(known.since) < FRESH)?;
+            .filter(|known| instant().saturating_duration_since(known.since) < CACHE_TTL)?;
         Some(found.addresses.clone())
     }
 
-    fn known(&self) -> std::sync::MutexGuard<'_, HashMap<Box<str>, Known>> {
+    fn known(&self) -> std::sync::MutexGuard<'_, HashMap<Box<str>, CacheEntry>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -100,7 +99,7 @@ fn with_port(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
     addresses.iter().map(|ip| SocketAddr::new(*ip, port)).collect()
 }
 
-/// The forms in which a name is asked for, in order.
+/// The forms in which a name is looked up, in order.
 fn forms(host: &str) -> impl Iterator<Item = String> {
     let absolute = (host.contains('.') && !host.ends_with('.')).then(|| format!("{host}."));
     absolute.into_iter().chain([host.to_owned()])
@@ -119,7 +118,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_is_used_until_a_connection_to_it_fails() {
+    async fn result_is_cached_until_a_connection_fails() {
         let resolver = Resolver::default();
         let address = Address::new("localhost", 26502);
         let found = resolver.resolve(&address).await.unwrap();
@@ -130,16 +129,16 @@ mod tests {
         let found = resolver.resolve(&address).await.unwrap();
         assert_eq!(found, [SocketAddr::new(moved, 26502)], "kept");
 
-        resolver.forget(&address);
-        assert!(resolver.resolve(&address).await.unwrap()[0].ip().is_loopback(), "asked again");
+        resolver.evict(&address);
+        assert!(resolver.resolve(&address).await.unwrap()[0].ip().is_loopback(), "resolved again");
     }
 
     #[tokio::test]
-    async fn an_answer_grows_old() {
+    async fn cached_result_expires() {
         let resolver = Resolver::default();
         let address = Address::new("localhost", 1);
         resolver.resolve(&address).await.unwrap();
-        let old = Instant::now().checked_sub(FRESH).expect("the machine runs for longer");
+        let old = Instant::now().checked_sub(CACHE_TTL).expect("the uptime exceeds the TTL");
         resolver.known().get_mut("localhost").unwrap().since = old;
         assert_eq!(resolver.fresh("localhost"), None);
     }

@@ -1,7 +1,7 @@
-//! The sockets of the cluster transport: the system's, or those of a simulated network.
+//! The sockets of the cluster transport, real or simulated.
 //!
-//! Every other file of [`net`](super) takes them from here. The feature `simulation` is for tests
-//! only: it puts [turmoil](https://docs.rs/turmoil)'s hosts and links in the system's place.
+//! All other modules of [`net`](super) import their sockets from here. The test-only feature
+//! `simulation` replaces them with those of [turmoil](https://docs.rs/turmoil).
 
 #[cfg(not(feature = "simulation"))]
 pub use system::*;
@@ -21,24 +21,25 @@ mod system {
 
     /// Idle time before the kernel probes a silent peer.
     const TCP_KEEP_ALIVE: Duration = Duration::from_secs(60);
-    /// Connections that may wait to be accepted. Each data thread of a gateway dials each broker, all at once.
+    /// The listen backlog. All data threads of a gateway dial each broker at the same time.
     const BACKLOG: i32 = 2048;
-    /// Whether an accepted socket has the options of its listener. Each probe of a broker is one.
+    /// Whether accepted sockets inherit the listener's options. That saves system calls on every
+    /// probe from a broker.
     const INHERITS_OPTIONS: bool = cfg!(target_os = "linux");
 
     /// The addresses of a host name.
     ///
     /// # Errors
-    /// The resolver's.
+    /// The lookup fails.
     pub async fn lookup(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         Ok(tokio::net::lookup_host((host, port)).await?.collect())
     }
 
-    /// Listens on the first of these addresses that can be bound. The wildcard of IPv4 is that of IPv6,
-    /// too, as it is to a JVM.
+    /// Listens on the first of these addresses that can be bound. As on the JVM, the IPv4 wildcard
+    /// also covers IPv6.
     ///
     /// # Errors
-    /// None can.
+    /// No address can be bound.
     pub async fn listen(candidates: &[SocketAddr]) -> io::Result<TcpListener> {
         let listener = bind(candidates).await?;
         let socket = SockRef::from(&listener);
@@ -56,35 +57,35 @@ mod system {
             match TcpListener::bind((Ipv6Addr::UNSPECIFIED, any.port())).await {
                 Ok(both) if !SockRef::from(&both).only_v6()? => return Ok(both),
                 Err(taken) if taken.kind() == ErrorKind::AddrInUse => return Err(taken),
-                // The machine has no IPv6, or keeps the two apart.
+                // The machine has no IPv6 or no dual-stack sockets.
                 Ok(_) | Err(_) => {}
             }
         }
         TcpListener::bind(candidates).await
     }
 
-    /// Has another runtime watch the socket.
+    /// Moves the socket to another runtime.
     ///
     /// # Errors
-    /// The system's.
+    /// The socket cannot be deregistered or registered.
     pub fn hand_over(stream: TcpStream, runtime: &Handle) -> io::Result<TcpStream> {
         let _there = runtime.enter();
         TcpStream::from_std(stream.into_std()?)
     }
 
-    /// Sets what every connection of the transport has: no delay, keep-alive.
+    /// Sets the options of every transport connection: no delay and keep-alive.
     pub fn tune(stream: &TcpStream) {
         set_options(&SockRef::from(stream));
     }
 
-    /// The same for one that was accepted where [`listen`] listens.
+    /// Like [`tune`], for a connection accepted by a listener from [`listen`].
     pub fn tune_accepted(stream: &TcpStream) {
         if !INHERITS_OPTIONS {
             tune(stream);
         }
     }
 
-    /// A socket that refuses an option still works, so that is only logged.
+    /// A socket that rejects an option still works, so the error is only logged.
     fn set_options(socket: &SockRef<'_>) {
         let keep_alive = TcpKeepalive::new().with_time(TCP_KEEP_ALIVE);
         for result in [socket.set_tcp_nodelay(true), socket.set_tcp_keepalive(&keep_alive)] {
@@ -101,10 +102,10 @@ mod system {
         #[cfg(target_os = "linux")]
         #[tokio::test]
         async fn hundreds_of_connections_may_wait_to_be_accepted() {
-            let most = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
+            let somaxconn = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
             let listener = listen(&[([127, 0, 0, 1], 0).into()]).await.unwrap();
             let address = listener.local_addr().unwrap();
-            for _ in 0..most.trim().parse::<usize>().unwrap().min(300) {
+            for _ in 0..somaxconn.trim().parse::<usize>().unwrap().min(300) {
                 let connected = TcpStream::connect(address);
                 tokio::time::timeout(Duration::from_secs(10), connected).await.unwrap().unwrap();
             }
@@ -163,18 +164,18 @@ mod simulated {
     }
 
     impl TcpListener {
-        /// The next connection and where it comes from.
+        /// Accepts a connection.
         ///
         /// # Errors
-        /// None; it looks like the system's.
+        /// Never fails; the signature matches the real socket's.
         pub async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
             self.0.accept().await
         }
 
-        /// Where it listens: the wildcard, and its port.
+        /// The bound address: the wildcard and the port.
         ///
         /// # Errors
-        /// None; it looks like the system's.
+        /// Never fails; the signature matches the real socket's.
         pub fn local_addr(&self) -> io::Result<SocketAddr> {
             self.0.local_addr()
         }
@@ -183,7 +184,7 @@ mod simulated {
     /// A simulated connection belongs to no runtime.
     ///
     /// # Errors
-    /// None; it looks like the system's.
+    /// Never fails; the signature matches the real socket's.
     pub fn hand_over(stream: TcpStream, _: &tokio::runtime::Handle) -> io::Result<TcpStream> {
         Ok(stream)
     }

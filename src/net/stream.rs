@@ -1,4 +1,4 @@
-//! A connection of the cluster's transport: TCP, or TLS over it where `[cluster.tls]` says so
+//! The byte stream of a cluster connection: TCP, or TLS if `[cluster.tls]` enables it
 //! (cluster-protocol §1.8).
 
 use std::io;
@@ -14,10 +14,10 @@ use super::transport::Transport;
 use beegate_tls::ClusterTls;
 use beegate_wire::address::Address;
 
-/// Stands for names that TLS cannot say; nobody looks at them.
+/// The server name used for hosts that are not valid TLS names. It is never verified.
 const ANY_NAME: &str = "zeebe";
 
-/// See the module.
+/// A plain or TLS connection.
 #[derive(Debug)]
 pub enum Stream {
     /// TCP.
@@ -27,10 +27,10 @@ pub enum Stream {
 }
 
 impl Stream {
-    /// The side that opened the connection to `address`.
+    /// Wraps an outbound connection to `address`.
     ///
     /// # Errors
-    /// The handshake's, or the socket's.
+    /// The TLS handshake or the socket fails.
     pub(super) async fn open(
         tcp: TcpStream,
         tls: Option<&ClusterTls>,
@@ -44,10 +44,10 @@ impl Stream {
         Ok(Self::Secure(Box::new(stream.into())))
     }
 
-    /// The side that accepted it.
+    /// Wraps an accepted connection.
     ///
     /// # Errors
-    /// The handshake's, or the socket's.
+    /// The TLS handshake or the socket fails.
     pub(super) async fn accept(tcp: TcpStream, tls: Option<&ClusterTls>) -> io::Result<Self> {
         let Some(tls) = tls else { return Ok(Self::Plain(tcp)) };
         let stream = TlsAcceptor::from(tls.server_config()).accept(tcp).await?;
@@ -55,21 +55,21 @@ impl Stream {
     }
 }
 
-/// The direction towards us.
+/// The read half.
 #[derive(Debug)]
 pub enum Reading {
-    /// Of TCP.
+    /// Plain TCP.
     Plain(<TcpStream as Transport>::Read),
-    /// Of TLS.
+    /// TLS.
     Secure(ReadHalf<TlsStream<TcpStream>>),
 }
 
-/// The direction towards the peer.
+/// The write half.
 #[derive(Debug)]
 pub enum Writing {
-    /// Of TCP.
+    /// Plain TCP.
     Plain(<TcpStream as Transport>::Write),
-    /// Of TLS.
+    /// TLS.
     Secure(WriteHalf<TlsStream<TcpStream>>),
 }
 

@@ -1,6 +1,6 @@
-//! What a connection runs over: a byte stream that can be split into its two directions.
+//! The abstraction of a byte stream that can be split into a read and a write half.
 //!
-//! TCP in production; an in-memory pipe in tests and simulations.
+//! It is TCP in production, and an in-memory pipe in tests and simulations.
 
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
@@ -8,9 +8,9 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 /// A byte stream.
 pub trait Transport: Send + 'static {
-    /// The direction towards us.
+    /// The read half.
     type Read: AsyncRead + Send + Unpin + 'static;
-    /// The direction towards the peer.
+    /// The write half.
     type Write: AsyncWrite + Send + Unpin + 'static;
 
     /// Splits the stream; it closes when both halves are dropped.

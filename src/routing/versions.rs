@@ -118,7 +118,7 @@ mod tests {
         assert_eq!(
             both.unwrap_err(),
             "Expected to send command 'UPDATE' of JOB to partition 1, but its leader has version \
-             8.5.8, and only brokers from 8.6 know it"
+             8.5.8, and only brokers from 8.6 support it"
         );
         assert!(adapted(CommandKind::CorrelateMessage, &[], "8.5.8").is_err());
         assert!(adapted(CommandKind::PinClock, &[], "8.5.8").is_err());
@@ -149,7 +149,7 @@ mod tests {
         assert_eq!(
             adapt(&mut command, PartitionId(1), &mixed).unwrap_err().to_string(),
             "Expected to send command 'CREATE' of GROUP to partition 2, but its leader has version \
-             8.7.3, and only brokers from 8.8 know it"
+             8.7.3, and only brokers from 8.8 support it"
         );
     }
 

@@ -1,14 +1,15 @@
-//! The clock of everything that is not pure: wall-clock milliseconds that never run backwards.
+//! A monotonic clock in milliseconds since the Unix epoch.
 //!
-//! Cores take [`Millis`] as input; actors and IO shells get them here. Anchored once at the wall
-//! clock and from there on monotonic, so a stepped system clock cannot expire waiting commands.
-//! Time is tokio's: where a test or a simulation runs a runtime on a time of its own, this is it.
+//! Sans-IO cores take [`Millis`] as input; actors and IO code read the time here. The clock is
+//! anchored at the wall clock once and is monotonic from then on, so a step of the system clock
+//! cannot expire waiting commands. It uses tokio's time, and therefore follows paused or simulated
+//! time in tests.
 
 use std::time::{Duration, Instant};
 
 use beegate_model::Millis;
 
-/// A clock. Copies tell the same time.
+/// A monotonic clock. Copies report the same time.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
     origin: Instant,
@@ -28,36 +29,36 @@ impl Clock {
         self.at(instant())
     }
 
-    /// What this clock shows at `instant`; its start for what was before.
+    /// The clock's time at `instant`, or its start time for an earlier instant.
     #[must_use]
     pub fn at(&self, instant: Instant) -> Millis {
         let since = whole_millis(instant.saturating_duration_since(self.origin));
         Millis(self.origin_ms.saturating_add(since))
     }
 
-    /// When the present second began, counted from this clock's start.
+    /// The start of the current second, counted from this clock's start.
     #[must_use]
     pub fn start_of_second(&self) -> Instant {
         self.origin
             + Duration::from_secs(instant().saturating_duration_since(self.origin).as_secs())
     }
 
-    /// How long it is until `at`; zero when it has passed.
+    /// The time remaining until `at`, or zero if it has passed.
     #[must_use]
     pub fn until(&self, at: Millis) -> Duration {
-        // One more, because `now` was cut to whole milliseconds: a timer must not fire early.
+        // Add one, because `now` is truncated to milliseconds and a timer must not fire early.
         let millis = (at - self.now()).0;
         if millis < 0 { Duration::ZERO } else { Duration::from_millis(millis as u64 + 1) }
     }
 }
 
-/// Now, as timers see it.
+/// The current instant on the timers' clock.
 #[must_use]
 pub fn instant() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
-/// The wall clock as it is, which may be stepped: for times that others wrote down.
+/// The system's wall clock, which can jump. Use it to compare with external timestamps.
 #[must_use]
 pub fn wall() -> Millis {
     Millis(whole_millis(since_epoch()))
@@ -72,14 +73,14 @@ fn since_epoch() -> Duration {
     std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
 }
 
-/// Whole milliseconds of a duration, at most `i64::MAX`.
+/// A duration in whole milliseconds, saturating at `i64::MAX`.
 #[must_use]
 pub fn whole_millis(duration: Duration) -> i64 {
     Millis::from(duration).0
 }
 
-/// A duration as Java prints it (`PT15S`, `PT0.3S`, `PT1M30S`): part of the error texts that clients
-/// read (gateway-behaviour §2.1).
+/// Formats a duration as Java does (`PT15S`, `PT0.3S`, `PT1M30S`), for error messages that clients
+/// parse (gateway-behaviour §2.1).
 #[must_use]
 pub fn iso_duration(duration: Duration) -> String {
     use std::fmt::Write as _;

@@ -1,5 +1,5 @@
-//! Time, random numbers and tasks for everything that is not pure. With the feature `simulation` a run
-//! can be repeated.
+//! Time, random numbers and tasks for actors and IO code. The feature `simulation` makes them
+//! deterministic.
 
 pub mod clock;
 pub mod random;

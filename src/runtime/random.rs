@@ -1,16 +1,16 @@
-//! Where everything that is not pure gets its random numbers.
+//! The source of random numbers for actors and IO code.
 //!
-//! Cores take a seed or a generator as input; actors and IO shells get them here, so that a
-//! simulation of the whole can be repeated.
+//! Sans-IO cores take a seed or a generator as input. All other code uses this module, so that
+//! simulations are reproducible.
 
 #[cfg(not(feature = "simulation"))]
 pub use rand::rng;
-/// Waits for several things; which of those that are ready is taken is random.
+/// Waits on several branches and picks a ready one at random.
 #[cfg(not(feature = "simulation"))]
 pub use tokio::select;
 
-/// Waits for several things; the first of those that are ready is taken, because tokio cannot be told
-/// a seed.
+/// Waits on several branches and picks the first ready one, because tokio's choice cannot be
+/// seeded.
 #[cfg(feature = "simulation")]
 #[macro_export]
 macro_rules! select {
@@ -44,7 +44,7 @@ mod simulated {
         Simulated
     }
 
-    /// Makes what comes next from the generator of this thread repeatable.
+    /// Seeds this thread's generator.
     pub fn seed(seed: u64) {
         GENERATOR.set(StdRng::seed_from_u64(seed));
     }

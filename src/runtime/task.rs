@@ -1,14 +1,14 @@
-//! Starts tasks.
+//! Task spawning.
 //!
-//! The runtime's code for a task is compiled anew for each type of future. Boxed, all have one type: much
-//! less is compiled, for one allocation a task.
+//! Tokio's task code is monomorphised for each future type. Boxing gives all futures one type,
+//! which saves much compile time for one allocation per task.
 
 use std::future::Future;
 use std::pin::Pin;
 
 use tokio::task::JoinHandle;
 
-/// Polls `task` on this runtime until it is ready.
+/// Spawns `task` on the current runtime.
 pub fn spawn<T>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T>
 where
     T: Send + 'static,
@@ -17,7 +17,7 @@ where
     tokio::spawn(task)
 }
 
-/// Polls `task` on this thread until it is ready.
+/// Spawns `task` on the current thread.
 pub fn spawn_here<T: 'static>(task: impl Future<Output = T> + 'static) -> JoinHandle<T> {
     let task: Pin<Box<dyn Future<Output = T>>> = Box::pin(task);
     actix_rt::spawn(task)

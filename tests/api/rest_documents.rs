@@ -226,7 +226,7 @@ fn fields_of_newer_versions_are_refused_by_name() {
         // A command that these brokers do not support.
         let response = Request::new("DELETE", "/v2/groups/a%40b/users/demo").send(to).await;
         assert_eq!(response.status, 501, "{response:?}");
-        assert!(response.body.contains("only brokers from 8.8 know it"), "{response:?}");
+        assert!(response.body.contains("only brokers from 8.8 support it"), "{response:?}");
         let response = Request::new("POST", "/v2/roles").json(r#"{"roleId":"r"}"#).send(to).await;
         assert_eq!(
             (response.status, &response.json()["detail"]),

@@ -32,20 +32,20 @@ use beegate_wire::configuration;
 use beegate_wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
 use beegate_wire::swim::{Properties, Version};
 
-/// The program version that other members see: that of the brokers this gateway is written for.
+/// The version advertised to other members: that of the brokers this gateway targets.
 const VERSION: Version = Version::new(8, 6, 0);
-/// Membership events that wait for the topology; the driver waits when it is full.
+/// Capacity of the queue of membership events. The driver waits when it is full.
 const EVENTS_MAX: usize = 1024;
-/// A gateway seldom has something to say to a member. It dials again rather than send heartbeats, which begin
-/// after five seconds.
-const POOLED_FOR: Duration = Duration::from_secs(4);
-/// An address outside every network (RFC 5737), to ask the system which of ours leads outwards.
-const SOMEWHERE: &str = "192.0.2.1:9";
+/// Idle timeout of pooled connections. A gateway rarely sends to a member, so it reconnects rather
+/// than send heartbeats, which start after five seconds.
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+/// A documentation address (RFC 5737), used to find the local address of the default route.
+const EXTERNAL_ADDRESS: &str = "192.0.2.1:9";
 
-/// Why the gateway did not start.
+/// An error that prevents the gateway from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The system refuses a thread.
+    /// A thread could not be spawned.
     #[error("cannot start the actors' threads: {0}")]
     Threads(io::Error),
     /// The port of the cluster transport cannot be bound.
@@ -54,39 +54,39 @@ pub enum StartError {
         config::not_bound("cluster", "port", .source)
     )]
     Bind {
-        /// What the configuration says.
+        /// The configured address.
         address: Address,
-        /// The system's reason.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Connections to other members cannot be secured.
+    /// TLS for the cluster transport could not be set up.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// A contact point is no address.
+    /// A contact point is not a valid address.
     #[error("`cluster.initial_contact_points`: {0}")]
     ContactPoint(#[from] InvalidAddress),
-    /// The actors' thread ended.
-    #[error("the actors' thread ended while the gateway started")]
+    /// The actors' thread exited.
+    #[error("the actors' thread exited while the gateway was starting")]
     Ended,
 }
 
-/// How this gateway is a member; from the configuration, or for an embedded broker.
+/// Addresses of this gateway as a cluster member.
 #[derive(Clone, Debug)]
 pub struct MemberOptions {
     /// Host to listen on.
     pub host: String,
-    /// Port to listen on; 0 takes a free one.
+    /// Port to listen on; 0 picks a free one.
     pub port: u16,
-    /// Host that others are told; empty: `host`, or found out where that is a wildcard.
+    /// Advertised host. If empty, `host` is used, or a detected address if that is a wildcard.
     pub advertised_host: String,
-    /// Port that others are told; 0: the one listened on.
+    /// Advertised port. If 0, the bound port is used.
     pub advertised_port: u16,
-    /// Whom to ask first.
+    /// Initial contact points.
     pub contact_points: Vec<Address>,
 }
 
 impl MemberOptions {
-    /// As configured.
+    /// Reads the options from the configuration.
     ///
     /// # Errors
     /// [`StartError::ContactPoint`].
@@ -102,7 +102,7 @@ impl MemberOptions {
         })
     }
 
-    /// Beside an embedded broker with this internal address: on its host and a free port.
+    /// Options for use with the embedded broker at this internal address: its host and a free port.
     #[must_use]
     pub fn beside(broker: &Address) -> Self {
         Self {
@@ -115,7 +115,7 @@ impl MemberOptions {
     }
 }
 
-/// Sockets and identity of a member that does not take part yet.
+/// Sockets and identity of a member that has not started gossiping yet.
 #[derive(Debug)]
 pub struct Joined {
     /// Our identity on the transport.
@@ -124,7 +124,7 @@ pub struct Joined {
     pub messenger: Messenger,
     /// The membership.
     pub membership: Membership,
-    /// What its connections are secured with.
+    /// TLS settings of the cluster transport.
     pub tls: Option<ClusterTls>,
     candidate: Candidate,
     listener: Listener,
@@ -152,16 +152,17 @@ pub async fn join(config: &Config, options: MemberOptions) -> Result<Joined, Sta
     };
     let tls = ClusterTls::load(&config.cluster.tls)?;
     let endpoint = Endpoint::new(&config.cluster.name, advertised, limits).secured(tls.clone());
-    let pooling = MessengerOptions { idle_timeout: POOLED_FOR, ..MessengerOptions::default() };
+    let pooling =
+        MessengerOptions { idle_timeout: POOL_IDLE_TIMEOUT, ..MessengerOptions::default() };
     let messenger = Messenger::new(endpoint.clone(), pooling);
     let candidate = Candidate::new();
     let membership = candidate.membership();
     Ok(Joined { endpoint, messenger, membership, tls, candidate, listener, udp, options })
 }
 
-/// Takes part: answers other members with these handlers and those of the membership, and tells the
-/// topology what happens, until `stop`. Must run on the arbiter that [`join`] ran on; the `runtimes`
-/// serve some of the connections.
+/// Serves other members with these handlers and the membership's, and forwards events to the
+/// topology, until `stop`. Must run on the same arbiter as [`join`]. The `runtimes` serve some of
+/// the connections.
 pub fn serve(
     config: &Config,
     joined: Joined,
@@ -174,7 +175,8 @@ pub fn serve(
     candidate.register(&mut handlers);
     register_configuration(&mut handlers, &topology);
     let (listener, limits) = (listener.helped_by(runtimes), ServeOptions::default());
-    // These are tasks of the runtime, as connections are: to wake a local one from there takes a system call.
+    // Spawned on the runtime, like the connections: waking a local task from there would cost a
+    // system call.
     task::spawn(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
     let swim = swim_config(&config.cluster.membership, config.limits.members);
     let id = member_id(&config.cluster.member_id);
@@ -200,7 +202,7 @@ pub fn serve(
     task::spawn_here(async move {
         loop {
             tokio::select! {
-                // A snapshot is of the time after its events.
+                // Events first, because a snapshot already reflects them.
                 biased;
                 event = events.recv() => match event {
                     Some(event) => topology.send(Gossip(event)),
@@ -223,7 +225,7 @@ fn register_configuration(handlers: &mut Handlers, topology: &Mailbox<Topology>)
     });
 }
 
-/// What we tell about ourselves: that we want to hear of available jobs (cluster-protocol §7).
+/// Our member properties, which subscribe to job notifications (cluster-protocol §7).
 fn properties(config: &Config) -> Properties {
     let mut properties = Properties::new();
     if config.long_polling.enabled {
@@ -233,7 +235,7 @@ fn properties(config: &Config) -> Properties {
     properties
 }
 
-/// Two gateways of one id would be taken for one, so the default is random.
+/// Two gateways with the same id would be treated as one member, so the default is random.
 fn member_id(configured: &str) -> MemberId {
     if configured.is_empty() {
         return MemberId::new(format!("gateway-{:08x}", random::rng().random::<u32>()));
@@ -241,7 +243,7 @@ fn member_id(configured: &str) -> MemberId {
     MemberId::new(configured)
 }
 
-/// The host that others reach us by.
+/// The host at which other members can reach us.
 async fn advertised_host(options: &MemberOptions, bound: IpAddr) -> String {
     if !options.advertised_host.is_empty() {
         return options.advertised_host.clone();
@@ -249,9 +251,9 @@ async fn advertised_host(options: &MemberOptions, bound: IpAddr) -> String {
     if !bound.is_unspecified() {
         return options.host.clone();
     }
-    // The address that the way to the cluster begins with.
+    // Use the local address of the route to the cluster.
     let contacts = options.contact_points.iter().map(ToString::to_string);
-    for target in contacts.chain([SOMEWHERE.to_owned()]) {
+    for target in contacts.chain([EXTERNAL_ADDRESS.to_owned()]) {
         if let Ok(ip) = route_to(&target).await {
             return ip.to_string();
         }
@@ -260,7 +262,7 @@ async fn advertised_host(options: &MemberOptions, bound: IpAddr) -> String {
     "127.0.0.1".to_owned()
 }
 
-/// Our address on the way to `target`. Sends nothing.
+/// The local address of the route to `target`. Sends nothing.
 async fn route_to(target: &str) -> io::Result<IpAddr> {
     let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
     for address in tokio::net::lookup_host(target).await? {
@@ -283,7 +285,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_wildcard_host_advertises_the_way_to_the_cluster() {
+    async fn wildcard_host_advertises_the_route_to_the_cluster() {
         let options = |host: &str, advertised: &str| MemberOptions {
             host: host.to_owned(),
             advertised_host: advertised.to_owned(),

@@ -1,4 +1,4 @@
-//! The loop around the SWIM core.
+//! The event loop that drives the SWIM core.
 
 use std::collections::HashMap;
 use std::io;
@@ -30,50 +30,50 @@ use beegate_wire::swim::{
 const DATAGRAM_BYTES: usize = 64 << 10;
 /// Pause after the UDP socket failed.
 const UDP_PAUSE: Duration = Duration::from_millis(50);
-/// Without news, an input renews the snapshot when it is this old.
+/// If nothing changed, an input refreshes the snapshot only once it is this old.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
-/// The same once all members were heard from: then only times and counters change.
+/// The refresh interval after direct contact with all members, when only times and counters change.
 const SNAPSHOT_INTERVAL_SETTLED: Duration = Duration::from_secs(5);
-/// Answers to our own requests that wait for the driver; their tasks wait when it is full.
-const ANSWERS_MAX: usize = 256;
+/// Capacity of the queue of responses to our requests. Their tasks wait when it is full.
+const RESPONSES_MAX: usize = 256;
 
-/// What a handle asks of the driver.
+/// A message from a handle to the driver.
 #[derive(Debug)]
 pub(super) enum Control {
     SetProperty {
         name: String,
         value: Option<String>,
     },
-    /// Answered when everybody has been told.
+    /// Acknowledged once all members have been notified.
     Leave(oneshot::Sender<()>),
 }
 
-/// A request of a peer.
+/// A request from a peer.
 #[derive(Debug)]
 pub(super) struct Inbound {
     pub(super) request: Request,
     pub(super) responder: Responder,
 }
 
-/// Who was asked, and what came.
+/// The token, recipient and result of an outgoing request.
 type PeerResponse = (RequestToken, Address, Result<Response, String>);
 
 pub(super) struct Driver {
     swim: Swim,
     clock: Clock,
-    /// Peers that wait for an answer of the core.
+    /// Incoming requests that wait for the core's reply.
     waiting: HashMap<u64, Responder>,
     next_reply: u64,
     contacts: Vec<Contact>,
-    /// The last answer to a probe, and its bytes. It is the same until this member changes.
+    /// The last probe response and its encoding, cached until the local member changes.
     probed: Option<(Response, Bytes)>,
 }
 
-/// What the driver does outputs with.
-struct Reach {
+/// The sockets and channels that the driver performs outputs with.
+struct Outbound {
     messenger: Messenger,
     udp: Arc<UdpSocket>,
-    answers: mpsc::Sender<PeerResponse>,
+    responses: mpsc::Sender<PeerResponse>,
 }
 
 impl Driver {
@@ -98,9 +98,9 @@ impl Driver {
         udp: UdpSocket,
         events: mpsc::Sender<Event>,
     ) {
-        let (answers, mut answered) = mpsc::channel(ANSWERS_MAX);
-        let reach = Reach { messenger, udp: Arc::new(udp), answers };
-        let preamble = reach.messenger.endpoint().preamble();
+        let (responses, mut response_queue) = mpsc::channel(RESPONSES_MAX);
+        let outbound = Outbound { messenger, udp: Arc::new(udp), responses };
+        let preamble = outbound.messenger.endpoint().preamble();
         let mut datagram = vec![0; DATAGRAM_BYTES];
         let mut stale_at = Instant::now() + SNAPSHOT_INTERVAL;
         members.send_replace(Arc::new(self.snapshot()));
@@ -111,14 +111,14 @@ impl Driver {
                     None => return,
                     Some(Control::SetProperty { name, value }) => Input::SetProperty { name, value },
                     Some(Control::Leave(done)) => {
-                        self.leave(&reach).await;
-                        // Nobody waits any longer: fine.
-                        let _impatient = done.send(());
+                        self.leave(&outbound).await;
+                        // The caller may have stopped waiting.
+                        let _abandoned = done.send(());
                         continue;
                     }
                 },
-                Some((token, from, response)) = answered.recv() => {
-                    self.note(&from, response.as_ref().err());
+                Some((token, from, response)) = response_queue.recv() => {
+                    self.record_contact_result(&from, response.as_ref().err());
                     match response {
                         Ok(response) => Input::Response { token, response },
                         Err(_) => Input::RequestFailed { token },
@@ -127,7 +127,7 @@ impl Driver {
                 Some(Inbound { request, responder }) = inbound.recv() => {
                     self.wait(request, responder)
                 }
-                received = reach.udp.recv_from(&mut datagram) => match received {
+                received = outbound.udp.recv_from(&mut datagram) => match received {
                     Ok((len, _)) => match read(datagram.get(..len).unwrap_or_default(), preamble) {
                         Some(updates) => Input::Gossip(updates),
                         None => continue,
@@ -141,14 +141,14 @@ impl Driver {
                 () = tokio::time::sleep(due) => Input::Tick,
             };
             self.swim.handle(self.clock.now(), input);
-            let news = self.emit(&reach);
-            if !news.is_empty() || Instant::now() >= stale_at {
+            let new_events = self.emit(&outbound);
+            if !new_events.is_empty() || Instant::now() >= stale_at {
                 members.send_replace(Arc::new(self.snapshot()));
                 let settled = self.swim.has_met_all();
                 stale_at = Instant::now()
                     + if settled { SNAPSHOT_INTERVAL_SETTLED } else { SNAPSHOT_INTERVAL };
             }
-            for event in news {
+            for event in new_events {
                 if events.send(event).await.is_err() {
                     return;
                 }
@@ -156,18 +156,19 @@ impl Driver {
         }
     }
 
-    /// Unlike other gossip this is awaited: the process ends right after it.
-    async fn leave(&mut self, reach: &Reach) {
+    /// Announces that we leave. Unlike other gossip this is awaited, because the process exits
+    /// next.
+    async fn leave(&mut self, outbound: &Outbound) {
         self.swim.handle(self.clock.now(), Input::Leave);
         while let Some(output) = self.swim.poll_output() {
             if let Output::Datagram { to, updates } = output {
-                reach.tell(to, &updates).await;
+                outbound.send_datagram(to, &updates).await;
             }
         }
     }
 
-    /// Remembers how it went with a contact point.
-    fn note(&mut self, from: &Address, failure: Option<&String>) {
+    /// Records the result of a request to a contact point.
+    fn record_contact_result(&mut self, from: &Address, failure: Option<&String>) {
         for contact in self.contacts.iter_mut().filter(|contact| contact.address == *from) {
             contact.failure = failure.cloned();
         }
@@ -180,20 +181,20 @@ impl Driver {
         Input::Request { token: ReplyToken(token), request }
     }
 
-    /// Does what the core wants done; gives back the events.
-    fn emit(&mut self, reach: &Reach) -> Vec<Event> {
+    /// Performs the core's outputs and returns its events.
+    fn emit(&mut self, outbound: &Outbound) -> Vec<Event> {
         let mut events = Vec::new();
         while let Some(output) = self.swim.poll_output() {
             match output {
                 Output::Send { to, token, request, timeout } => {
-                    reach.ask(to, token, request, timeout);
+                    outbound.send_request(to, token, request, timeout);
                 }
                 Output::Reply { token, response } => {
                     if let Some(responder) = self.waiting.remove(&token.0) {
                         responder.reply(self.encode(response));
                     }
                 }
-                Output::Datagram { to, updates } => reach.gossip(to, &updates),
+                Output::Datagram { to, updates } => outbound.gossip(to, &updates),
                 Output::Event(event) => events.push(event),
             }
         }
@@ -221,31 +222,35 @@ impl Driver {
     }
 }
 
-impl Reach {
-    fn ask(&self, to: Address, token: RequestToken, request: Request, timeout: Millis) {
-        let (messenger, answers) = (self.messenger.clone(), self.answers.clone());
+impl Outbound {
+    fn send_request(&self, to: Address, token: RequestToken, request: Request, timeout: Millis) {
+        let (messenger, responses) = (self.messenger.clone(), self.responses.clone());
         task::spawn(async move {
             let kind = request.kind();
             let timeout = Duration::from_millis(u64::try_from(timeout.0).unwrap_or(0));
             let payload = Bytes::from(request.encode());
-            let asked = messenger.request_fresh(&to, kind.subject(), payload, timeout).await;
-            let response = asked.map_err(|error| error.to_string()).and_then(|payload| {
+            let result = messenger.request_fresh(&to, kind.subject(), payload, timeout).await;
+            let response = result.map_err(|error| error.to_string()).and_then(|payload| {
                 kind.decode_response(&payload).map_err(|error| error.to_string())
             });
             let response = response.inspect_err(|error| {
                 log::debug!("event=membership_request_failed to={to} error=\"{error}\"");
             });
             // Fails only when the driver is gone.
-            let _stopped = answers.send((token, to, response)).await;
+            let _stopped = responses.send((token, to, response)).await;
         });
     }
 
     fn gossip(&self, to: Address, updates: &[Member]) {
-        task::spawn(self.tell(to, updates));
+        task::spawn(self.send_datagram(to, updates));
     }
 
-    /// Sends a datagram; resolving the name of the receiver may take a while.
-    fn tell(&self, to: Address, updates: &[Member]) -> impl Future<Output = ()> + Send + 'static {
+    /// Sends a datagram. Resolving the recipient's name may take a while.
+    fn send_datagram(
+        &self,
+        to: Address,
+        updates: &[Member],
+    ) -> impl Future<Output = ()> + Send + 'static {
         let endpoint = self.messenger.endpoint().clone();
         let datagram = Datagram {
             source: endpoint.advertised().clone(),
@@ -262,7 +267,7 @@ impl Reach {
     }
 }
 
-/// Sends to the first address of the receiver that this socket reaches.
+/// Sends to the first address of the recipient that this socket can reach.
 pub(super) async fn send(
     endpoint: &Endpoint,
     udp: &UdpSocket,
@@ -274,7 +279,7 @@ pub(super) async fn send(
     for candidate in endpoint.resolver().resolve(to).await? {
         let candidate = match candidate {
             SocketAddr::V6(_) if only_ipv4 => continue,
-            // As sockets of both kinds write it.
+            // A dual-stack socket needs the IPv4-mapped form.
             SocketAddr::V4(v4) if !only_ipv4 => (v4.ip().to_ipv6_mapped(), v4.port()).into(),
             same => same,
         };

@@ -1,34 +1,34 @@
-//! What a membership shows of the members.
+//! The membership snapshot.
 
 use beegate_gossip::{Counters, KnownMember};
 use beegate_model::MemberId;
 use beegate_wire::address::Address;
 use beegate_wire::swim::Member;
 
-/// All members as of some moment.
+/// A snapshot of all members.
 #[derive(Clone, Debug, Default)]
 pub struct Members {
-    /// Ourselves; none until the driver runs.
+    /// The local member; `None` until the driver runs.
     pub own: Option<Member>,
     /// All others, by id.
     pub others: Vec<KnownMember>,
-    /// What was refused, suspected, refuted so far.
+    /// Event counts since startup.
     pub counters: Counters,
-    /// Whom we were told to ask first.
+    /// The configured contact points.
     pub contacts: Vec<Contact>,
 }
 
-/// Somebody to ask first.
+/// A contact point and its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contact {
-    /// Where.
+    /// Its address.
     pub address: Address,
-    /// Why there was no answer the last time; none while there was one, or nothing was asked.
+    /// The error of the last request; `None` if it succeeded or none was sent yet.
     pub failure: Option<String>,
 }
 
 impl Contact {
-    /// One that was not asked yet.
+    /// A contact point that has not been tried yet.
     #[must_use]
     pub fn new(address: Address) -> Self {
         Self { address, failure: None }
@@ -36,7 +36,7 @@ impl Contact {
 }
 
 impl Members {
-    /// The member that announces this very address text (cluster-protocol §3.9).
+    /// The member that advertises exactly this address string (cluster-protocol §3.9).
     #[must_use]
     pub fn by_address(&self, address: &Address) -> Option<&KnownMember> {
         self.others.iter().find(|known| known.member.address == *address)

@@ -1,4 +1,4 @@
-//! Makes us a member of the gossip cluster: drives the SWIM core over sockets and time.
+//! Cluster membership: drives the SWIM core with sockets and timers.
 //!
 //! ```text
 //!  Handlers ──requests──▶ ┌──────────┐ ──fresh connections──▶ probes, synchronisations
@@ -6,9 +6,9 @@
 //!  Membership ──changes─▶ └──────────┘ ──▶ Members (snapshot), events
 //! ```
 //!
-//! Used alike by the gateway's topology and by the embedded broker. Invariants: the SWIM core sees
-//! one input at a time with a clock that never goes back; requests of peers beyond a bound are
-//! dropped, so that a flood cannot grow memory; names are resolved anew every few seconds.
+//! Both the gateway's topology and the embedded broker use it. Invariants: the SWIM core sees one
+//! input at a time and a monotonic clock; incoming requests beyond a limit are dropped, so that a
+//! flood cannot grow memory; names are resolved again every few seconds.
 
 mod driver;
 mod members;
@@ -34,38 +34,38 @@ use beegate_wire::address::Address;
 use beegate_wire::swim::{Properties, RequestKind, Version};
 use driver::{Control, Driver, Inbound};
 
-/// Requests of peers that wait for the driver.
+/// Capacity of the queue of incoming requests.
 const INBOUND_MAX: usize = 1024;
-/// How long telling everybody that we leave may hold up the end.
+/// How long the leave announcement may delay shutdown.
 const LEAVE_LIMIT: Duration = Duration::from_millis(500);
-/// Free TCP ports to try until one is free for UDP, too.
+/// Number of ephemeral TCP ports to try until one is also free for UDP.
 const EPHEMERAL_ATTEMPTS: usize = 16;
 
-/// How to take part.
+/// Settings of the local member.
 #[derive(Clone, Debug)]
 pub struct MembershipOptions {
     /// Our member id.
     pub id: MemberId,
-    /// Version of our program, as peers shall see it.
+    /// The version advertised to peers.
     pub version: Version,
-    /// What we tell about ourselves from the start.
+    /// Our initial properties.
     pub properties: Properties,
     /// Timers and limits.
     pub config: SwimConfig,
-    /// Whom to ask first.
+    /// Initial contact points.
     pub contact_points: Vec<Address>,
     /// Seed for the order of probes.
     pub seed: u64,
 }
 
-/// Our membership. Cheap to clone; the driver stops when all handles are gone.
+/// A handle to the membership. Cheap to clone; the driver stops when all handles are dropped.
 #[derive(Clone, Debug)]
 pub struct Membership {
     control: mpsc::UnboundedSender<Control>,
     members: watch::Sender<Arc<Members>>,
 }
 
-/// A membership whose driver does not run yet; it takes requests already.
+/// A membership whose driver is not running yet. It already queues requests.
 #[derive(Debug)]
 pub struct Candidate {
     membership: Membership,
@@ -84,13 +84,13 @@ impl Candidate {
         Self { membership, control: changes, requests, inbound }
     }
 
-    /// A handle; shows no members until the driver runs.
+    /// Returns a handle, which lists no members until the driver runs.
     #[must_use]
     pub fn membership(&self) -> Membership {
         self.membership.clone()
     }
 
-    /// Adds the membership subjects.
+    /// Registers the handlers of the membership subjects.
     pub fn register(&self, handlers: &mut Handlers) {
         for kind in [RequestKind::Probe, RequestKind::Sync, RequestKind::ProbeFor] {
             let requests = self.requests.clone();
@@ -107,8 +107,8 @@ impl Candidate {
         }
     }
 
-    /// Runs the membership until all its handles are gone or the events' receiver is. `messenger`
-    /// says who we are; `udp` is bound to the port of that address.
+    /// Runs the membership until all handles or the event receiver are dropped. `messenger`
+    /// provides our address, and `udp` is bound to its port.
     pub async fn run(
         self,
         options: MembershipOptions,
@@ -137,29 +137,30 @@ impl Default for Candidate {
 }
 
 impl Membership {
-    /// The members as of now.
+    /// The current snapshot.
     #[must_use]
     pub fn members(&self) -> Arc<Members> {
         Arc::clone(&self.members.borrow())
     }
 
-    /// Tells of each newer snapshot: after news, and else at most once a second while members talk.
+    /// Subscribes to snapshots. One is published after each change, and otherwise at most once a
+    /// second while there is traffic.
     #[must_use]
     pub fn snapshots(&self) -> watch::Receiver<Arc<Members>> {
         self.members.subscribe()
     }
 
-    /// Tells something about ourselves from now on; `None` takes it back.
+    /// Sets one of our properties; `None` removes it.
     pub fn set_property(&self, name: &str, value: Option<String>) {
         self.change(Control::SetProperty { name: name.to_owned(), value });
     }
 
-    /// Tells all members that we are gone; returns when they have been told, or after a moment.
-    /// The driver answers those who still ask until it is stopped.
+    /// Announces to all members that we leave. Returns once that is sent, or after a short timeout.
+    /// The driver continues to respond to requests until it is stopped.
     pub async fn leave(&self) {
-        let (done, told) = oneshot::channel();
+        let (done, announced) = oneshot::channel();
         self.change(Control::Leave(done));
-        if tokio::time::timeout(LEAVE_LIMIT, told).await.is_err() {
+        if tokio::time::timeout(LEAVE_LIMIT, announced).await.is_err() {
             log::debug!("event=membership_left_silently");
         }
     }
@@ -171,7 +172,7 @@ impl Membership {
     }
 }
 
-/// Binds a listener and, on the same port, the UDP socket for gossip. Port 0 takes one that is free
+/// Binds a listener and, on the same port, the UDP socket for gossip. Port 0 picks one that is free
 /// for both.
 ///
 /// # Errors
@@ -190,7 +191,7 @@ pub async fn bind(host: &str, port: u16) -> std::io::Result<(Listener, UdpSocket
     }
 }
 
-/// The configured timers, and at most this many members.
+/// Builds the SWIM configuration from the configured timers and the member limit.
 #[must_use]
 pub fn swim_config(config: &config::Membership, members_max: usize) -> SwimConfig {
     let millis = |duration| Millis(whole_millis(duration));

@@ -1,4 +1,4 @@
-//! Real members over loopback find, tell and lose each other.
+//! Tests of joining, updates and failure detection with real members on loopback.
 
 use std::time::Duration;
 
@@ -78,7 +78,7 @@ fn added(id: &'static str) -> impl Fn(&Event) -> bool {
 }
 
 #[tokio::test]
-async fn members_join_through_a_contact_point_and_are_missed_when_they_die() {
+async fn members_join_through_a_contact_point_and_are_removed_when_they_die() {
     let mut broker = start("0", Vec::new()).await;
     let contact = vec![broker.address.clone()];
     let mut one = start("gateway-1", contact.clone()).await;
@@ -109,7 +109,7 @@ async fn members_join_through_a_contact_point_and_are_missed_when_they_die() {
 }
 
 #[tokio::test]
-async fn who_leaves_is_dropped_without_being_suspected() {
+async fn leaving_member_is_removed_without_being_suspected() {
     let mut broker = start("0", Vec::new()).await;
     let gateway = start("gateway", vec![broker.address.clone()]).await;
     broker.wait_for(added("gateway")).await;
@@ -154,14 +154,14 @@ async fn hostile_datagrams_and_requests_are_ignored() {
         let error = messenger.request(&node.address, subject, body, timeout).await.unwrap_err();
         assert!(matches!(error, crate::RequestError::Remote(_)), "{subject}: {error}");
     }
-    // It still takes members.
+    // It still accepts new members.
     let _gateway = start("gateway", vec![node.address.clone()]).await;
     node.wait_for(added("gateway")).await;
     assert_eq!(node.membership.members().others.len(), 1);
 }
 
 #[tokio::test]
-async fn the_wildcard_is_that_of_both_kinds() {
+async fn wildcard_covers_ipv4_and_ipv6() {
     let (listener, udp) = bind("0.0.0.0", 0).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let options =
@@ -169,7 +169,7 @@ async fn the_wildcard_is_that_of_both_kinds() {
     let endpoint = Endpoint::new("zeebe-cluster", Address::new("127.0.0.1", port), options);
     let mut datagram = [0; 8];
     for ip in ["127.0.0.1", "::1"] {
-        // Where the machine has IPv6.
+        // Only if the machine has IPv6.
         let Ok(other) = UdpSocket::bind((ip, 0)).await else { continue };
         tokio::net::TcpStream::connect((ip, port)).await.expect("listens");
         let there = Address::new(ip, other.local_addr().unwrap().port());
@@ -179,6 +179,6 @@ async fn the_wildcard_is_that_of_both_kinds() {
         other.send_to(b"hi", (ip, port)).await.unwrap();
         assert_eq!(udp.recv_from(&mut datagram).await.unwrap().0, 2);
     }
-    let taken = bind("0.0.0.0", port).await.expect_err("there is somebody");
+    let taken = bind("0.0.0.0", port).await.expect_err("the port is bound");
     assert_eq!(taken.kind(), std::io::ErrorKind::AddrInUse);
 }

@@ -1,4 +1,4 @@
-//! The asking side, against our own server and against scripted peers.
+//! Tests of the client side, against our server and against scripted peers.
 
 use tokio::net::TcpListener;
 
@@ -8,13 +8,13 @@ fn messenger(options: MessengerOptions) -> Messenger {
     Messenger::new(endpoint(31013), options)
 }
 
-async fn ask(messenger: &Messenger, to: &Address, subject: &str, body: &'static [u8]) -> Reply {
+async fn call(messenger: &Messenger, to: &Address, subject: &str, body: &'static [u8]) -> Reply {
     soon(messenger.request(to, subject, Bytes::from_static(body), Duration::from_secs(5))).await
 }
 
 type Reply = Result<Bytes, RequestError>;
 
-/// A peer that shakes hands and then does what the test says with the connection.
+/// A peer that completes the handshake and then follows the test's script.
 async fn scripted() -> (TcpListener, Address) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -33,11 +33,11 @@ async fn accept(listener: &TcpListener) -> TcpStream {
 async fn every_status_has_its_outcome() {
     let address = serve(ServeOptions::default()).await;
     let messenger = messenger(MessengerOptions::default());
-    assert_eq!(ask(&messenger, &address, "echo", b"hello").await.unwrap(), "hello");
-    assert_eq!(ask(&messenger, &address, "sender", b"").await.unwrap(), "127.0.0.1:31013");
-    let error = ask(&messenger, &address, "nobody", b"").await.unwrap_err();
+    assert_eq!(call(&messenger, &address, "echo", b"hello").await.unwrap(), "hello");
+    assert_eq!(call(&messenger, &address, "sender", b"").await.unwrap(), "127.0.0.1:31013");
+    let error = call(&messenger, &address, "nobody", b"").await.unwrap_err();
     assert_eq!(error.to_string(), format!("no remote handler for nobody at {address}"));
-    let error = ask(&messenger, &address, "fail", b"").await.unwrap_err();
+    let error = call(&messenger, &address, "fail", b"").await.unwrap_err();
     assert!(matches!(&error, RequestError::Remote(text) if text == "Buffer underflow."));
     // Ids are counted over all messages of the endpoint.
     assert_eq!(messenger.endpoint().next_message_id(), 5);
@@ -47,7 +47,7 @@ async fn every_status_has_its_outcome() {
 async fn many_requests_share_one_connection() {
     let address = serve(ServeOptions { connections: 1, ..ServeOptions::default() }).await;
     let messenger = messenger(MessengerOptions::default());
-    let asked = (0..500_u16).map(|n| {
+    let pending = (0..500_u16).map(|n| {
         let (messenger, address) = (messenger.clone(), address.clone());
         async move {
             let body = Bytes::copy_from_slice(&n.to_be_bytes());
@@ -56,18 +56,18 @@ async fn many_requests_share_one_connection() {
             Ok::<_, RequestError>(())
         }
     });
-    for result in soon(futures::future::join_all(asked)).await {
+    for result in soon(futures::future::join_all(pending)).await {
         result.unwrap();
     }
 }
 
 #[tokio::test]
-async fn a_timeout_leaves_the_connection_to_the_others() {
+async fn timeout_does_not_affect_other_requests() {
     let address = serve(ServeOptions { connections: 1, ..ServeOptions::default() }).await;
     let messenger = messenger(MessengerOptions::default());
     let short = Duration::from_millis(30);
     let late = messenger.request(&address, "slow", Bytes::from_static(&[60]), short);
-    let other = ask(&messenger, &address, "slow", &[90]);
+    let other = call(&messenger, &address, "slow", &[90]);
     let (late, other) = tokio::join!(late, other);
     let error = late.unwrap_err().to_string();
     assert_eq!(error, format!("request slow to {address} timed out in 30ms"));
@@ -75,7 +75,7 @@ async fn a_timeout_leaves_the_connection_to_the_others() {
 }
 
 #[tokio::test]
-async fn one_way_messages_need_no_answer() {
+async fn one_way_messages_need_no_reply() {
     let (listener, address) = scripted().await;
     let messenger = messenger(MessengerOptions::default());
     messenger.send(&address, "jobsAvailable", Bytes::from_static(b"\x03\x74\xb1")).unwrap();
@@ -103,9 +103,9 @@ async fn a_broken_connection_fails_what_was_sent_and_is_opened_again() {
         second
     };
     let client = async {
-        let error = ask(&messenger, &address, "echo", b"").await.unwrap_err();
+        let error = call(&messenger, &address, "echo", b"").await.unwrap_err();
         assert!(matches!(error, RequestError::Closed { .. }), "{error}");
-        assert_eq!(ask(&messenger, &address, "echo", b"").await.unwrap(), "ok");
+        assert_eq!(call(&messenger, &address, "echo", b"").await.unwrap(), "ok");
     };
     soon(async { tokio::join!(peer, client) }).await;
 }
@@ -119,17 +119,17 @@ async fn refused_and_foreign_peers_are_named() {
         stream.write_all(&[0, 0, 0, 1, 0, 2]).await.unwrap();
         stream
     };
-    let (error, _open) = tokio::join!(ask(&messenger, &address, "echo", b""), foreign);
+    let (error, _open) = tokio::join!(call(&messenger, &address, "echo", b""), foreign);
     let error = error.unwrap_err().to_string();
-    assert!(error.contains("peer is of another cluster"), "{error}");
+    assert!(error.contains("peer belongs to another cluster"), "{error}");
     drop(listener);
-    let error = ask(&messenger, &address, "echo", b"").await.unwrap_err();
+    let error = call(&messenger, &address, "echo", b"").await.unwrap_err();
     assert!(error.to_string().starts_with(&format!("cannot connect to {address}")), "{error}");
     assert!(matches!(error, RequestError::Connect(_)));
 }
 
 #[tokio::test]
-async fn a_peer_that_never_shakes_hands_times_out() {
+async fn missing_handshake_times_out() {
     let (_listener, address) = scripted().await;
     let options =
         EndpointOptions { connect_timeout: Duration::from_millis(40), frame_bytes_max: LIMIT };
@@ -139,14 +139,14 @@ async fn a_peer_that_never_shakes_hands_times_out() {
 }
 
 #[tokio::test]
-async fn a_fresh_request_has_a_connection_of_its_own() {
+async fn fresh_request_uses_a_new_connection() {
     let (listener, address) = scripted().await;
     let messenger = messenger(MessengerOptions::default());
     let peer = async {
         let mut stream = accept(&listener).await;
         let mut request = [0; 15 + 3 + 4 + 2 + 23];
         stream.read_exact(&mut request).await.unwrap();
-        // A heartbeat and a reply to nobody come first.
+        // A heartbeat and a reply with an unknown id come first.
         let frames = b"\x00\x01h\x00\x00\x00\x01\x01\x63\x00\x00\x12internal-heartbeat\
                        \x02\x63\x00\x00\x02\x01\x03yes\x00";
         stream.write_all(frames).await.unwrap();
@@ -154,14 +154,14 @@ async fn a_fresh_request_has_a_connection_of_its_own() {
     };
     let body = Bytes::from_static(b"ping");
     let timeout = Duration::from_secs(5);
-    let asked = messenger.request_fresh(&address, "atomix-membership-probe", body, timeout);
-    let (reply, rest) = soon(async { tokio::join!(asked, peer) }).await;
+    let pending = messenger.request_fresh(&address, "atomix-membership-probe", body, timeout);
+    let (reply, rest) = soon(async { tokio::join!(pending, peer) }).await;
     assert_eq!(reply.unwrap(), "yes");
     assert!(rest.is_empty(), "closed after the reply");
 }
 
 #[tokio::test]
-async fn what_is_over_the_limits_is_refused_before_it_is_sent() {
+async fn messages_over_the_limits_are_rejected_before_sending() {
     let (_listener, address) = scripted().await;
     let messenger =
         messenger(MessengerOptions { peers: 1, queued_per_peer: 2, ..MessengerOptions::default() });
@@ -195,7 +195,7 @@ async fn the_transport_may_be_a_pipe_in_memory() {
     handlers.on("echo", |message: Message, responder: Responder| responder.reply(message.payload));
     let server = endpoint(2);
     let serving = listen::serve_connection(far, &server, &handlers, ServeOptions::default());
-    let asking = async {
+    let client_side = async {
         let peer = Address::new("127.0.0.1", 2);
         let mut connection = endpoint(1).initiate(near, &peer).await.unwrap();
         let body = vec![7; 5000];
@@ -208,6 +208,6 @@ async fn the_transport_may_be_a_pipe_in_memory() {
         assert_eq!(reply_of(&frames[0]).2, body);
         assert_eq!(reader.sender(), Some(&peer));
     };
-    let (served, ()) = soon(async { tokio::join!(serving, asking) }).await;
+    let (served, ()) = soon(async { tokio::join!(serving, client_side) }).await;
     served.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Over loopback: what the unit tests of the parts cannot show.
+//! Tests of the transport over loopback.
 
 mod client;
 mod server;
@@ -55,9 +55,9 @@ pub async fn connect_raw(address: &Address) -> TcpStream {
 pub async fn shake_hands(address: &Address) -> TcpStream {
     let mut stream = connect_raw(address).await;
     stream.write_all(&HANDSHAKE).await.unwrap();
-    let mut answer = [0; 6];
-    soon(stream.read_exact(&mut answer)).await.unwrap();
-    assert_eq!(answer, HANDSHAKE);
+    let mut response = [0; 6];
+    soon(stream.read_exact(&mut response)).await.unwrap();
+    assert_eq!(response, HANDSHAKE);
     stream
 }
 

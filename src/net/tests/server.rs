@@ -1,4 +1,4 @@
-//! The accepting side against raw bytes.
+//! Tests of the server side, using raw bytes.
 
 use super::*;
 use beegate_wire::frame::Status;
@@ -30,7 +30,7 @@ async fn a_frame_in_the_segment_of_the_handshake_is_not_lost() {
 }
 
 #[tokio::test]
-async fn bytes_may_come_one_by_one() {
+async fn bytes_may_arrive_one_by_one() {
     let address = serve(ServeOptions::default()).await;
     let mut stream = connect_raw(&address).await;
     stream.set_nodelay(true).unwrap();
@@ -54,9 +54,9 @@ async fn another_cluster_is_refused_without_a_byte_and_an_unknown_version_gets_o
     assert_eq!(read_to_end(&mut stream).await, Vec::<u8>::new());
     let mut stream = connect_raw(&address).await;
     stream.write_all(&[0xeb, 0x6e, 0xec, 0x8a, 0, 9]).await.unwrap();
-    let mut answer = [0; 6];
-    soon(stream.read_exact(&mut answer)).await.unwrap();
-    assert_eq!(answer, HANDSHAKE);
+    let mut response = [0; 6];
+    soon(stream.read_exact(&mut response)).await.unwrap();
+    assert_eq!(response, HANDSHAKE);
 }
 
 #[tokio::test]
@@ -93,7 +93,7 @@ async fn garbage_and_giant_frames_end_their_own_connection_only() {
 }
 
 #[tokio::test]
-async fn requests_are_pipelined_and_answered_in_any_order() {
+async fn requests_are_pipelined_and_complete_in_any_order() {
     let address = serve(ServeOptions::default()).await;
     let mut connection = endpoint(1).dial(&address).await.unwrap();
     let writer = &mut connection.writer;
@@ -121,7 +121,7 @@ async fn requests_are_pipelined_and_answered_in_any_order() {
 }
 
 #[tokio::test]
-async fn a_heartbeat_is_answered_by_one_of_ours_and_by_no_reply() {
+async fn heartbeat_starts_our_heartbeats_and_gets_no_reply() {
     let address = serve(ServeOptions::default()).await;
     let mut connection = endpoint(1).dial(&address).await.unwrap();
     connection.writer.request(1, HEARTBEAT_SUBJECT, b"").unwrap();
@@ -129,7 +129,7 @@ async fn a_heartbeat_is_answered_by_one_of_ours_and_by_no_reply() {
     connection.writer.flush().await.unwrap();
     let frames = collect(&mut connection, 1).await;
     assert_eq!(reply_of(&frames[0]).0, 2);
-    // The server now knows that we know heartbeats; it sends one after 5 s of silence.
+    // The server now knows that we support heartbeats, and sends one after 5 s of silence.
     let frames = collect(&mut connection, 1).await;
     let Frame::Request { subject, payload, .. } = &frames[0] else { panic!("{frames:?}") };
     assert_eq!(subject.as_str(), HEARTBEAT_SUBJECT);
@@ -154,7 +154,7 @@ async fn connections_over_the_limit_are_closed_at_once() {
 }
 
 #[tokio::test]
-async fn unanswered_requests_over_the_budget_stop_the_reading() {
+async fn pending_requests_over_the_budget_pause_reading() {
     let options = ServeOptions { in_flight_bytes: 4 << 10, ..ServeOptions::default() };
     let address = serve(options).await;
     let mut connection = endpoint(1).dial(&address).await.unwrap();
@@ -169,7 +169,7 @@ async fn unanswered_requests_over_the_budget_stop_the_reading() {
 }
 
 #[tokio::test]
-async fn version_1_is_spoken_with_who_offers_it() {
+async fn version_1_is_used_if_the_peer_offers_it() {
     let address = serve(ServeOptions::default()).await;
     let mut stream = connect_raw(&address).await;
     stream.write_all(&[0xeb, 0x6e, 0xec, 0x8a, 0, 1]).await.unwrap();
@@ -195,8 +195,8 @@ async fn a_helper_serves_every_second_connection() {
     tokio::spawn(listener.serve(endpoint(address.port), Arc::new(handlers), options, stop));
     let (messenger, mut helped) = (Messenger::new(endpoint(1), Default::default()), Vec::new());
     for _ in 0..4 {
-        let asked = messenger.request_fresh(&address, "helped", Bytes::new(), harness::PATIENCE);
-        helped.extend(asked.await.unwrap());
+        let pending = messenger.request_fresh(&address, "helped", Bytes::new(), harness::PATIENCE);
+        helped.extend(pending.await.unwrap());
     }
     helper.shutdown_background();
     assert_eq!(helped, [1, 0, 1, 0]);
