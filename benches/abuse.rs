@@ -1,9 +1,10 @@
-//! What others feel of an attack: their 99th percentile with and without it, in turns.
+//! Measures how an abusive client affects the p99 latency of other clients.
 //!
-//! Times on a busy machine say little, and differences of them less. So short windows with and without
-//! the attack alternate in one process, and what the machine does besides falls on both. An attacker has
-//! a machine of its own; for the figures it gets the processor time that nobody else wants, or its own
-//! work would be measured, and not what it does to the gateway.
+//! Timings on a busy machine are noisy, and their differences even more so. Short windows with and
+//! without the attack therefore alternate within one process, so that background load affects both
+//! equally. A real attacker runs on a separate machine, so here it only gets idle CPU time.
+//! Otherwise the benchmark would measure the attacker's own work instead of its effect on the
+//! gateway.
 
 #[path = "../tests/support/process.rs"]
 mod process;
@@ -24,7 +25,8 @@ use crate::raw::{
     CONTINUATION, DATA, END_HEADERS, HEADERS, PING, RST_STREAM, Raw, SETTINGS, frame, headers,
 };
 
-/// An abuse of gRPC's port: what begins it, and what is repeated until the connection ends.
+/// An attack on the gRPC port: its opening bytes, and the frames that are repeated until the
+/// connection closes.
 struct Abuse {
     name: &'static str,
     begin: fn() -> Vec<u8>,
@@ -58,7 +60,7 @@ static ABUSES: [Abuse; 6] = [
     },
 ];
 
-/// Calls one after the other, noted as they end.
+/// A client that makes sequential calls and records their latencies.
 struct Bystander {
     took: Arc<Mutex<Vec<Duration>>>,
     calls: JoinHandle<()>,
@@ -81,7 +83,7 @@ impl Bystander {
         Self { took, calls }
     }
 
-    /// What its calls took since the last time.
+    /// Returns the latencies recorded since the previous call.
     fn take(&self) -> Vec<Duration> {
         assert!(!self.calls.is_finished(), "others are served");
         std::mem::take(&mut *self.took.lock().expect("whole"))
@@ -94,11 +96,11 @@ impl Drop for Bystander {
     }
 }
 
-/// Who abuses, on a thread of its own.
+/// Runs attacks on a dedicated thread.
 struct Attacker(mpsc::UnboundedSender<(&'static Abuse, oneshot::Sender<()>)>);
 
 impl Attacker {
-    /// With the lowest priority that there is.
+    /// Starts the thread with the lowest scheduling priority.
     fn start(address: String) -> Self {
         let (orders, mut taken) =
             mpsc::unbounded_channel::<(&'static Abuse, oneshot::Sender<()>)>();
@@ -113,7 +115,7 @@ impl Attacker {
                     let mut raw = Raw::greeted(&address).await;
                     raw.send(&(abuse.begin)()).await;
                     raw.flood(abuse.again, 20_000).await;
-                    // Nobody waits for it when the test is over.
+                    // The receiver is gone once the benchmark has finished.
                     done.send(()).ok();
                 }
             });
@@ -121,7 +123,7 @@ impl Attacker {
         Self(orders)
     }
 
-    /// One connection, until the gateway cut it off.
+    /// Attacks over one connection until the gateway closes it.
     async fn attack(&self, abuse: &'static Abuse) {
         let (done, ended) = oneshot::channel();
         self.0.send((abuse, done)).expect("the attacker lives");
@@ -135,7 +137,7 @@ fn p99(mut took: Vec<Duration>) -> f64 {
     took.get(took.len() * 99 / 100).map_or(f64::NAN, |took| took.as_secs_f64() * 1e6)
 }
 
-/// Prints a row: `pairs` of windows of this length, in one of which a connection abuses.
+/// Measures `pairs` pairs of windows, each with one window under attack, and prints a row.
 async fn measure(
     process: &Process,
     attacker: &Attacker,
@@ -143,14 +145,14 @@ async fn measure(
     (pairs, window): (u32, Duration),
 ) {
     let bystander = Bystander::start(process).await;
-    // Connections, caches.
+    // Warm up connections and caches.
     attacker.attack(abuse).await;
     tokio::time::sleep(window).await;
     bystander.take();
     let mut took = [Vec::new(), Vec::new()];
     let mut used = [Duration::ZERO; 2];
     for pair in 0..pairs {
-        // Neither always comes first.
+        // Alternate the order to avoid bias.
         for attacked in if pair % 2 == 0 { [false, true] } else { [true, false] } {
             let (begin, cpu) = (Instant::now(), process.cpu());
             if attacked {

@@ -1,10 +1,12 @@
-//! The whole in-process path, each part beside the one it contains, so that every figure is a ratio
-//! of its own run.
+//! Benchmarks of the in-process request path. Each layer is measured next to the one it wraps, so
+//! every result can be read as a ratio within one run.
 //!
-//! `scripted`: a command through dispatcher and leader connection to a broker on loopback
-//! that answers at once, beside a bare framed round trip to the same broker: the floor.
-//! `embedded`: CreateProcessInstance, which ends at once, on the embedded broker: bare, through
-//! the actors' door, and through gRPC with a client in the same process, whose cost is included.
+//! `scripted` sends a command through the dispatcher and the leader connection to a loopback broker
+//! that responds immediately. Its baseline is a bare framed round trip to the same broker.
+//!
+//! `embedded` creates an instance that completes immediately on the embedded broker: directly,
+//! through the gateway handle, and through gRPC. The gRPC client runs in the same process, so its
+//! cost is included.
 
 #[path = "cores/fixtures.rs"]
 mod fixtures;
@@ -52,7 +54,7 @@ fn advertised(cluster: &str, address: Address) -> Endpoint {
     Endpoint::new(cluster, address, options)
 }
 
-/// A broker that answers every command with its own value.
+/// A broker that echoes the value of every command.
 async fn scripted() -> Address {
     let listener = Listener::bind("127.0.0.1", 0).await.expect("a free port");
     let address = Address::new("127.0.0.1", listener.local_addr().expect("bound").port());
@@ -111,7 +113,7 @@ fn command() -> Command {
     }
 }
 
-/// A deployment, or the creation of an instance, as a frontend asks for it.
+/// A deployment or instance creation, as a frontend submits it.
 fn engine_command(kind: CommandKind, record: &impl Record) -> Command {
     Command {
         kind,
@@ -151,7 +153,7 @@ async fn through_grpc(
     }
 }
 
-/// The same command without actors: one connection, one write for all calls of a round.
+/// Sends the same command without actors: one connection, and one write per round of calls.
 struct Bare {
     endpoint: Endpoint,
     connection: Connection<Stream>,
@@ -186,7 +188,7 @@ impl Bare {
     }
 }
 
-/// Actors over a fixed view of one broker.
+/// Starts the actors with a fixed view of one broker.
 fn gateway(address: &Address, own: &Endpoint) -> (Gateway, SessionHandle) {
     let fatal = Fatal::new(|reason| eprintln!("{reason}"));
     let (gateway, _shutdown) =
@@ -198,7 +200,7 @@ fn gateway(address: &Address, own: &Endpoint) -> (Gateway, SessionHandle) {
 
 type Group<'a> = BenchmarkGroup<'a, WallTime>;
 
-/// Measures rounds of calls; one round runs before the clock starts.
+/// Measures rounds of calls after one warm-up round.
 fn measure<F: Future<Output = ()>>(
     group: &mut Group<'_>,
     runtime: &Runtime,
@@ -217,7 +219,7 @@ fn measure<F: Future<Output = ()>>(
     });
 }
 
-/// Bare and through the actors.
+/// Compares the bare round trip with the path through the actors.
 fn compare(
     group: &mut Group<'_>,
     runtime: &Runtime,

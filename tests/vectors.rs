@@ -1,6 +1,7 @@
-//! Codecs against golden bytes: recorded on real wires or made by the real classes.
+//! Tests the codecs against golden bytes, recorded from real traffic or produced by the JVM
+//! classes.
 //!
-//! One module per area; the bytes lie in `tests/vectors/<area>/`.
+//! There is one module per area. The bytes are in `tests/vectors/<area>/`.
 
 #[path = "vectors/cluster/mod.rs"]
 mod cluster;

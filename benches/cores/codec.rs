@@ -1,7 +1,8 @@
-//! Cost of the codecs on the hot path.
+//! Benchmarks of the codecs on the hot path.
 //!
-//! `simd-json` reads and writes the same texts in the same run, so that a result is a ratio and not only a
-//! number of this machine. It does half the work: to its tape, or from its tree.
+//! `simd-json` parses and serializes the same documents in the same run, so results can be compared
+//! across machines as ratios. It does only half the work: parsing to its tape, or serializing from
+//! its tree.
 
 mod fixtures;
 
@@ -41,7 +42,7 @@ fn commands(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// Documents of each kind; all but the order have about 16 KB.
+/// One document of each kind. All but the order are about 16 KB.
 fn documents() -> [(&'static str, String); 6] {
     let scattered = |n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 11;
     let list = |count, each: &dyn Fn(u64) -> serde_json::Value| {
@@ -58,7 +59,7 @@ fn documents() -> [(&'static str, String); 6] {
     ]
 }
 
-/// Both ways count bytes of JSON.
+/// Throughput is in bytes of JSON for both directions.
 fn transcoding(criterion: &mut Criterion) {
     for (name, text) in documents() {
         let mut group = criterion.benchmark_group(name);

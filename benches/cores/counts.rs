@@ -1,8 +1,9 @@
-//! Instructions of the pieces of the hot path, counted by callgrind: the same on every run, however
-//! busy the machine is.
+//! Instruction counts for the parts of the hot path. They come from callgrind, so they do not
+//! depend on machine load.
 //!
-//! Runs itself under valgrind, each case with few and with many repetitions; the difference is what
-//! a repetition costs, without start-up and warm-up. Without valgrind it says so and does nothing.
+//! The program runs itself under valgrind, each case once with few and once with many iterations.
+//! The difference is the cost of an iteration without startup and warm-up. If valgrind is missing,
+//! it prints a message and exits.
 
 mod fixtures;
 
@@ -30,7 +31,7 @@ const FEW: u64 = 20;
 const MANY: u64 = 120;
 const NOW: Millis = Millis(1_800_000_000_000);
 
-/// A piece of work: prepares once, then repeats.
+/// A named workload that sets up once and then iterates.
 type Case = (&'static str, fn(u64));
 
 const CASES: [Case; 12] = [
@@ -85,7 +86,7 @@ fn count_all() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Instructions of this program when it runs one case so often.
+/// Counts the instructions this program executes to run a case `times` times.
 fn count(case: usize, times: u64) -> Result<u64, String> {
     let own = std::env::current_exe().map_err(|e| e.to_string())?;
     let output = Command::new("valgrind")
@@ -188,7 +189,7 @@ fn encode_jobs(times: u64) {
     }
 }
 
-/// An engine of one partition with the processes deployed.
+/// A single-partition engine with the processes deployed.
 struct Bench {
     engine: Engine,
     out: Vec<Output>,
@@ -202,7 +203,7 @@ impl Bench {
         bench
     }
 
-    /// Sends a command and gives key and record of its event.
+    /// Sends a command and returns the key and record of the resulting event.
     fn call(&mut self, kind: CommandKind, key: Key, record: &impl Record) -> (Key, bytes::Bytes) {
         self.out.clear();
         let command = CommandInput {

@@ -1,5 +1,4 @@
-//! What the engine of a partition does in a second, on one core, and how that falls with the number of
-//! process instances that wait meanwhile.
+//! Single-core throughput of a partition's engine, by number of waiting process instances.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -15,13 +14,13 @@ use beegate_wire::record::{
 };
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 
-/// Instances that wait while others run.
+/// Numbers of instances that wait in the background.
 const WAITING: [usize; 4] = [0, 10_000, 100_000, 1_000_000];
-/// Instances that are prepared, measured and cleaned up together.
+/// Number of instances that are prepared, measured and cleaned up together.
 const CHUNK: u64 = 500;
 const NOW: Millis = Millis(1_800_000_000_000);
 
-/// A process with one element between its start and its end, and what stands beside it.
+/// A process with one element between its start and end events, plus any sibling elements.
 fn process(id: &str, element: &str, beside: &str) -> String {
     format!(
         r#"<process id="{id}" isExecutable="true"><startEvent id="{id}-s"/>
@@ -52,7 +51,7 @@ fn model() -> String {
     )
 }
 
-/// An engine in use.
+/// The engine under test.
 struct Partition {
     engine: Engine,
     out: Vec<Output>,
@@ -74,7 +73,7 @@ impl Partition {
         partition
     }
 
-    /// Sends a command and takes its answer.
+    /// Sends a command and returns its response.
     fn call(&mut self, kind: CommandKind, key: Key, record: &impl Record) -> (Key, bytes::Bytes) {
         let command = CommandInput {
             request: RequestId(0),
@@ -96,7 +95,7 @@ impl Partition {
         reply.unwrap_or_else(|| panic!("{kind:?}: {:?}", self.out))
     }
 
-    /// Starts an instance with an id of its own, and answers that.
+    /// Starts an instance with a unique id and returns that id.
     fn create(&mut self, process_id: &str) -> i64 {
         self.next_id += 1;
         let mut variables = Writer::default();
@@ -112,7 +111,7 @@ impl Partition {
         self.next_id
     }
 
-    /// Does all jobs of the running instances.
+    /// Completes all jobs of the running instances.
     fn work(&mut self) -> u64 {
         let wanted = JobBatchRecord {
             job_type: "work".to_owned(),
@@ -151,7 +150,7 @@ fn timed(run: impl FnOnce()) -> Duration {
     start.elapsed()
 }
 
-/// Sums up the time of whole chunks until there were enough rounds.
+/// Sums the time of complete chunks until `rounds` is reached.
 fn chunks(rounds: u64, mut chunk: impl FnMut() -> Duration) -> Duration {
     let count = rounds.div_ceil(CHUNK);
     let total: Duration = (0..count).map(|_| chunk()).sum();

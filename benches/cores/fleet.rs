@@ -1,5 +1,5 @@
-//! Large clusters of gossip cores on a simulated network: what each member sends and remembers, and how long
-//! news take to be everywhere. Bytes are those of the real encoding, without TCP and UDP.
+//! Simulates large clusters of gossip cores to measure traffic and memory per member, and the time
+//! an update needs to propagate. Byte counts use the real encoding and exclude TCP and UDP headers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,9 +18,9 @@ use rand::{RngExt as _, SeedableRng as _};
 const SIZES: [(u16, u16); 3] = [(10, 3), (100, 10), (1_000, 100)];
 const LED_BY_EACH: u16 = 25;
 const REPLICAS: u16 = 3;
-/// Gateways look at their load once in each.
+/// The interval at which gateways sample their load.
 const SECOND: Millis = Millis(1_000);
-/// Seconds of traffic that are counted.
+/// Seconds of traffic to count.
 const COUNTED: usize = 30;
 
 fn main() {
@@ -32,7 +32,7 @@ fn main() {
         let members = usize::from(gateways + brokers);
         let mut cluster = Cluster::start(gateways, brokers);
         let met = cluster.until_all(|swim| swim.members().count() == members - 1);
-        // Young members synchronise more often.
+        // Members synchronize more often just after they start.
         (0..10).for_each(|_| cluster.run_a_second());
         cluster.bytes = 0;
         (0..COUNTED).for_each(|_| cluster.run_a_second());
@@ -52,7 +52,7 @@ fn main() {
     }
 }
 
-/// Bytes of a gateway's members, its directory of brokers and its view of the cluster.
+/// Memory in bytes of a gateway's member list, broker directory and cluster view.
 fn memory(swim: Swim, partitions: u16) -> i64 {
     let (mut directory, now) = (BrokerDirectory::new(), swim.own().timestamp);
     for known in swim.members() {
@@ -63,7 +63,7 @@ fn memory(swim: Swim, partitions: u16) -> i64 {
     -allocation_counter::measure(|| drop((swim, directory, view))).bytes_current
 }
 
-/// What a broker says of its partitions.
+/// The partition leadership that a broker advertises.
 fn leadership(broker: u16, brokers: u16, term: i64) -> String {
     let led_by = |leader: u16| {
         (1..=LED_BY_EACH).map(move |n| PartitionId(leader % brokers * LED_BY_EACH + n))
@@ -87,13 +87,13 @@ fn leadership(broker: u16, brokers: u16, term: i64) -> String {
     info.to_property().expect("few enough")
 }
 
-/// Brokers, then gateways. The port of each is its place among them.
+/// Brokers followed by gateways. A member's port is its index.
 struct Cluster {
     members: Vec<Swim>,
     paces: BTreeMap<u16, Pace>,
     now: Millis,
     rng: StdRng,
-    /// What arrives when, and at whom.
+    /// Pending inputs with their recipients, by arrival time.
     inputs: BTreeMap<(Millis, u64), (u16, Input)>,
     posted: u64,
     timers: BTreeSet<(Millis, u16)>,
@@ -102,7 +102,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// All start at once, and know the first three brokers.
+    /// Starts all members at once, with the first three brokers as contact points.
     fn start(gateways: u16, brokers: u16) -> Self {
         let (all, now) = (gateways + brokers, Millis(1_800_000_000_000));
         let address = |n| Address::new("10.0.100.100", n);
@@ -135,7 +135,7 @@ impl Cluster {
         cluster
     }
 
-    /// Seconds until something is so for every member.
+    /// Returns the seconds until the condition holds for every member.
     fn until_all(&mut self, is_so: impl Fn(&Swim) -> bool) -> u32 {
         let agreed = (1..=300).find(|_| {
             self.run_a_second();
@@ -156,7 +156,7 @@ impl Cluster {
         self.now = end;
     }
 
-    /// The worst case: each gateway has another load whenever it looks.
+    /// The worst case: each gateway's load changes with every sample.
     fn announce_loads(&mut self) {
         let mut paces = std::mem::take(&mut self.paces);
         for (&n, pace) in &mut paces {

@@ -1,4 +1,4 @@
-//! Any byte stream as frames, cut in any way.
+//! Fuzzes the frame decoder with arbitrary byte streams, split at arbitrary positions.
 
 #![no_main]
 
@@ -30,7 +30,7 @@ fuzz_target!(|data: (bool, u8, &[u8])| {
     let (mut input, mut frames) = (BytesMut::from(stream), Vec::new());
     let outcome = drain(&mut whole, &mut input, &mut frames);
 
-    // However the stream is cut, the frames and the error are the same.
+    // The frames and the error must not depend on how the stream is split.
     let mut pieces = FrameDecoder::new(version, LIMIT);
     let (mut input, mut again) = (BytesMut::new(), Vec::new());
     let mut outcome_again = Ok(());
@@ -44,7 +44,7 @@ fuzz_target!(|data: (bool, u8, &[u8])| {
     assert_eq!((&outcome, &frames), (&outcome_again, &again));
     assert_eq!(whole.sender(), pieces.sender());
 
-    // What was read can be written, and reads the same.
+    // Decoded frames must survive a round trip.
     let sender = Address::new("127.0.0.1", 26502);
     let mut encoder = FrameEncoder::new(version, &sender).expect("an address of either version");
     let mut written = BytesMut::new();

@@ -1,4 +1,4 @@
-//! Any text as JSON, compared with serde_json where both speak the same language.
+//! Fuzzes the JSON transcoder, and compares it with serde_json on input that both accept.
 
 #![no_main]
 
@@ -22,7 +22,7 @@ fuzz_target!(|text: &str| {
     }
     match (serde_json::from_str::<Value>(text), &strict) {
         (Ok(value), Ok(msgpack)) => {
-            // Numbers beyond the range of either and infinities differ by design.
+            // Out-of-range numbers and infinities differ by design.
             let printed = msgpack_to_json(msgpack).expect("prints what it read");
             let back: Value = serde_json::from_str(&printed).expect("prints JSON");
             if !printed.contains("Infinity") {
@@ -31,7 +31,8 @@ fuzz_target!(|text: &str| {
         }
         (Ok(_), Err(JsonError::IntegerOutOfRange | JsonError::TooDeep { .. })) => {}
         (Ok(value), Err(error)) => panic!("{value} was refused: {error}"),
-        // Text after the first value, overflowing floats, lone surrogates and deep nesting.
+        // Only serde_json rejects trailing text, overflowing floats, lone surrogates and deep
+        // nesting.
         (Err(_), _) => {}
     }
 });

@@ -1,4 +1,4 @@
-//! Any bytes as plain Kryo objects, topics, broker info, configurations and heartbeats.
+//! Fuzzes the decoders of plain Kryo objects, topics, broker info, configurations and heartbeats.
 
 #![no_main]
 
@@ -21,7 +21,7 @@ fuzz_target!(|bytes: &[u8]| {
     if let Ok(info) = BrokerInfo::decode(bytes) {
         match info.encode() {
             Ok(encoded) => assert_eq!(BrokerInfo::decode(&encoded), Ok(info)),
-            // 255 entries can be read, but the number means "null" when written.
+            // 255 entries can be decoded but not encoded, because that count means "null".
             Err(too_many) => assert_eq!(too_many.found, 255),
         }
     }

@@ -1,5 +1,5 @@
-//! Any bytes as MsgPack: skipping and printing agree on where a value ends, and what is printed
-//! is JSON.
+//! Fuzzes the MsgPack reader: skipping and printing must agree on where a value ends, and the
+//! output must be valid JSON.
 
 #![no_main]
 
@@ -14,7 +14,8 @@ fuzz_target!(|data: &[u8]| {
     let skipped = reader.skip().map(|()| reader.position());
     let Ok(json) = msgpack_to_json(&input) else { return };
     assert!(skipped.is_ok_and(|end| end <= input.len()), "printed what cannot be skipped");
-    // Our own text is JSON to others, and to ourselves: twice there and back changes nothing.
+    // Both serde_json and our parser must accept the output, and a second round trip must not
+    // change it.
     if json.len() < 100_000 && depth(&json) < 100 {
         serde_json::from_str::<serde_json::Value>(&json).expect("prints JSON");
     }
@@ -23,7 +24,7 @@ fuzz_target!(|data: &[u8]| {
     assert_eq!(json, json_again);
 });
 
-/// An upper bound of the nesting.
+/// An upper bound on the nesting depth.
 fn depth(json: &str) -> usize {
     json.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count()
 }

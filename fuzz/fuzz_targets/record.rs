@@ -1,4 +1,4 @@
-//! Any bytes as every record: an error, or a record that survives writing and reading.
+//! Fuzzes every record decoder: the result is an error or a record that survives a round trip.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Any bytes as every SBE message: an error, or a message that survives writing and reading.
+//! Fuzzes every SBE decoder: the result is an error or a message that survives a round trip.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Any bytes as membership payloads and datagrams.
+//! Fuzzes the decoders of membership payloads and datagrams.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! The admin port's own surface: its page, who may use it, and the documents behind the page.
+//! Tests of the admin port: its page, access control, and the JSON endpoints behind the page.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::http::{Request, Response};
 use crate::rest::{config, gateway};
 use crate::rest_broker::view;
 
-/// Runs `test` with the admin port of a gateway that knows of a broker where nobody listens.
+/// Runs `test` against the admin port of a gateway whose only broker is unreachable.
 fn served<F: Future<Output = ()>>(
     change: impl FnOnce(&mut Config),
     test: impl FnOnce(SocketAddr, Gateway) -> F,
@@ -158,7 +158,7 @@ fn names_that_are_not_ours_and_pages_of_others_are_refused() {
             let origin = "Origin: http://evil.example\r\n";
             assert_eq!(exchange("localhost", origin, "POST").await, 403);
             assert_eq!(exchange("localhost", "Sec-Fetch-Site: cross-site\r\n", "POST").await, 403);
-            // No leader can be asked, but it is tried.
+            // The request is allowed, although no leader is reachable.
             let own = "Origin: http://localhost\r\nSec-Fetch-Site: same-origin\r\n";
             assert_ne!(exchange("localhost", own, "POST").await, 403);
         },

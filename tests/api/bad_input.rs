@@ -1,6 +1,6 @@
-//! Bad input, clients and brokers that go away, overload: each ends in one precise error, nothing
-//! stays behind, and what was accepted is not lost. All with the whole path: client, frontend,
-//! actors, gossip, transport, embedded broker.
+//! End-to-end tests of bad input, disappearing clients and brokers, and overload. Each case must
+//! produce one precise error, leak nothing and lose no accepted work. All use the full path:
+//! client, frontend, actors, gossip, transport and embedded broker.
 
 mod broker_gone;
 mod client_gone;

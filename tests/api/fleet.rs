@@ -1,4 +1,4 @@
-//! What clients and operators are told of the fleet, by a gateway that is alone in it.
+//! Tests of the fleet information that a single gateway reports to clients and operators.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! What a JVM gateway was recorded to say of its health, replayed in the states that it was recorded
-//! in: with all partitions led, without any broker since the start, with its broker gone.
+//! Replays the recorded health responses of a JVM gateway in the states they were recorded in: all
+//! partitions have leaders, no broker was ever seen, and the broker is gone.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -17,8 +17,8 @@ use crate::management::fits;
 use crate::rest::{config, without_brokers};
 use crate::vectors::{request, steps};
 
-/// Recorded steps that are answered otherwise, and why. Their statuses are compared by
-/// `monitoring::errors_of_the_monitoring_port_are_as_recorded` where they are errors here, too.
+/// Recorded steps whose responses differ, with the reason. Where they are errors here too,
+/// `monitoring::errors_of_the_monitoring_port_are_as_recorded` compares their statuses.
 const OTHERWISE: &[(&str, &str)] = &[
     ("alias /health", "a JVM gateway has no such path"),
     ("alias /ready", "a JVM gateway has no such path"),
@@ -27,10 +27,10 @@ const OTHERWISE: &[(&str, &str)] = &[
     ("alias /metrics", "a JVM gateway has no such path"),
     ("info", "tells the build, which is another"),
 ];
-/// Left out of recorded answers: nothing is kept on disk.
+/// Omitted from the recorded responses, because the gateway stores nothing on disk.
 const WITHOUT: &str = "diskSpace";
 
-/// The monitoring port, on the actix system that this is called in.
+/// Starts the monitoring port on the current actix system.
 fn monitoring(config: &Config, gateway: &Gateway) -> (SocketAddr, ServerHandle) {
     let lifecycle = Lifecycle::default();
     lifecycle.started();
@@ -40,7 +40,7 @@ fn monitoring(config: &Config, gateway: &Gateway) -> (SocketAddr, ServerHandle) 
     (to, handle)
 }
 
-/// Compares every step; gives back how many.
+/// Compares every step and returns the number of steps.
 async fn replay(file: &str, to: SocketAddr) -> usize {
     let mut checked = 0;
     for mut step in steps("monitoring", file) {
@@ -79,7 +79,7 @@ fn health_is_as_recorded_while_brokers_come_and_go() {
     actix_rt::System::new().block_on(async {
         let mut stand = Stand::start(|config| {
             config.broker.partitions = 3;
-            // Otherwise as configured: only the time until a member that is silent is gone.
+            // Shorten only the time until a silent member is removed.
             config.cluster.membership.failure_timeout = Duration::from_secs(1);
             config.cluster.membership.probe_interval = Duration::from_millis(100);
             config.monitoring.management = true;
@@ -106,13 +106,13 @@ fn health_without_brokers_is_as_recorded() {
     });
 }
 
-/// Members of the recorded options that are not told, and why.
+/// Fields of the recorded options that are not reported, with the reason.
 const NOT_TOLD: &[(&str, &str)] = &[
     ("/cluster/security/authentication", "has no effect on a JVM gateway either"),
     ("/threads", "beegate has no JVM threads"),
 ];
 
-/// All names in a tree, as paths.
+/// Collects the paths of all fields in a JSON tree.
 fn names(tree: &Value, at: &str, found: &mut Vec<String>) {
     if let Value::Object(members) = tree {
         for (name, inner) in members {
@@ -125,7 +125,7 @@ fn names(tree: &Value, at: &str, found: &mut Vec<String>) {
 
 #[test]
 fn options_have_the_recorded_names_and_the_same_defaults() {
-    /// What the recorded gateway was told.
+    /// Options that were set explicitly on the recorded gateway.
     const TOLD: [&str; 9] = [
         "/cluster/initialContactPoints",
         "/cluster/memberId",
@@ -135,7 +135,7 @@ fn options_have_the_recorded_names_and_the_same_defaults() {
         "/cluster/advertisedPort",
         "/network/host",
         "/network/port",
-        // Empty unless it is set, which takes no part where nobody has to prove who they are.
+        // Empty by default, and irrelevant while authentication is off.
         "/security/authentication/identity/audience",
     ];
     without_brokers(config(), |_, gateway| async move {

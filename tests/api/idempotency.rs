@@ -1,4 +1,4 @@
-//! Creations that name an idempotency key, over both frontends.
+//! Tests of instance creation with an idempotency key, on both frontends.
 
 use beegate::api::grpc::proto as pb;
 use tonic::{Code, Request as Call};

@@ -1,4 +1,4 @@
-//! The surfaces as clients see them: real sockets, real servers.
+//! Tests of the public APIs, with real servers and sockets.
 
 mod admin;
 mod bad_input;

@@ -1,5 +1,5 @@
-//! The management operations: what a JVM gateway was recorded to answer, against the gateway and
-//! the embedded broker. Where the embedded broker cannot do what a JVM broker did, it refuses.
+//! Replays a JVM gateway's recorded management operations against the gateway and the embedded
+//! broker. The embedded broker rejects operations that it does not support.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::rest::{config, gateway, without_brokers};
 use crate::rest_broker::view;
 use crate::vectors::{request, steps};
 
-/// Runs `test` with the admin port of a gateway that knows this cluster.
+/// Runs `test` against the admin port of a gateway with this cluster view.
 fn served<F: Future<Output = ()>>(view: ClusterView, test: impl FnOnce(SocketAddr, Gateway) -> F) {
     actix_rt::System::new().block_on(async {
         let config = config();
@@ -30,7 +30,7 @@ fn served<F: Future<Output = ()>>(view: ClusterView, test: impl FnOnce(SocketAdd
     });
 }
 
-/// The same, in front of an embedded broker.
+/// Runs `test` against the admin port of a gateway in front of an embedded broker.
 fn with_broker<F: Future<Output = ()>>(test: impl FnOnce(SocketAddr) -> F) {
     let mut config = config();
     config.broker.command_port = 0;
@@ -43,12 +43,12 @@ fn with_broker<F: Future<Output = ()>>(test: impl FnOnce(SocketAddr) -> F) {
     broker.stop();
 }
 
-/// Whether `found` is as expected, where `{{any…}}` stands for anything.
+/// Whether `found` matches `expected`, where `{{any…}}` is a wildcard.
 pub fn fits(expected: &Value, found: &Value) -> bool {
     match (expected, found) {
         (Value::String(any), _) if any.starts_with("{{any") => true,
         (Value::Object(expected), Value::Object(found)) => {
-            // What is wrong with a request is told in a member more.
+            // Our error responses have an additional field that explains the problem.
             let same = found.keys().all(|name| name == "message" || expected.contains_key(name));
             same && expected
                 .iter()
@@ -81,7 +81,7 @@ fn as_recorded(step: &Value, response: &Response) -> bool {
 const FIXED: &str = "the embedded broker's cluster has a fixed configuration";
 const LIMITS: &str = "The embedded broker has no limit for writing";
 
-/// Steps that end otherwise, with status and what the answer says.
+/// Steps with a different outcome, with the expected status and part of the response.
 const OTHERWISE: &[(&str, &str, u16, &str)] = &[
     ("03-cluster", "dry-run add broker", 400, FIXED),
     ("03-cluster", "remove unknown broker dry run", 400, FIXED),
@@ -99,12 +99,12 @@ const OTHERWISE: &[(&str, &str, u16, &str)] = &[
     ("03-cluster", "disable unknown exporter", 400, FIXED),
     ("03-cluster", "enable unknown exporter", 400, FIXED),
     ("03-cluster", "enable without body", 400, FIXED),
-    // The JVM gateway answers 200 with a serialised exception that says 500.
+    // The JVM gateway responds with 200 and a serialized exception that contains 500.
     ("05-exporting-rebalance-banning", "unknown", 400, "none of pause, resume"),
-    // The JVM gateway answers 204 whatever becomes of it.
+    // The JVM gateway responds with 204 regardless of the outcome.
     ("05-exporting-rebalance-banning", "ban unknown key", 400, "cannot ban instances"),
     ("05-exporting-rebalance-banning", "ban 0", 404, "belongs to none"),
-    // The embedded broker's limits are others than a JVM broker's.
+    // The embedded broker's limits differ from a JVM broker's.
     ("06-flow-control", "get", 200, "requestLimiter"),
     ("06-flow-control", "set", 400, LIMITS),
     ("06-flow-control", "set off", 200, "requestLimiter"),
@@ -157,7 +157,7 @@ fn pausing_reaches_every_partition_of_the_broker() {
 
 #[test]
 fn what_cannot_be_reached_is_a_bad_gateway() {
-    // Nobody listens on port 1.
+    // Nothing listens on port 1.
     served(view(2, "127.0.0.1:1"), |to, _| async move {
         for (method, path) in [
             ("GET", "/actuator/cluster"),

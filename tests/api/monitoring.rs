@@ -1,4 +1,4 @@
-//! The admin and monitoring ports.
+//! Tests of the admin and monitoring ports.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use crate::http::{Request, Response};
 use crate::rest::{config, without_brokers};
 use crate::vectors::{request, steps};
 
-/// Runs `test` with the addresses of monitoring and admin.
+/// Runs `test` with the addresses of the monitoring and admin ports.
 fn served<F: Future<Output = ()>>(
     lifecycle: Lifecycle,
     test: impl FnOnce(SocketAddr, SocketAddr, Gateway) -> F,
@@ -93,7 +93,8 @@ fn errors_of_the_monitoring_port_are_as_recorded() {
     });
 }
 
-/// The body is compared as text: the JVM gateway's is not always JSON though it says so.
+/// Bodies are compared as strings, because the JVM gateway's are not always valid JSON despite
+/// their content type.
 #[test]
 fn the_clock_answers_as_recorded() {
     served(Lifecycle::default(), |to, _, _| async move {
@@ -167,7 +168,7 @@ fn metrics_are_well_formed_and_count_requests() {
     });
 }
 
-/// The one family with labels of a client's making, which the JVM gateway has too: job types.
+/// The only metric with a client-controlled label, the job type. The JVM gateway has it too.
 const POLLS: &str = "zeebe_long_polling_queued_current";
 
 #[test]

@@ -1,4 +1,4 @@
-//! Spans as a collector gets them.
+//! Tests of the spans that an OTLP collector receives.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener};
@@ -16,8 +16,8 @@ const INNER: &str =
 const PARENT: &str = "00f067aa0ba902b7";
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
-/// A collector that takes everything but the first request, for which it has no time: what it took, with the
-/// path.
+/// A collector that rejects the first request as busy, and records the path and body of all later
+/// ones.
 #[derive(Clone, Default)]
 struct Collector {
     taken: Arc<Mutex<Vec<(String, Value)>>>,
@@ -38,7 +38,7 @@ impl Collector {
         (collector, address)
     }
 
-    /// Answers the requests of one connection.
+    /// Serves the requests of one connection.
     fn serve(&self, mut stream: std::net::TcpStream) {
         let mut received = Vec::new();
         let mut piece = [0; 4096];
@@ -70,7 +70,7 @@ impl Collector {
     }
 }
 
-/// The first whole request, if there is one, and what follows it.
+/// Splits off the first complete request, if any, and returns it with the remaining bytes.
 fn split(received: &[u8]) -> Option<((String, Value), Vec<u8>)> {
     let text = String::from_utf8_lossy(received);
     let (head, _) = text.split_once("\r\n\r\n")?;
@@ -104,7 +104,7 @@ async fn a_call_is_a_span_with_the_brokers_part_within_it() {
     };
     assert_eq!(create("00").send(stand.rest).await.status, 200);
     assert_eq!(create("01").send(stand.rest).await.status, 200);
-    // The first attempt is refused, and the same is sent again.
+    // The first export is rejected and then retried.
     for _ in 0..2000 {
         if !collector.spans().is_empty() {
             break;

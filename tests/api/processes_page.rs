@@ -1,4 +1,4 @@
-//! The page for people who develop processes, on the REST port.
+//! Tests of the page for process developers on the REST port.
 
 use std::net::SocketAddr;
 
@@ -11,7 +11,7 @@ async fn page(to: SocketAddr, path: &str) -> Response {
     Request::new("GET", path).header("Accept", "text/html,*/*;q=0.8").send(to).await
 }
 
-/// What a page or script at `base` loads.
+/// The files that a page or script at `base` loads.
 fn loaded(text: &str, base: &str) -> Vec<String> {
     let quoted = text.split(['"', '\'']);
     let names =
@@ -19,7 +19,7 @@ fn loaded(text: &str, base: &str) -> Vec<String> {
     names.map(|name| format!("{base}/page/{name}")).collect()
 }
 
-/// Gets the page at `base` with all files that it leads to.
+/// Fetches the page at `base` and all files that it references.
 async fn whole(to: SocketAddr, base: &str) -> usize {
     let html = page(to, &format!("{base}/")).await;
     assert_eq!((html.status, html.header("content-type")), (200, Some("text/html; charset=utf-8")));

@@ -1,4 +1,4 @@
-//! What the JVM gateway answered without asking a broker, this gateway answers too.
+//! Replays the recorded requests that the JVM gateway handled without a broker.
 
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ const FILES: &[&str] = &[
     "14-size-limits.json",
 ];
 
-/// Recorded steps that this gateway answers otherwise on purpose, and why. A star stands for any end.
+/// Recorded steps whose responses differ on purpose, with the reason. `*` matches any suffix.
 const OTHERWISE: &[(&str, &str)] = &[
     ("multipart without boundary", "it is the client's fault: 400, where the JVM fails with 500"),
     ("status (8.8)", "served, as in 8.8"),
@@ -37,7 +37,7 @@ const OTHERWISE: &[(&str, &str)] = &[
     ("get unknown store", "it is the client's fault: 400, where the JVM fails with 500"),
 ];
 
-/// The same where answers are to be exactly those of 8.6.
+/// The steps that still differ when exact 8.6 compatibility is configured.
 const OTHERWISE_EXACTLY: &[(&str, &str)] = &[
     ("patch authorization bad enum", "refused either way"),
     ("wrong accept", "browsers get a page of our own"),
@@ -48,12 +48,12 @@ const OTHERWISE_EXACTLY: &[(&str, &str)] = &[
     ("content of that document", "stored documents can be read, which needs the step before"),
 ];
 
-/// Recorded problems whose detail is the text of a Java exception; ours names the member instead.
+/// Whether a recorded problem detail is a Java exception message. Ours names the field instead.
 fn is_java_text(detail: &str) -> bool {
     detail.starts_with("Cannot invoke ")
 }
 
-/// Whether a broker had no part in the answer.
+/// Whether the response was produced without a broker.
 fn is_from_the_gateway(expected: &Value) -> bool {
     let body = &expected["body_json"];
     let refused = body["detail"].as_str().is_some_and(|text| text.starts_with("Command '"));
@@ -70,7 +70,7 @@ fn is_from_the_gateway(expected: &Value) -> bool {
     known && !refused && (routed || checked)
 }
 
-/// The problem document with its members in the order of the JVM gateway.
+/// The problem document with its fields in the JVM gateway's order.
 fn problem_text(body: &Value, instance: &str) -> String {
     format!(
         r#"{{"type":{},"title":{},"status":{},"detail":{},"instance":"{instance}"}}"#,
@@ -78,7 +78,7 @@ fn problem_text(body: &Value, instance: &str) -> String {
     )
 }
 
-/// What the JVM's servlet filter writes has its members in another order.
+/// The JVM's servlet filter writes the fields in a different order.
 fn filter_text(body: &Value) -> String {
     format!(
         r#"{{"type":{},"status":{},"title":{},"detail":{},"instance":{}}}"#,
@@ -117,7 +117,7 @@ fn check(name: &str, sent: &Request, response: &Response, expected: &Value) {
             assert_eq!(response.body, problem_text(body, instance), "{name}");
         }
     } else if status == 413 && !response.body.is_empty() {
-        // The JVM gateway says nothing here; ours names the limit, unless it must be exact.
+        // The JVM gateway gives no detail here. Ours names the limit, except in exact mode.
         let detail = response.json()["detail"].to_string();
         assert!(detail.contains("rest.max_body_size, 4194304"), "{name}: {detail}");
     } else if expected["body_text"] == "" {
@@ -185,7 +185,7 @@ fn without_brokers_commands_fail_as_recorded() {
     without_brokers(config(), |to, _| async move {
         for step in steps("rest", "22-no-brokers-known.json") {
             let name = step["name"].as_str().expect("a name");
-            // Polling needs job activation, which this gateway runs without.
+            // Polling needs job activation, which is not running in this gateway.
             if name == "activate" {
                 continue;
             }

@@ -1,4 +1,4 @@
-//! What is noted of calls, and how operators see it.
+//! Tests of the request log: slow calls, taps, log levels, and the access and audit logs.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::bad_input::stand::{Stand, creation, poll, process, task_process};
 use crate::http::Request;
 use crate::vectors::steps;
 
-/// The admin port, on an actix system of its own.
+/// The admin port, running on a separate actix system.
 struct Admin {
     address: SocketAddr,
     handle: ServerHandle,
@@ -80,7 +80,7 @@ async fn slow_calls_tell_where_their_time_went() {
     assert_eq!(stand.post("/v2/jobs/2251799813685249/completion", b"{}").await.status, 404);
     let refused = client.create_process_instance(creation("nobody", "{}")).await;
     assert_eq!(refused.expect_err("no such process").code(), tonic::Code::NotFound);
-    // Polls wait by their nature.
+    // Long polls are expected to wait.
     let none = stand.client().await.activate_jobs(poll("none", 1, -1)).await.expect("an answer");
     assert!(none.into_inner().message().await.expect("an end").is_none());
 
@@ -153,7 +153,7 @@ impl Tap {
         line.trim_end().to_owned()
     }
 
-    /// The next line that is of a call; between them are lengths of chunks.
+    /// Reads the next line that describes a call, skipping chunk lengths.
     async fn call(&mut self, prefix: &str) -> Value {
         loop {
             let line = self.line().await;
@@ -262,7 +262,7 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
     stand.deploy(&task_process("work", "never")).await.expect("deployed");
     let mut client = stand.client().await;
     client.topology(pb::TopologyRequest {}).await.expect("a topology");
-    // Given up by its client: over gRPC by a reset, over REST by closing the connection.
+    // The client cancels the call: with a reset over gRPC, by disconnecting over REST.
     let waits = pb::CreateProcessInstanceWithResultRequest {
         request: Some(creation("work", "{}")),
         request_timeout: 60_000,

@@ -1,4 +1,4 @@
-//! The recorded REST exchanges, as requests and expectations.
+//! Loads the recorded REST exchanges as requests and expected responses.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,15 +8,15 @@ use serde_json::value::RawValue;
 
 use crate::http::Request;
 
-/// Stands for keys that were captured while recording.
+/// Substitute for keys that were captured during recording.
 const SOME_KEY: &str = "2251799813685249";
 
 fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/vectors")
 }
 
-/// The steps of a recording that are single exchanges; `json_text` is a step's `json` as written,
-/// for numbers there are larger than a [`Value`] holds.
+/// The steps of a recording that are single exchanges. `json_text` is a step's `json` verbatim,
+/// because some numbers do not fit into a [`Value`].
 pub fn steps(area: &str, file: &str) -> Vec<Value> {
     #[derive(serde::Deserialize)]
     struct Texts {
@@ -40,7 +40,7 @@ pub fn steps(area: &str, file: &str) -> Vec<Value> {
     steps
 }
 
-/// `text` with a key in place of each name in double braces.
+/// Replaces each `{{name}}` placeholder in `text` with a key.
 fn filled(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text;

@@ -1,4 +1,4 @@
-//! A gateway beside the embedded broker, and its surfaces for clients, on ports of the system's choice.
+//! Test fixture: a gateway in front of the embedded broker, with its frontends on ephemeral ports.
 
 use std::net::SocketAddr;
 
@@ -15,18 +15,18 @@ use harness::eventually;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
-/// The defaults for it.
+/// The default test configuration.
 pub fn config() -> Config {
     let mut config = crate::rest::config();
     (config.broker.command_port, config.broker.internal_port) = (0, 0);
     (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
     config.threads.grpc = 1;
-    // On a busy machine it would shed load; `tests/overload` is about that.
+    // Disable load shedding, which a busy machine would trigger. `tests/overload` covers it.
     config.limits.max_queue_time = std::time::Duration::ZERO;
     config
 }
 
-/// A gateway that found this broker and the leaders of all its partitions.
+/// Starts a gateway and waits until it has discovered the broker and all partition leaders.
 pub async fn beside(config: &Config, broker: &BrokerHandle) -> (Gateway, Shutdown) {
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let member = MemberOptions::beside(broker.internal_address());
@@ -46,23 +46,23 @@ pub async fn leaders(config: &Config, gateway: &Gateway) {
     .await;
 }
 
-/// gRPC and REST of a gateway.
+/// The gRPC and REST frontends of a gateway.
 pub struct Surfaces {
     pub grpc: SocketAddr,
     pub rest: SocketAddr,
-    /// Cancelled when the last connection of gRPC has ended.
+    /// Cancelled when the last gRPC connection has closed.
     pub grpc_ended: CancellationToken,
     stop: CancellationToken,
     web: ServerHandle,
 }
 
 impl Surfaces {
-    /// As the configuration says.
+    /// Starts the frontends without authentication.
     pub fn open(config: &Config, gateway: &Gateway) -> Self {
         Self::guarded(config, gateway, Authenticator::start(config).expect("starts"))
     }
 
-    /// For callers that this authenticator knows, if there is one.
+    /// Starts the frontends with an optional authenticator.
     pub fn guarded(config: &Config, gateway: &Gateway, who: Option<Authenticator>) -> Self {
         let stop = CancellationToken::new();
         let served = grpc::serve_guarded(config, gateway.clone(), who.clone(), stop.clone());
@@ -79,13 +79,13 @@ impl Surfaces {
         }
     }
 
-    /// A connection for gRPC.
+    /// Opens a gRPC connection.
     pub async fn channel(&self) -> Channel {
         let address = format!("http://{}", self.grpc);
         Channel::from_shared(address).expect("an address").connect().await.expect("connects")
     }
 
-    /// Takes no more calls.
+    /// Stops accepting calls.
     pub async fn close(&self) {
         self.stop.cancel();
         self.web.stop(false).await;

@@ -1,4 +1,4 @@
-//! The fleet for gRPC clients that balance by themselves.
+//! Tests of the xDS service for gRPC clients that balance load themselves.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use crate::bad_input::stand::Stand;
 use discovery::aggregated_discovery_service_client::AggregatedDiscoveryServiceClient as Client;
 use discovery::{DeltaDiscoveryRequest, DiscoveryRequest, DiscoveryResponse};
 
-/// Of a password that nobody shows here.
+/// The hash of a password that these tests never send.
 const HASH: &str =
     "$pbkdf2-sha256$i=10000$c2FsdCBvZiBhIHRlc3QhIQ$Bd9zTFsV5i1NGllii26TVQwoU6pzeYdlYDwzL0+5IVY";
 
@@ -31,7 +31,7 @@ fn in_fleet(config: &mut Config) {
     config.fleet.load_interval = Duration::from_millis(100);
 }
 
-/// A stream from the client's side.
+/// The client side of a discovery stream.
 struct Talk {
     say: mpsc::Sender<DiscoveryRequest>,
     hear: Streaming<DiscoveryResponse>,

@@ -1,13 +1,13 @@
-//! What the tests of all crates share: how they wait, and where they listen.
+//! Test helpers shared by all crates.
 
 pub mod ports;
 
 use std::time::{Duration, Instant};
 
-/// Longer than anything takes that is expected to happen, on a machine that is busy.
+/// An upper bound for any expected event, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(90);
 
-/// Waits until something is so.
+/// Waits until a condition holds.
 pub async fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
     let mut retry = Retry::default();
     while !is_so() {
@@ -15,19 +15,19 @@ pub async fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-/// Fails the test instead of hanging it.
+/// Awaits a future with a timeout, so that a test fails instead of hanging.
 pub async fn soon<F: Future>(coming: F) -> F::Output {
     tokio::time::timeout(PATIENCE, coming).await.expect("it comes in time")
 }
 
-/// For a loop that asks until it gets the right answer.
+/// Backoff for a loop that polls until it gets the expected result.
 #[derive(Debug, Default)]
 pub struct Retry {
     since: Option<Instant>,
 }
 
 impl Retry {
-    /// Waits before the next attempt, the longer the more have failed. After [`PATIENCE`] it fails the test.
+    /// Waits before the next attempt, with increasing delays. Fails the test after [`PATIENCE`].
     pub async fn pause(&mut self, what: &str) {
         let waited = self.since.get_or_insert_with(Instant::now).elapsed();
         assert!(waited < PATIENCE, "after {PATIENCE:?}: {what}");

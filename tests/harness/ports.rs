@@ -1,21 +1,22 @@
-//! Ports for processes that tests start and tell where to listen.
+//! Port allocation for child processes whose ports must be known in advance.
 
 use std::net::{TcpListener, UdpSocket};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Below those that systems give to outgoing connections (Linux: from 32768), so that no client takes
-/// one between our look and the process that is to have it; and away from the clusters of `xtask`.
+/// Below the ephemeral range (from 32768 on Linux), so that no outgoing connection takes a port
+/// between the check and the bind. Does not overlap with the clusters of `xtask`.
 const RANGE: Range<u16> = 11_000..26_000;
 
-/// Ports that nobody has now, for TCP and UDP. No two calls of a process get the same ones soon.
+/// Returns ports that are currently free for both TCP and UDP. Successive calls in one process
+/// cycle through the range.
 ///
 /// # Errors
-/// All of the range are taken.
+/// Fails if too few ports in the range are free.
 pub fn free(count: usize) -> std::io::Result<Vec<u16>> {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let size = RANGE.end - RANGE.start;
-    // Processes that run side by side begin elsewhere.
+    // Concurrent processes start at different offsets.
     let own = u16::try_from(std::process::id() * 97 % u32::from(size)).unwrap_or(0);
     let tried = (0..size).map(|_| {
         let turn = NEXT.fetch_add(1, Ordering::Relaxed) % size;
@@ -29,6 +30,6 @@ pub fn free(count: usize) -> std::io::Result<Vec<u16>> {
 }
 
 fn is_free(port: u16) -> bool {
-    // Everywhere, as gateways listen by default.
+    // Check all interfaces, because gateways listen on all by default.
     TcpListener::bind(("0.0.0.0", port)).is_ok() && UdpSocket::bind(("0.0.0.0", port)).is_ok()
 }

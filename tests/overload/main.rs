@@ -1,7 +1,7 @@
-//! A gateway whose own threads have too much to do: what waits too long to be sent is refused by class,
-//! workers end what they have, and when it is over everything passes.
+//! Tests load shedding in a CPU-starved gateway: commands that queue for too long are rejected by
+//! class, workers can still complete their jobs, and the gateway recovers afterwards.
 //!
-//! A program of its own, because it takes the processors away from whatever runs beside it.
+//! This is a separate test binary, because it would starve any test that ran concurrently.
 
 #[path = "../support/process.rs"]
 mod process;
@@ -21,7 +21,7 @@ const JOBS: usize = 6;
 const CONNECTIONS: usize = 4;
 const CALLERS: usize = 50;
 
-/// Keeps all processors busy, as neighbours on the same machine do.
+/// Keeps all CPUs busy, like noisy neighbors on the same machine.
 struct Neighbours(Arc<AtomicBool>);
 
 impl Neighbours {
@@ -46,7 +46,7 @@ impl Drop for Neighbours {
     }
 }
 
-/// The threads that run actors, by the name that the library gives them: the system keeps 15 letters.
+/// Finds the actor threads by their actix name, which the kernel truncates to 15 characters.
 fn actors(process: &Process) -> Vec<String> {
     let folder = format!("/proc/{}/task", process.pid());
     let threads = std::fs::read_dir(folder).expect("the process lives").flatten();
@@ -55,7 +55,7 @@ fn actors(process: &Process) -> Vec<String> {
     run_actors.map(|thread| thread.file_name().to_string_lossy().into_owned()).collect()
 }
 
-/// Gives the threads of the actors little of the processors' time.
+/// Lowers the scheduling priority of the actor threads.
 fn starve_actors(process: &Process) {
     let threads = actors(process);
     assert!(!threads.is_empty(), "no thread runs actors");
@@ -125,7 +125,7 @@ async fn queue_time_refuses_what_waited_too_long_but_not_what_ends_work() {
     }
     let counted = process.metric("beegate_queue_time_refused_total{class=\"creation\"}").await;
     assert!(counted >= refused.load(Relaxed), "{counted} are counted");
-    // What comes right after is still judged by how late the thread was.
+    // The first calls after the overload are still judged by the thread's earlier delay.
     let end = Instant::now();
     while let Err(status) = worker.create_process_instance(creation("late", String::new())).await {
         assert!(waited_too_long(&status) && end.elapsed() < PATIENCE, "not over: {status:?}");

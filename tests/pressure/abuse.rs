@@ -1,5 +1,5 @@
-//! Clients that abuse HTTP: each is cut off, is counted by its reason, costs little memory, and costs
-//! others nothing that they would notice.
+//! Tests of clients that abuse HTTP. Each is disconnected and counted by reason, uses little
+//! memory, and does not disrupt other clients.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -18,10 +18,10 @@ use crate::raw::{
 /// ENHANCE_YOUR_CALM (RFC 9113 §7).
 const CALM: u32 = 11;
 
-/// What all of an attack may cost: buffers of a few connections and of the allocator.
+/// Memory allowed for an attack: the buffers of a few connections, and allocator overhead.
 const MEMORY: usize = 24 * MIB;
 
-/// Another client, which makes one call after another and notes how long each takes.
+/// A well-behaved client that makes sequential calls and records their latencies.
 pub struct Bystander {
     stop: Arc<AtomicBool>,
     calls: JoinHandle<Vec<Duration>>,
@@ -33,7 +33,7 @@ impl Bystander {
         let (mut client, stopped) = (process.client().await, Arc::clone(&stop));
         let calls = tokio::spawn(async move {
             let mut took = Vec::new();
-            // At least one, however soon it is stopped.
+            // Make at least one call, even if stopped immediately.
             while took.is_empty() || !stopped.load(Relaxed) {
                 let begin = Instant::now();
                 while let Err(status) = client.topology(pb::TopologyRequest {}).await {
@@ -60,10 +60,10 @@ pub fn series(frontend: &str, reason: &str) -> String {
     format!("beegate_{frontend}_connections_ended_total{{reason=\"{reason}\"}}")
 }
 
-/// Times that an attack is repeated, each time over a new connection.
+/// Number of times an attack is repeated, each time on a new connection.
 const TIMES: u64 = 5;
 
-/// Connections of a frontend that were ended for one of these reasons.
+/// Counts a frontend's connections that were closed for one of these reasons.
 async fn ended(process: &Process, frontend: &str, reasons: &[&str]) -> u64 {
     let mut sum = 0;
     for reason in reasons {
@@ -72,8 +72,8 @@ async fn ended(process: &Process, frontend: &str, reasons: &[&str]) -> u64 {
     sum
 }
 
-/// Lets an attack happen, and checks what it costs and that it is counted, as one of these reasons:
-/// where the library's limit and ours are near, which is reached first depends on how bytes arrive.
+/// Runs an attack on the gRPC port, and checks its cost and that it is counted under one of
+/// `reasons`. Where h2's limit is close to ours, timing decides which is reached first.
 async fn attack<F: Future<Output = Ended>>(
     process: &Process,
     reasons: &[&str],
@@ -82,7 +82,7 @@ async fn attack<F: Future<Output = Ended>>(
     attack_on("grpc", process, reasons, once).await
 }
 
-/// The same with a frontend.
+/// Like [`attack`], for the given frontend.
 pub async fn attack_on<F: Future<Output = Ended>>(
     frontend: &str,
     process: &Process,
@@ -141,7 +141,7 @@ async fn floods_of_frames_end_with_the_connection() {
     .await;
 }
 
-/// gateway-behaviour §1: a client that pings every second is told so with its third ping.
+/// gateway-behaviour §1: a client that pings every second is disconnected on its third ping.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pings_are_judged_as_by_the_jvm_gateway_where_that_is_wanted() {
     let process = Process::start(&["grpc.ping_policy=strict"]).await;
@@ -163,7 +163,8 @@ async fn pings_are_judged_as_by_the_jvm_gateway_where_that_is_wanted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rapid_resets_end_with_the_connection() {
     let process = Process::start(&["threads.grpc=2"]).await;
-    // The library sees it first when calls are given up before it looked at them; otherwise we do.
+    // h2 detects the attack if streams are reset before they are accepted. Otherwise the gateway
+    // does.
     let given_up = || async {
         let mut raw = Raw::greeted(&process.grpc).await;
         let call = |n: u32| {
@@ -181,7 +182,7 @@ async fn rapid_resets_end_with_the_connection() {
         for n in 0..200u32 {
             let stream = 2 * n + 1;
             raw.send(&frame(HEADERS, END_HEADERS, stream, &headers("Topology"))).await;
-            // Time to look at the call, or the library sees it first.
+            // Give the gateway time to accept the stream, or h2 detects the attack first.
             tokio::time::sleep(Duration::from_millis(4)).await;
             if !raw.send(&frame(RST_STREAM, 0, stream, &8u32.to_be_bytes())).await {
                 break;
@@ -195,7 +196,7 @@ async fn rapid_resets_end_with_the_connection() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn endless_headers_and_empty_data_end_with_the_connection() {
     let process = Process::start(&["threads.grpc=2"]).await;
-    // Pieces of headers that never end: the library allows few of one head, and we few in all.
+    // Endless CONTINUATION frames: h2 limits them per header block, the gateway per connection.
     for most in [50, 100_000] {
         attack(&process, &["http2_abuse", "too_many_continuations"], || async {
             let mut raw = Raw::greeted(&process.grpc).await;
@@ -204,7 +205,7 @@ async fn endless_headers_and_empty_data_end_with_the_connection() {
         })
         .await;
     }
-    // Heads that end, each in several pieces.
+    // Complete header blocks, each split into several frames.
     attack(&process, &["too_many_continuations"], || async {
         let mut raw = Raw::greeted(&process.grpc).await;
         let pieces = |n: u32| {
@@ -225,13 +226,14 @@ async fn endless_headers_and_empty_data_end_with_the_connection() {
     .await;
 }
 
-/// One long header, put into the table once and named again and again: 16 KiB that are 50 MB.
+/// One long header is added to the HPACK table and referenced repeatedly: 16 KiB expand to 50 MB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn header_bombs_are_not_unpacked() {
     let process = Process::start(&["threads.grpc=2"]).await;
     let (memory, mut raw) = (process.peak(), Raw::greeted(&process.grpc).await);
     let bystander = Bystander::start(&process).await;
-    // Literal with incremental indexing, a name of one byte, a value of 3,000 (RFC 7541 §5.1, §6.2.1).
+    // Literal with incremental indexing, a 1-byte name and a 3,000-byte value (RFC 7541 §5.1,
+    // §6.2.1).
     let mut bomb = vec![0x40, 1, b'x', 0x7f, 0xb9, 0x16];
     bomb.extend([b'y'; 3000]);
     bomb.extend(vec![0xbe; 13_000]);
@@ -268,7 +270,7 @@ async fn what_is_begun_must_be_finished_in_time() {
         })
         .await;
     }
-    // A head whose body never comes is the call's affair: it fails, the connection stays.
+    // If the body never arrives, only the call fails and the connection stays open.
     let mut raw = Raw::greeted(&process.grpc).await;
     raw.send(&frame(HEADERS, END_HEADERS, 1, &headers("CreateProcessInstance"))).await;
     let begin = Instant::now();
@@ -278,7 +280,7 @@ async fn what_is_begun_must_be_finished_in_time() {
         answer.extend(raw.read_some().await);
     }
     assert!(raw.send(&frame(HEADERS, END_HEADERS, 3, &headers("Topology"))).await);
-    // REST: half a head, half a body.
+    // REST: incomplete headers, and an incomplete body.
     for part in [
         "GET /v2/topology HT",
         "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\n\
@@ -306,7 +308,7 @@ async fn connections_and_calls_have_limits() {
     }
     client.topology(pb::TopologyRequest {}).await.expect("who is in stays in");
     drop(held);
-    // REST says so.
+    // REST responds with an error.
     let rest = format!("{}/v2/topology", process.rest);
     let mut statuses = Vec::new();
     let mut clients = Vec::new();
@@ -314,13 +316,13 @@ async fn connections_and_calls_have_limits() {
         let client = reqwest::Client::new();
         let answer = client.get(&rest).send().await.expect("an answer");
         statuses.push(answer.status().as_u16());
-        // Read to its end, or the connection is not kept.
+        // Read the body to the end so that the connection is reused.
         answer.bytes().await.expect("a body");
         clients.push(client);
     }
     assert_eq!(statuses, [200, 200, 200, 200, 503, 503]);
     assert_eq!(process.metric(&series("rest", "limits.connections")).await, 2);
-    // Calls of one connection.
+    // The limit on calls per connection.
     let poll = pb::ActivateJobsRequest {
         r#type: "none".to_owned(),
         worker: "w".to_owned(),
@@ -386,7 +388,7 @@ async fn an_address_has_only_so_many_connections() {
     }
 }
 
-/// A connection gets old under load: its client goes over to a new one, and nothing fails.
+/// A connection reaches its maximum age under load. The client reconnects and no call fails.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn old_and_idle_connections_are_told_to_go() {
     let old = ["grpc.max_connection_age=500ms", "grpc.max_connection_age_grace=10s"];

@@ -1,5 +1,5 @@
-//! `limits.request_bytes`: more is refused at once and with a reason, workers still get through, and
-//! the memory comes back.
+//! Tests of `limits.request_bytes`: excess requests are rejected immediately with a reason, workers
+//! still get through, and the memory is released.
 
 use std::time::{Duration, Instant};
 
@@ -12,13 +12,12 @@ use crate::process::{MIB, Process, complete, creation, document, take};
 
 const BUDGET: usize = 64 * MIB;
 
-/// What a gateway may use beside the budget, each at its most: what connections receive before a
-/// call reads it (1 MiB a connection, 20 of them), what is being translated (decoded text and MsgPack,
-/// with room to grow, on two threads), what waits to be written to the broker's connections,
-/// and what the allocator keeps for a moment.
+/// Worst-case memory use outside the budget: receive buffers (1 MiB for each of 20 connections),
+/// transcoding buffers (decoded JSON and MsgPack with spare capacity, on two threads), write
+/// buffers of broker connections, and memory that the allocator retains briefly.
 const ALLOWANCE: usize = 56 * MIB;
 
-/// How much of it may stay when nothing is held any more.
+/// Memory that may remain in use after all requests have completed.
 const GIVEN_BACK: usize = 32 * MIB;
 
 const CONNECTIONS: usize = 20;
@@ -32,7 +31,7 @@ fn with_result() -> pb::CreateProcessInstanceWithResultRequest {
     }
 }
 
-/// The refusal names the limit, for programs.
+/// The rejection names the limit in machine-readable form.
 fn is_over_the_limit(status: &Status) -> bool {
     let details = status.get_error_details();
     let info = details.error_info();
@@ -45,8 +44,8 @@ fn is_over_the_limit(status: &Status) -> bool {
         && details.retry_info().is_some_and(|retry| retry.retry_delay.is_some())
 }
 
-/// Starts calls that wait for their instance's end; gives back those that were let in, and how many
-/// were refused.
+/// Starts calls that await their instance's result. Returns the admitted calls and the number of
+/// rejected ones.
 async fn flood(process: &Process) -> (Vec<tokio::task::JoinHandle<Result<(), Status>>>, usize) {
     let mut calls = Vec::new();
     for _ in 0..CONNECTIONS {
@@ -59,7 +58,7 @@ async fn flood(process: &Process) -> (Vec<tokio::task::JoinHandle<Result<(), Sta
             calls.push(tokio::spawn(call));
         }
     }
-    // All are answered or held when nothing has changed for a while.
+    // Once nothing has changed for a while, every call is either rejected or waiting.
     let (mut refused, mut changed) = (0, Instant::now());
     let quiet = |refused| if CALLS - refused > 16 { PATIENCE } else { Duration::from_secs(3) };
     while changed.elapsed() < quiet(refused) {
@@ -101,12 +100,13 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
             peak / MIB,
             now / MIB
         );
-        // Each holds its request and its command, and who awaits a result gets half of the budget.
+        // Each call holds its request and its command. Calls that await a result get half of the
+        // budget.
         assert!((8..=16).contains(&held.len()), "{} are held", held.len());
         assert_eq!(held.len() + refused, CALLS);
         assert!(peak < before + BUDGET + ALLOWANCE, "{peak} after {before}");
 
-        // Large requests are refused over REST, too, and told when to come back.
+        // Large REST requests are rejected too, with a `Retry-After` header.
         let body = format!(
             r#"{{"processDefinitionId":"large","awaitCompletion":true,"variables":{}}}"#,
             document(4 * MIB - 200)
@@ -120,7 +120,7 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
         assert!(answer.headers().contains_key("retry-after"), "{answer:?}");
         assert!(answer.text().await.expect("a text").contains("limits.request_bytes"));
 
-        // Workers get through, and their completions end what holds the memory.
+        // Workers get through, and their completions finish the calls that hold the memory.
         if let Some(key) = small.get(round) {
             complete(&mut worker, *key).await.expect("completes");
         }
@@ -136,7 +136,7 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
     }
     assert_eq!(process.of_request_bytes("beegate_limit_used").await, 0);
     assert!(process.of_request_bytes("beegate_limit_refused_total").await >= 2 * 170);
-    // An idle gateway gives free memory back by itself.
+    // An idle gateway returns free memory to the operating system.
     let begin = Instant::now();
     while process.resident() > before + GIVEN_BACK {
         assert!(begin.elapsed() < PATIENCE, "{} are left", process.resident());
@@ -156,7 +156,7 @@ async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
              {length}\r\n\r\n"
         )
     };
-    // Two clients announce most of what there is, and then say nothing.
+    // Two clients announce bodies that use most of the budget, then send nothing.
     let mut silent = Vec::new();
     for _ in 0..2 {
         let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connects");
@@ -178,7 +178,7 @@ async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
     let answer = refused(head("Content-Length: 1000000").into_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
     assert!(answer.to_ascii_lowercase().contains("retry-after: "), "{answer}");
-    // The same when the length is not announced.
+    // A body without an announced length is rejected too.
     let mut chunked = head("Transfer-Encoding: chunked").into_bytes();
     let chunk = vec![b' '; 100_000];
     for _ in 0..5 {
@@ -188,13 +188,13 @@ async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
     }
     let answer = refused(chunked).await;
     assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
-    // A worker's call gets in: the broker says that there is no such job.
+    // A worker's call is admitted: the broker responds that the job does not exist.
     let completion = |key: u64| {
         let path = format!("{}/v2/jobs/{key}/completion", process.rest);
         reqwest::Client::new().post(path).json(&serde_json::json!({"variables": {"a": 1}})).send()
     };
     assert_eq!(completion(1 << 51).await.expect("an answer").status(), 404);
-    // What is announced is given back when the client goes.
+    // The reservation is released when the client disconnects.
     drop(silent);
     let body = format!(r#"{{"processDefinitionId":"none","variables":{}}}"#, document(MIB));
     let begin = Instant::now();

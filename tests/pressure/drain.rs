@@ -1,4 +1,4 @@
-//! A gateway that is told to stop: what it says, what it still does, and how everything it holds ends.
+//! Tests of graceful shutdown: readiness, calls during the drain, and the end of open calls.
 
 use std::time::{Duration, Instant};
 
@@ -55,7 +55,7 @@ async fn everything_ends_well() {
     }
     assert!(leaving.ready().await);
     assert_eq!(state(&leaving).await.expect("a state")["state"], "serving");
-    // Of each kind of call one that waits.
+    // Start one waiting call of each kind.
     let mut client = leaving.client().await;
     let parked = tokio::spawn({
         let mut client = client.clone();
@@ -101,7 +101,7 @@ async fn everything_ends_well() {
     let begin = Instant::now();
     leaving.signal("TERM");
     reaches(&leaving, "announcing").await;
-    // Not ready, but serving.
+    // No longer ready, but still serving.
     assert!(!leaving.ready().await);
     assert_eq!(health(&leaving).await, 2, "NOT_SERVING");
     client.topology(pb::TopologyRequest {}).await.expect("served");
@@ -131,7 +131,7 @@ async fn everything_ends_well() {
     with_result.await.expect("not cancelled").expect("the instance ended");
     assert_eq!(leaving.ended().await, Some(0));
     println!("ended after {:?}", begin.elapsed());
-    // The member left in order: nobody suspects it.
+    // The member left gracefully, so it is not suspected.
     assert!(staying.ready().await);
 }
 
@@ -164,7 +164,7 @@ async fn the_admin_port_can_ask_for_the_end() {
     reaches(&process, "announcing").await;
     let told = state(&process).await.expect("a state");
     assert!(told["cause"].as_str().is_some_and(|cause| cause.starts_with("asked by 127.0.0.1")));
-    // Kubernetes sends its signal in any case: the first is no second one.
+    // Kubernetes always sends SIGTERM, which must not count as a second signal here.
     process.signal("TERM");
     for _ in 0..20 {
         assert_eq!(state(&process).await.expect("it lives")["state"], "announcing");
@@ -174,7 +174,7 @@ async fn the_admin_port_can_ask_for_the_end() {
     assert_eq!(process.ended().await, Some(0));
 }
 
-/// What takes too long is cut off, and its jobs go back.
+/// Calls that outlast the drain timeout are aborted and their jobs are returned.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_end_has_a_time() {
     let mut process = Process::start(&["drain.delay=0s", "drain.timeout=1s"]).await;
@@ -200,8 +200,8 @@ async fn the_end_has_a_time() {
     assert!(stuck.await.expect("not cancelled").is_err());
 }
 
-/// A gateway that drains, and a connection that was made before and has said nothing yet. A proxy that
-/// makes one for each call does not repeat what it sent.
+/// Returns a draining gateway and a connection that was opened earlier but has sent nothing. A
+/// proxy that opens a connection per call does not retry what it has sent.
 async fn connected_before_the_end(port: fn(&Process) -> &str) -> (Process, TcpStream) {
     let settings = ["drain.delay=0s", "proxies.trusted=127.0.0.1", "grpc.proxy_protocol=accept"];
     let process = Process::start(&settings).await;

@@ -1,4 +1,4 @@
-//! A fleet that grows: gateways that join get their share of connections that live long.
+//! Tests that gateways joining a fleet receive their share of long-lived connections.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -13,9 +13,9 @@ use tonic::transport::Channel;
 use crate::process::{Broker, Process, never_sent};
 use crate::restart::{Backend, Balancer};
 
-/// Clients, each with a connection of its own.
+/// Number of clients, each with a separate connection.
 const CLIENTS: usize = 40;
-/// As the defaults, but everything sooner.
+/// The default behavior with shorter intervals.
 const SETTINGS: &[&str] = &[
     "fleet.cluster_id=grows",
     "fleet.load_interval=200ms",
@@ -23,7 +23,7 @@ const SETTINGS: &[&str] = &[
     "fleet.shedding_min_age=2s",
 ];
 
-/// Open gRPC connections by gateway, as the fleet tells them.
+/// Open gRPC connections per gateway, as the fleet reports them.
 async fn connections(process: &Process) -> Vec<u64> {
     let url = format!("{}/cluster/gateways", process.rest);
     let answer = reqwest::get(url).await.expect("answered").text().await.expect("a text");
@@ -32,7 +32,7 @@ async fn connections(process: &Process) -> Vec<u64> {
     gateways.iter().map(|one| one["load"]["connections"].as_u64().expect("a number")).collect()
 }
 
-/// Waits until so many gateways have the same number of connections, give or take a fifth.
+/// Waits until `gateways` gateways have the same number of connections, within 20%.
 async fn even(process: &Process, gateways: usize) -> Duration {
     let begin = Instant::now();
     loop {
@@ -70,7 +70,7 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
                 while !stop.load(Relaxed) {
                     match client.topology(pb::TopologyRequest {}).await {
                         Ok(_) => drop(calls.fetch_add(1, Relaxed)),
-                        // What never left, other libraries repeat by themselves.
+                        // Other gRPC libraries transparently retry calls that were never sent.
                         Err(status) if never_sent(&status) => {}
                         Err(status) => failed.lock().expect("whole").push(status),
                     }

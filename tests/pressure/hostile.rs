@@ -1,5 +1,5 @@
-//! Input made to cost much: bombs, bottomless nesting, endless strings. It is answered soon, and costs
-//! no more memory than its size.
+//! Tests of input designed to be expensive: compression bombs, deep nesting and huge strings. Each
+//! request gets a response and uses memory proportional to its size.
 
 use std::io::Write as _;
 use std::pin::Pin;
@@ -21,7 +21,7 @@ use crate::process::{MIB, Process, creation, document};
 /// Much more than any of it takes on an idle machine.
 const SOON: Duration = Duration::from_secs(20);
 
-/// A gzip stream of 4 MB that inflates to 4 GB: the same compressed mebibyte again and again.
+/// A 4 MB gzip stream that inflates to 4 GB by repeating one compressed mebibyte.
 fn bomb() -> Vec<u8> {
     let mut deflate = Compress::new(Compression::best(), false);
     let mut mebibyte = Vec::with_capacity(64 * 1024);
@@ -48,8 +48,8 @@ impl HttpBody for Whole {
     }
 }
 
-/// Sends message bytes that say that they are compressed; the status and its text, which are empty
-/// for a success.
+/// Sends a message with the compressed flag set. Returns the gRPC status and message, which are
+/// empty on success.
 async fn send_compressed(channel: &mut Channel, message: &[u8]) -> (String, String) {
     let mut framed = vec![1];
     framed.extend(u32::try_from(message.len()).expect("a length").to_be_bytes());
@@ -75,7 +75,7 @@ async fn a_bomb_costs_nothing() {
     let process = Process::start(&["threads.grpc=2"]).await;
     let channel = Channel::from_shared(process.grpc.clone()).expect("an address");
     let mut channel = channel.connect().await.expect("connects");
-    // What any first compressed request needs.
+    // Warm up, so that one-time allocations for decompression are not measured.
     let mut small = flate2::write::GzEncoder::new(Vec::new(), Compression::fast());
     small.write_all(&[0x12, 1, b'k']).expect("compresses");
     let small = small.finish().expect("compresses");
@@ -88,14 +88,14 @@ async fn a_bomb_costs_nothing() {
     assert_eq!((&*code, &*text), ("8", "Decompressed gRPC message exceeds maximum size 4194304"));
     assert!(took < Duration::from_secs(2), "{took:?}");
     assert!(cost < 8 * MIB, "{cost} bytes");
-    // Cut off, spoilt, and with something behind it.
+    // Truncated, corrupt and empty streams, and one with trailing bytes.
     for spoilt in [&bomb[..20], b"gzip", &[]] {
         assert_eq!(send_compressed(&mut channel, spoilt).await.0, "13");
     }
     assert_eq!(send_compressed(&mut channel, &[&small[..], b"more"].concat()).await.0, "");
 }
 
-/// Texts that are hard on a reader of JSON, and whether they are a document after all.
+/// Inputs that stress a JSON parser, and whether each is a valid document.
 fn hard() -> Vec<(&'static str, String, bool)> {
     let million = 1_000_000;
     vec![
@@ -122,13 +122,13 @@ async fn hard_documents_are_answered_soon_and_cost_no_more_than_their_size() {
     process.deploy("p").await;
     let mut client = process.client().await;
     let rest = reqwest::Client::new();
-    // The largest there is, so that what is measured is not the first use of anything.
+    // Warm up with the largest allowed document, so that one-time allocations are not measured.
     drop(client.create_process_instance(creation("p", document(4_000_000))).await);
     let before = process.peak();
     for (name, text, is_document) in hard() {
         let begin = Instant::now();
         let answered = client.create_process_instance(creation("p", text.clone())).await;
-        // A broker may still say that it is too much for it.
+        // The broker may still reject a valid document as too large.
         let code = answered.as_ref().map_or_else(tonic::Status::code, |_| Code::Ok);
         assert_eq!(code == Code::InvalidArgument, !is_document, "{name}: {answered:?}");
         let body = format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#);
@@ -141,7 +141,7 @@ async fn hard_documents_are_answered_soon_and_cost_no_more_than_their_size() {
         assert_eq!(status == 400, !is_document, "{name}: {status}");
         assert!(begin.elapsed() < SOON, "{name}: {:?}", begin.elapsed());
     }
-    // A few copies of the largest of them: as it came, translated, on its way to the broker.
+    // Allow a few copies of the largest input: received, transcoded, and sent to the broker.
     let cost = process.peak().saturating_sub(before);
     println!("hard documents: {} MiB", cost / MIB);
     assert!(cost < 32 * MIB, "{cost} bytes");
@@ -167,8 +167,8 @@ async fn a_string_of_twenty_million_characters_needs_no_more_than_it_is_paid_for
     assert!(process.cpu() < SOON, "{:?} of processor time", process.cpu());
     let cost = process.peak().saturating_sub(before);
     println!("20 MB: {} MiB", cost / MIB);
-    // As it came, decoded, translated, on its way to the broker, each with room to grow; and the
-    // allocator may keep what was used for the first while the second is served.
+    // One copy each for received, decoded, transcoded and sent to the broker, all with spare
+    // capacity. The allocator may also retain the first request's memory during the second.
     assert!(cost < 9 * text.len(), "{cost} bytes");
     assert!(client.topology(pb::TopologyRequest {}).await.is_ok(), "it lives");
 }

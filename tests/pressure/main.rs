@@ -1,5 +1,5 @@
-//! Gateways as processes of their own, in front of an embedded broker: asked for more than they
-//! have memory for, by clients that abuse HTTP, and stopped under load.
+//! Tests of gateway processes in front of an embedded broker: under memory pressure, with clients
+//! that abuse HTTP, and shutting down under load.
 
 mod abuse;
 mod budget;

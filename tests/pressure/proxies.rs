@@ -1,4 +1,5 @@
-//! Clients behind proxies: who they are in sessions and in the access log, and who is believed.
+//! Tests of clients behind proxies: their addresses in sessions and in the access log, and which
+//! proxies are trusted.
 
 use std::time::Instant;
 
@@ -11,7 +12,7 @@ use crate::raw::{
     END_HEADERS, END_STREAM, HEADERS, PREFACE, Raw, SETTINGS, frame, frames, headers,
 };
 
-/// A header of version 2 for a client of this address.
+/// A PROXY protocol v2 header for this client address.
 fn second(client: [u8; 4], port: u16) -> Vec<u8> {
     let begin = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c";
     [&begin[..], &client, &[127, 0, 0, 1], &port.to_be_bytes(), &[0, 80]].concat()
@@ -19,7 +20,7 @@ fn second(client: [u8; 4], port: u16) -> Vec<u8> {
 
 const GET: &str = "GET /v2/topology HTTP/1.1\r\nHost: a\r\n";
 
-/// What the server says to these bytes over REST, up to the end of the first answer's head.
+/// Sends these bytes to the REST port and reads up to the end of the first response's headers.
 async fn ask(process: &Process, bytes: &[u8]) -> String {
     let mut raw = Raw::connect(&process.rest).await;
     raw.send(bytes).await;
@@ -35,7 +36,7 @@ async fn ask(process: &Process, bytes: &[u8]) -> String {
     String::from_utf8_lossy(&answer).into_owned()
 }
 
-/// Entries of the access log with this value of a member, as soon as there are any.
+/// Waits for access log entries in which a field has this value, and returns them.
 async fn logged(file: &std::path::Path, member: &str, value: &str) -> Vec<Value> {
     let mut retry = Retry::default();
     loop {
@@ -63,12 +64,12 @@ async fn clients_behind_proxies_are_known_by_their_own_addresses() {
         &log,
     ])
     .await;
-    // Whoever has no header, or half of one, is not served.
+    // Connections with a missing or incomplete PROXY header are not served.
     for begin in [&b"GET /v2/topology HTTP/1.1\r\n\r\n"[..], b"PROXY TCP4 x\r\n"] {
         assert_eq!(ask(&process, begin).await, "");
     }
     assert_eq!(process.metric(&series("rest", "proxy_protocol")).await, 2);
-    // Both versions; and the header of requests over it means nothing, for their client is no proxy.
+    // Both protocol versions. `X-Forwarded-For` is ignored, because the client is not a proxy.
     let forged = format!("{GET}X-Forwarded-For: 203.0.113.1\r\n\r\n");
     let with = |header: &[u8]| [header, forged.as_bytes()].concat();
     let answer = ask(&process, &with(&second([198, 51, 100, 7], 4711))).await;
@@ -79,12 +80,12 @@ async fn clients_behind_proxies_are_known_by_their_own_addresses() {
         let entries = logged(&file, "peer", peer).await;
         assert_eq!(entries[0]["forwarded_for"], Value::Null);
     }
-    // A proxy that speaks for itself, and requests that it passes on.
+    // A proxy that connects on its own behalf and forwards requests.
     let through = format!("PROXY UNKNOWN\r\n{GET}X-Forwarded-For: 203.0.113.9, 192.0.2.5\r\n\r\n");
     assert!(ask(&process, through.as_bytes()).await.starts_with("HTTP/1.1 200 "));
     let entries = logged(&file, "forwarded_for", "192.0.2.5").await;
     assert!(entries[0]["peer"].as_str().is_some_and(|peer| peer.starts_with("127.0.0.1:")));
-    // gRPC: with a header, and, from a trusted proxy, without.
+    // gRPC with a PROXY header, and without one from a trusted proxy.
     for (client, header) in
         [("198.51.100.8:9", second([198, 51, 100, 8], 9)), ("127.0.0.1:", Vec::new())]
     {
@@ -107,7 +108,7 @@ async fn clients_behind_proxies_are_known_by_their_own_addresses() {
     }
 }
 
-/// The header of the PROXY protocol has the same time as what comes after it.
+/// The PROXY header has the same timeout as the request headers that follow it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn half_a_header_is_not_waited_for() {
     let process = Process::start(&[

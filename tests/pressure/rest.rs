@@ -1,5 +1,4 @@
-//! REST over HTTP/2 and HTTP/1.1: clients that abuse it, connections that get old, and the end of the
-//! gateway.
+//! Tests of REST over HTTP/2 and HTTP/1.1: abusive clients, connection age limits and shutdown.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -62,7 +61,7 @@ async fn floods_of_frames_end_with_the_connection() {
 async fn what_is_begun_must_be_finished_in_time() {
     let settings = ["abuse.header_timeout=500ms", "abuse.body_timeout=1s", "limits.connections=8"];
     let process = Process::start(&settings).await;
-    // Whoever says nothing has a place like everybody else, but not for long.
+    // A silent client occupies a connection slot only until the timeout.
     let beginnings: [&[u8]; 5] = [
         b"",
         &PREFACE[..10],
@@ -78,7 +77,7 @@ async fn what_is_begun_must_be_finished_in_time() {
         })
         .await;
     }
-    // A slow body is the request's affair, and counts as that.
+    // A slow body is counted against the request, not the connection.
     let counted = process.metric(&series("rest", "slow_headers")).await;
     let mut raw = Raw::connect(&process.rest).await;
     let head = "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\n\
@@ -90,7 +89,7 @@ async fn what_is_begun_must_be_finished_in_time() {
     assert_eq!(process.metric(&series("rest", "slow_headers")).await, counted);
 }
 
-/// Requests one after the other over one client, until told to stop; how many, and what failed.
+/// Sends sequential requests with one client until stopped. Counts them and collects failures.
 async fn requests(
     client: reqwest::Client,
     url: String,
@@ -137,7 +136,7 @@ async fn old_connections_are_told_to_go_and_no_request_fails() {
     }
 }
 
-/// RFC 9113 §6.8: first a GOAWAY that names no stream, at last one that names the last.
+/// RFC 9113 §6.8: an initial GOAWAY with the maximum stream id, then one with the last stream id.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_idle_connection_ends_in_two_steps() {
     let process = Process::start(&["rest.max_connection_idle=2s"]).await;
@@ -152,8 +151,8 @@ async fn an_idle_connection_ends_in_two_steps() {
         bytes.extend(more);
     }
     assert!(frames(&bytes).contains(&(HEADERS, 1)), "its request was answered");
-    // It does not go before its client knows.
-    // The library may have sent a PING of its own beside that of the gateway.
+    // The connection stays open until the client acknowledges. h2 may have sent its own PING in
+    // addition to the gateway's.
     let ping = bytes.windows(8).find(|part| part == b"shutdown").expect("the PING");
     assert!(raw.send(&frame(PING, 1, 0, ping)).await);
     let ended = raw.ended().await;
@@ -161,7 +160,7 @@ async fn an_idle_connection_ends_in_two_steps() {
     assert!(process.metric(&series("rest", "max_connection_idle")).await >= 1);
 }
 
-/// Two gateways behind a balancer; one leaves under load of both kinds of HTTP.
+/// One of two gateways behind a balancer shuts down under HTTP/1.1 and HTTP/2 load.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_gateway_leaves_without_a_failed_request() {
     let settings = ["drain.delay=500ms", "drain.timeout=20s"];
@@ -181,7 +180,7 @@ async fn a_gateway_leaves_without_a_failed_request() {
         let url = format!("{address}{TOPOLOGY}");
         load.spawn(requests(client, url, Arc::clone(&stop), Arc::clone(&done)));
     }
-    // What waits is answered, over both.
+    // Waiting polls get a response over both protocols.
     let poll = |client: reqwest::Client| {
         let body = json!({
             "type": "none", "timeout": 1000, "maxJobsToActivate": 1, "requestTimeout": 300_000,

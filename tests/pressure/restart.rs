@@ -1,8 +1,7 @@
-//! Two gateways behind a balancer, restarted one after the other under load: no call fails, and no
-//! job is lost.
+//! Tests a rolling restart of two gateways under load: no call fails and no job is lost.
 //!
-//! The balancer is what a Kubernetes service is: it looks who is ready, gives each new connection
-//! to one of those, and leaves the connections there are alone.
+//! The balancer behaves like a Kubernetes service. It probes readiness, sends each new connection
+//! to a ready gateway, and leaves existing connections alone.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -19,13 +18,13 @@ use tonic::transport::Channel;
 
 use crate::process::{Process, complete, creation, never_sent, take};
 
-/// How often the balancer looks who is ready.
+/// The interval of the balancer's readiness probes.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// A gateway that new connections may go to.
+/// A gateway that can receive new connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backend {
-    /// Where it takes connections.
+    /// The address it listens on.
     pub address: String,
     pub monitoring: String,
 }
@@ -49,7 +48,7 @@ pub struct Balancer {
 }
 
 impl Balancer {
-    /// Listens; gives back its address.
+    /// Starts the balancer and returns it with its address.
     pub async fn start() -> (Arc<Self>, String) {
         let balancer = Arc::new(Self::default());
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -93,7 +92,7 @@ impl Balancer {
         };
         drop(client.set_nodelay(true));
         drop(server.set_nodelay(true));
-        // Its end is the connection's end, whoever began it.
+        // The connection ends when either side closes it.
         drop(tokio::io::copy_bidirectional(&mut client, &mut server).await);
     }
 
@@ -105,14 +104,14 @@ impl Balancer {
     }
 }
 
-/// What the load did.
+/// State and counters of the load generator.
 #[derive(Default)]
 struct Tally {
-    /// Nothing more is created.
+    /// Set to stop creating instances.
     enough: AtomicBool,
-    /// Workers end, too.
+    /// Set to stop the workers too.
     stop: AtomicBool,
-    /// Who still creates.
+    /// Number of tasks that are still creating instances.
     creators: AtomicUsize,
     created: AtomicUsize,
     other_calls: AtomicUsize,
@@ -120,9 +119,10 @@ struct Tally {
     streams: AtomicUsize,
     completed: Mutex<HashSet<i64>>,
     failed: Mutex<Vec<String>>,
-    /// Calls that were sent again because they had not left.
+    /// Calls that were retried because they had never been sent.
     resent: AtomicUsize,
-    /// Polls and streams that ended with an error: no unary calls, but nothing that should be.
+    /// Polls and streams that ended with an error. They are not unary calls, but must not fail
+    /// either.
     broken: Mutex<Vec<String>>,
 }
 
@@ -155,7 +155,7 @@ async fn creator(mut client: Client, tally: Arc<Tally>) {
     tally.creators.fetch_sub(1, Relaxed);
 }
 
-/// Jobs are locked for ten minutes: one that is lost is not seen again in this test.
+/// Jobs are locked for ten minutes, so a lost job does not reappear during the test.
 const LOCK: i64 = 600_000;
 
 async fn finish(client: &mut Client, tally: &Tally, job: i64) {
@@ -230,7 +230,7 @@ async fn streaming_worker(mut client: Client, tally: Arc<Tally>) {
             }
         };
         while tally.running() {
-            // The end of the test ends it, too.
+            // Wake up regularly to check whether the test is over.
             let next = tokio::time::timeout(Duration::from_millis(200), jobs.message());
             match next.await {
                 Ok(Ok(Some(job))) => finish(&mut client, &tally, job.key).await,
@@ -245,7 +245,7 @@ async fn streaming_worker(mut client: Client, tally: Arc<Tally>) {
     }
 }
 
-/// Starts everybody, each with a connection of their own.
+/// Starts all clients, each with a separate connection.
 fn load(address: &str, tally: &Arc<Tally>) -> JoinSet<()> {
     let client = || {
         let endpoint = Channel::from_shared(address.to_owned()).expect("an address");
@@ -265,7 +265,7 @@ fn load(address: &str, tally: &Arc<Tally>) -> JoinSet<()> {
 
 const SETTINGS: [&str; 2] = ["drain.delay=500ms", "drain.timeout=20s"];
 
-/// Puts a new gateway in the place of one, as a rolling update with one gateway more does.
+/// Replaces a gateway, like a rolling update with a surge of one.
 async fn restart(balancer: &Balancer, mut old: Process) -> Process {
     let new = Process::beside(old.broker(), &SETTINGS).await;
     balancer.replace(&Backend::of(&old), Backend::of(&new));
@@ -301,7 +301,7 @@ async fn a_rolling_restart_costs_nothing() {
         second = restart(&balancer, second).await;
     }
     tally.enough.store(true, Relaxed);
-    // The workers go on, for what a stream brought to a client that leaves is locked.
+    // Keep the workers running, because jobs streamed to a disconnecting client would stay locked.
     let mut retry = Retry::default();
     let done = || tally.completed.lock().expect("whole").len();
     let left = || tally.created.load(Relaxed).saturating_sub(done());

@@ -1,5 +1,6 @@
-//! Fleets of gateways over gossip cores, with three brokers that carry what they do not understand: what
-//! everybody maps at every moment, and how long a change takes to be everywhere.
+//! Simulates gateway fleets on gossip cores, with three brokers that relay the announcements
+//! without understanding them. Checks every gateway's partition map at each step, and how long a
+//! change takes to propagate.
 
 use std::collections::BTreeSet;
 
@@ -14,9 +15,9 @@ use crate::setting;
 
 const BROKERS: usize = 3;
 const PARTITIONS: u16 = 12;
-/// How often gateways look at themselves and each other.
+/// The interval at which gateways refresh their announcement and fleet view.
 const STEP: Millis = Millis(250);
-/// Nothing takes longer than this to be known everywhere in fair weather.
+/// Maximum propagation time on a healthy network.
 const PATIENCE: Millis = Millis(120_000);
 
 struct Gateway {
@@ -71,7 +72,7 @@ fn cluster() -> ClusterView {
     }
 }
 
-/// Brokers 0 and 1 are in racks "0" and "1", and so are the gateways by their numbers.
+/// Brokers 0 and 1 are in racks "0" and "1". Gateways are assigned to these racks by number.
 fn rack_of(broker: &BrokerView) -> Option<&'static str> {
     ["0", "1"].get(usize::try_from(broker.id.0).ok()?).copied()
 }
@@ -98,7 +99,7 @@ impl Simulation {
         self.world.nodes[self.gateways[at].node].swim.is_some()
     }
 
-    /// Runs the world for a step, and lets everybody look.
+    /// Advances the simulation by one step and refreshes every gateway.
     fn step(&mut self) {
         self.world.run(STEP);
         for at in 0..self.gateways.len() {
@@ -144,7 +145,7 @@ impl Simulation {
         fleet::partitions(view, &self.cluster, &|broker| rack_of(broker), client, None)
     }
 
-    /// What holds at every moment, whatever a gateway knows of the others.
+    /// Checks the invariants that hold regardless of what a gateway knows about the others.
     fn check(&self, at: usize) {
         let view = self.gateways[at].fleet.view();
         let mapping = self.mapping(at, "client");
@@ -162,7 +163,8 @@ impl Simulation {
         }
     }
 
-    /// Whether all gateways that run know exactly those that serve, and tell clients the same.
+    /// Whether all running gateways see exactly the serving ones and report the same map to
+    /// clients.
     fn agree(&self) -> bool {
         let running: Vec<usize> = (0..self.gateways.len()).filter(|at| self.runs(*at)).collect();
         let serving: BTreeSet<String> = running
@@ -178,7 +180,7 @@ impl Simulation {
         running.iter().all(|at| known(at) == serving && Some(self.mapping(*at, "client")) == first)
     }
 
-    /// How long it takes until they do.
+    /// Returns the time until the gateways agree.
     fn settle(&mut self, what: &str) -> Millis {
         let began = self.world.now;
         while !self.agree() {
@@ -198,7 +200,7 @@ impl Simulation {
     }
 }
 
-/// How long each kind of change took, the longest.
+/// The longest propagation time for each kind of change.
 #[derive(Debug, Default)]
 struct Times {
     join: i64,
@@ -228,7 +230,7 @@ fn life(seed: u64, gateways: usize, times: &mut Times) {
         times.crash = times.crash.max(simulation.settle("a crash").0);
         simulation.start(at);
         simulation.settle("a return");
-        // Bad weather, and a network in two: everybody still maps everything.
+        // On a lossy, partitioned network every gateway still maps every partition.
         simulation.world.weather = Weather { loss: 0.2, duplicate: 0.2, delay_max: Millis(60) };
         for node in &mut simulation.world.nodes {
             node.side = u8::from(node.id.as_str().parse::<usize>().expect("a number") % 2 == 0);

@@ -1,7 +1,7 @@
-//! Seeded simulations of the cores: no sockets, no clock, any number of bad days per second.
+//! Seeded simulations of the cores, without sockets or a real clock.
 //!
-//! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` that many random ones, `SIM_STEPS=n` sets how many
-//! faults each run goes through. A failure prints its seed; add it to `seeds.txt` with the fix.
+//! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n random ones, and `SIM_STEPS=n` sets the number
+//! of faults per run. A failure prints its seed; add it to `seeds.txt` with the fix.
 
 mod fleet;
 mod gossip;
@@ -12,7 +12,7 @@ fn setting(name: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
 }
 
-/// Seeds that once failed, or that are worth keeping for what they do.
+/// Seeds that once failed or that cover an interesting scenario.
 fn pinned_seeds() -> Vec<u64> {
     include_str!("seeds.txt")
         .lines()

@@ -1,14 +1,14 @@
-//! Certificates made for a test.
+//! Generates certificates for tests.
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType, IsCa, Issuer,
     KeyIdMethod, KeyPair, KeyUsagePurpose, RevokedCertParams, date_time_ymd,
 };
 
-/// Issues certificates.
+/// A certificate authority.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
-    /// Its own certificate.
+    /// The CA certificate in PEM.
     pub certificate: String,
 }
 
@@ -19,7 +19,7 @@ pub struct Issued {
 }
 
 impl Authority {
-    /// An authority of this name.
+    /// Creates a self-signed CA with this common name.
     pub fn new(name: &str) -> Self {
         let key = KeyPair::generate().expect("a key");
         let mut params = params(name);
@@ -33,7 +33,7 @@ impl Authority {
         Self { issuer: Issuer::new(params, key), certificate }
     }
 
-    /// A certificate for `localhost` with this common name.
+    /// Issues a certificate for `localhost` with this common name.
     pub fn issue(&self, name: &str) -> Issued {
         self.issue_with(name, |params| {
             let names = ["localhost", "127.0.0.1"].map(str::to_owned).to_vec();
@@ -42,7 +42,7 @@ impl Authority {
         })
     }
 
-    /// A list that revokes the certificates of these serial numbers.
+    /// Returns a CRL that revokes these serial numbers.
     #[allow(dead_code, reason = "not all tests need it")]
     pub fn revoked(&self, serials: &[u64]) -> String {
         let of = |serial: &u64| RevokedCertParams {
@@ -53,7 +53,7 @@ impl Authority {
         };
         let list = CertificateRevocationListParams {
             this_update: date_time_ymd(2024, 1, 1),
-            // Long ago: an issuer that is late must not lock everybody out.
+            // Already expired: a late CRL update must not lock out all clients.
             next_update: date_time_ymd(2024, 2, 1),
             crl_number: 1.into(),
             issuing_distribution_point: None,
@@ -63,7 +63,7 @@ impl Authority {
         list.signed_by(&self.issuer).and_then(|list| list.pem()).expect("a list")
     }
 
-    /// A certificate with this common name, no other names, and `change`.
+    /// Issues a certificate with this common name and no alternative names, modified by `change`.
     pub fn issue_with(&self, name: &str, change: impl FnOnce(&mut CertificateParams)) -> Issued {
         let key = KeyPair::generate().expect("a key");
         let mut params = params(name);

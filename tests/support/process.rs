@@ -1,4 +1,5 @@
-//! beegate as a process, the broker it talks to, and what the system says of its memory.
+//! Runs beegate as a child process, optionally with a separate broker, and reads its resource
+//! usage.
 
 #![allow(dead_code, reason = "each suite takes what it needs")]
 
@@ -17,10 +18,10 @@ use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
 
-/// Mebibytes.
+/// One mebibyte.
 pub const MIB: usize = 1 << 20;
 
-/// On loopback, at ports of the system's choice. What is added belongs to `[broker]`.
+/// Ephemeral ports on loopback. Appended lines belong to `[broker]`.
 const PORTS: &str = r#"
 grpc = { host = "127.0.0.1", port = 0 }
 rest = { host = "127.0.0.1", port = 0 }
@@ -32,7 +33,7 @@ command_port = 0
 internal_port = 0
 "#;
 
-/// The binary, without the variables of whoever runs the tests.
+/// A command for the binary, with an empty environment.
 pub fn beegate() -> Command {
     let named = std::env::var_os("BEEGATE_BINARY");
     let mut command = Command::new(named.unwrap_or_else(|| env!("CARGO_BIN_EXE_beegate").into()));
@@ -40,7 +41,7 @@ pub fn beegate() -> Command {
     command
 }
 
-/// Runs the binary to its end.
+/// Runs a command to completion and returns its exit code, stdout and stderr.
 pub fn run(command: &mut Command) -> (i32, String, String) {
     let Output { status, stdout, stderr } = command.output().expect("runs");
     let text = |bytes| String::from_utf8(bytes).expect("text");
@@ -55,7 +56,7 @@ pub fn address(url: &str) -> &str {
 /// A running gateway, killed when it is dropped.
 pub struct Process {
     child: Child,
-    /// None if it has its embedded one.
+    /// `None` if it uses its embedded broker.
     broker: Option<Arc<Broker>>,
     folder: TempDir,
     log: Mutex<mpsc::UnboundedReceiver<String>>,
@@ -89,21 +90,21 @@ impl Drop for Broker {
 }
 
 impl Process {
-    /// Starts broker and gateway, and waits until the gateway knows all leaders.
+    /// Starts a broker and a gateway, and waits until the gateway has discovered all leaders.
     pub async fn start(settings: &[&str]) -> Self {
         Self::beside(Broker::start(), settings).await
     }
 
-    /// The same with a broker that there is already.
+    /// Starts a gateway in front of an existing broker.
     pub async fn beside(broker: Arc<Broker>, settings: &[&str]) -> Self {
         let contact = format!("cluster.initial_contact_points={}", broker.contact());
-        // On a busy machine it would shed load, which only one test is about.
+        // Disable load shedding, which a busy machine would trigger. Only one test needs it.
         let settings =
             [&["broker.enabled=false", "limits.max_queue_time=0s", &contact], settings].concat();
         Self::spawn(Some(broker), "", &settings).await
     }
 
-    /// The same with its embedded broker, and these lines in its file.
+    /// Starts a gateway with its embedded broker and these lines in its configuration file.
     pub async fn embedded(lines: &str) -> Self {
         Self::spawn(None, lines, &[]).await
     }
@@ -117,7 +118,7 @@ impl Process {
         let mut child = command.stderr(Stdio::piped()).spawn().expect("starts");
         let errors = BufReader::new(child.stderr.take().expect("a pipe"));
         let (told, log) = mpsc::unbounded_channel();
-        // Printed, so that a test that fails shows it.
+        // Echo the log, so that it appears in the output of a failed test.
         std::thread::spawn(move || {
             let mut lines =
                 errors.lines().map_while(Result::ok).inspect(|line| eprintln!("{line}"));
@@ -152,7 +153,7 @@ impl Process {
         leaders == 3 && !ready.is_ok_and(|response| response.status() == 503)
     }
 
-    /// Waits for a line of the log with this text.
+    /// Waits for a log line that contains `text`.
     pub async fn logged(&self, text: &str) -> String {
         let mut log = self.log.lock().await;
         loop {
@@ -163,7 +164,7 @@ impl Process {
         }
     }
 
-    /// Puts other lines into its file.
+    /// Replaces the additional lines in the configuration file.
     pub fn rewrite(&self, lines: &str) {
         write_config(&self.folder, lines);
     }
@@ -181,14 +182,14 @@ impl Process {
         self.child.id()
     }
 
-    /// A connection of its own.
+    /// Returns a client with a new connection.
     pub async fn client(&self) -> GatewayClient<Channel> {
         let endpoint = Channel::from_shared(self.grpc.clone()).expect("an address");
         GatewayClient::new(endpoint.connect().await.expect("connects"))
             .max_encoding_message_size(usize::MAX)
     }
 
-    /// A number of kibibytes that the system knows of the process, in bytes.
+    /// Reads a memory figure from `/proc/<pid>/status`, in bytes.
     fn memory(&self, name: &str) -> usize {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()));
         let status = status.expect("the process lives");
@@ -197,17 +198,17 @@ impl Process {
         kib * 1024
     }
 
-    /// User and system time so far, in steps of 10 ms.
+    /// User and system CPU time so far, with a resolution of 10 ms.
     pub fn cpu(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid()));
         let stat = stat.expect("the process lives");
-        // The name in parentheses may contain blanks: fields are counted after it.
+        // The name in parentheses may contain spaces, so count fields after it.
         let fields = stat.rsplit_once(')').expect("a name").1.split_whitespace();
         let ticks: u64 = fields.skip(11).take(2).map(|n| n.parse::<u64>().expect("a number")).sum();
         Duration::from_millis(ticks * 10)
     }
 
-    /// A number that the gateway tells of `limits.request_bytes`.
+    /// The value of a metric for the limit `limits.request_bytes`.
     pub async fn of_request_bytes(&self, name: &str) -> u64 {
         self.metric(&format!("{name}{{limit=\"limits.request_bytes\"}}")).await
     }
@@ -219,7 +220,7 @@ impl Process {
         value.expect("the metric").trim().parse().expect("a number")
     }
 
-    /// The broker it uses.
+    /// The gateway's broker.
     pub fn broker(&self) -> Arc<Broker> {
         self.broker.clone().expect("it was started beside one")
     }
@@ -231,7 +232,7 @@ impl Process {
         assert!(sent.expect("kill is there").success());
     }
 
-    /// Waits until it ended; its exit code, if it has one.
+    /// Waits for the process to exit and returns its exit code, if any.
     pub async fn ended(&mut self) -> Option<i32> {
         let mut retry = Retry::default();
         loop {
@@ -242,23 +243,23 @@ impl Process {
         }
     }
 
-    /// Whether balancers may send clients here.
+    /// Whether the readiness probe succeeds.
     pub async fn ready(&self) -> bool {
         let answer = reqwest::get(format!("{}/ready", self.monitoring)).await;
         answer.is_ok_and(|answer| answer.status() == 200)
     }
 
-    /// Bytes in memory now.
+    /// Current resident memory in bytes.
     pub fn resident(&self) -> usize {
         self.memory("VmRSS")
     }
 
-    /// Most bytes that were ever in memory.
+    /// Peak resident memory in bytes.
     pub fn peak(&self) -> usize {
         self.memory("VmHWM")
     }
 
-    /// Deploys a process with one service task whose type is its id.
+    /// Deploys a process with one service task whose job type is the process id.
     pub async fn deploy(&self, id: &str) {
         let xml = format!(
             r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -275,7 +276,7 @@ impl Process {
         let request =
             pb::DeployResourceRequest { resources: vec![resource], tenant_id: String::new() };
         self.client().await.deploy_resource(request).await.expect("deploys");
-        // Every partition knows it when three creations in a row, one each, succeed.
+        // Creations are round-robin, so three successes in a row cover all partitions.
         let mut client = self.client().await;
         let begin = Instant::now();
         let mut known = 0;
@@ -287,7 +288,7 @@ impl Process {
     }
 }
 
-/// Puts the whole file in its place at once, as Kubernetes does.
+/// Replaces the file atomically, as Kubernetes does.
 fn write_config(folder: &TempDir, lines: &str) {
     let new = folder.path().join("gate.new");
     std::fs::write(&new, format!("{PORTS}{lines}")).expect("writes");
@@ -301,9 +302,9 @@ impl Drop for Process {
     }
 }
 
-/// Whether a call failed because its connection went away before it left, or because the gateway said
-/// that it will not look at it (it is after the last one that GOAWAY names; RFC 9113 §6.8). gRPC
-/// libraries send such a call again by themselves, without telling; tonic does not.
+/// Whether a call failed because its connection closed before it was sent, or because its stream id
+/// is above the last one in the gateway's GOAWAY (RFC 9113 §6.8). Most gRPC libraries retry such
+/// calls transparently, but tonic does not.
 pub fn never_sent(status: &Status) -> bool {
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
@@ -320,7 +321,7 @@ pub fn never_sent(status: &Status) -> bool {
     false
 }
 
-/// The start of an instance.
+/// A request to create an instance.
 pub fn creation(id: &str, variables: String) -> pb::CreateProcessInstanceRequest {
     pb::CreateProcessInstanceRequest {
         bpmn_process_id: id.to_owned(),
@@ -330,12 +331,12 @@ pub fn creation(id: &str, variables: String) -> pb::CreateProcessInstanceRequest
     }
 }
 
-/// A document of about so many bytes.
+/// A JSON document of about this size.
 pub fn document(bytes: usize) -> String {
     format!(r#"{{"a":"{}"}}"#, "x".repeat(bytes))
 }
 
-/// Jobs of a type that are there now, without their variables.
+/// Activates the currently available jobs of a type, without variables, and returns their keys.
 pub async fn take(client: &mut GatewayClient<Channel>, job_type: &str, max: i32) -> Vec<i64> {
     let request = pb::ActivateJobsRequest {
         r#type: job_type.to_owned(),

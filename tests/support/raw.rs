@@ -1,4 +1,4 @@
-//! A client that writes the frames of HTTP/2 itself, and so can write wrong ones.
+//! A client that writes raw HTTP/2 frames, including invalid ones.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub const CONTINUATION: u8 = 9;
 pub const END_STREAM: u8 = 1;
 pub const END_HEADERS: u8 = 4;
 
-/// What clients send first.
+/// The client connection preface.
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
@@ -31,7 +31,7 @@ pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The headers of a call, as literals that are neither indexed nor Huffman coded (RFC 7541 §6.2.2).
+/// The headers of a gRPC call, as literals without indexing or Huffman coding (RFC 7541 §6.2.2).
 pub fn headers(rpc: &str) -> Vec<u8> {
     let path = format!("/gateway_protocol.Gateway/{rpc}");
     literals(&[
@@ -44,7 +44,7 @@ pub fn headers(rpc: &str) -> Vec<u8> {
     ])
 }
 
-/// The same of a request for something over REST.
+/// The headers of a GET request, encoded like [`headers`].
 pub fn get(path: &str) -> Vec<u8> {
     let fixed = [(":method", "GET"), (":scheme", "http"), (":authority", "beegate")];
     literals(&[&fixed[..], &[(":path", path)]].concat())
@@ -62,16 +62,16 @@ fn literals(headers: &[(&str, &str)]) -> Vec<u8> {
     out
 }
 
-/// How the server ended a connection.
+/// How the server closed a connection.
 #[derive(Debug, Default)]
 pub struct Ended {
-    /// Code and text of the last GOAWAY.
+    /// Error code and debug data of the last GOAWAY.
     pub goaway: Option<(u32, String)>,
-    /// Whether it was closed in order.
+    /// Whether the connection was closed without a reset.
     pub in_order: bool,
 }
 
-/// Kind and stream of each whole frame in these bytes.
+/// The type and stream id of each complete frame in these bytes.
 pub fn frames(mut bytes: &[u8]) -> Vec<(u8, u32)> {
     let mut found = Vec::new();
     while let Some((head, rest)) = bytes.split_at_checked(9) {
@@ -88,13 +88,13 @@ pub struct Raw {
 }
 
 impl Raw {
-    /// Connects to `http://host:port` and says nothing.
+    /// Connects to `http://host:port` without sending anything.
     pub async fn connect(address: &str) -> Self {
         let address = address.trim_start_matches("http://");
         Self { stream: TcpStream::connect(address).await.expect("connects") }
     }
 
-    /// The same from this address of the machine.
+    /// Like [`Raw::connect`], from this local address.
     pub async fn connect_from(local: [u8; 4], address: &str) -> Self {
         let address = address.trim_start_matches("http://").parse().expect("an address");
         let socket = TcpSocket::new_v4().expect("a socket");
@@ -102,7 +102,7 @@ impl Raw {
         Self { stream: socket.connect(address).await.expect("connects") }
     }
 
-    /// The same with an HTTP/2 greeting.
+    /// Connects and sends the HTTP/2 preface and settings.
     pub async fn greeted(address: &str) -> Self {
         let mut raw = Self::connect(address).await;
         let greeting = [PREFACE, &frame(SETTINGS, 0, 0, &[])].concat();
@@ -110,13 +110,13 @@ impl Raw {
         raw
     }
 
-    /// Whether the server still takes bytes. Gives up what it does not take at once for long.
+    /// Writes bytes. Returns `false` if the write fails or blocks for five seconds.
     pub async fn send(&mut self, bytes: &[u8]) -> bool {
         let sent = tokio::time::timeout(Duration::from_secs(5), self.stream.write_all(bytes)).await;
         sent.is_ok_and(|sent| sent.is_ok())
     }
 
-    /// Sends this again and again until the server closed the connection, or `most` were sent.
+    /// Sends frames until the server closes the connection or `max` have been sent.
     pub async fn flood(&mut self, mut next: impl FnMut(u32) -> Vec<u8>, most: u32) -> Ended {
         const AT_ONCE: u32 = 50;
         let mut sent = 0;
@@ -130,7 +130,7 @@ impl Raw {
         self.ended().await
     }
 
-    /// Reads until the server closed the connection.
+    /// Reads until the server closes the connection.
     pub async fn ended(&mut self) -> Ended {
         let mut bytes = Vec::new();
         let read = tokio::time::timeout(PATIENCE, self.stream.read_to_end(&mut bytes)).await;
@@ -149,7 +149,7 @@ impl Raw {
         Ended { goaway, in_order }
     }
 
-    /// The next bytes.
+    /// Reads the next available bytes.
     pub async fn read_some(&mut self) -> Vec<u8> {
         let mut buffer = vec![0; 16 * 1024];
         let read = tokio::time::timeout(PATIENCE, self.stream.read(&mut buffer)).await;

@@ -1,4 +1,4 @@
-//! Signs tokens for tests, with keys that protect nothing (tests/keys).
+//! Signs JWTs with the test-only keys in `tests/keys`.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -9,7 +9,7 @@ use ring::signature::{
 };
 use serde_json::{Value, json};
 
-/// The two keys of tests/keys.
+/// The first test-only RSA key, in PKCS#8.
 pub const RSA_1: &[u8] = include_bytes!("../keys/test-only-rsa-1.pk8");
 pub const RSA_2: &[u8] = include_bytes!("../keys/test-only-rsa-2.pk8");
 
@@ -19,7 +19,7 @@ enum Pair {
     P521(p521::ecdsa::SigningKey),
 }
 
-/// Anything but random, which is good enough to sign with a key that everybody knows.
+/// A deterministic RNG, which is sufficient for signing with a public test key.
 struct Counter(u8);
 
 impl p521::elliptic_curve::rand_core::CryptoRng for Counter {}
@@ -60,7 +60,7 @@ pub fn encoded(bytes: impl AsRef<[u8]>) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// A token of these parts, signed by whatever `sign` does.
+/// Builds a token from a header and claims, with the signature that `sign` returns.
 pub fn token(header: &Value, claims: &Value, sign: impl FnOnce(&[u8]) -> Vec<u8>) -> String {
     let signed = format!("{}.{}", encoded(header.to_string()), encoded(claims.to_string()));
     let signature = encoded(sign(signed.as_bytes()));
@@ -118,13 +118,13 @@ impl Signer {
         }
     }
 
-    /// A token with these claims.
+    /// Signs a token with these claims.
     pub fn token(&self, claims: &Value) -> String {
         let header = json!({"alg": self.algorithm, "typ": "JWT", "kid": self.kid});
         token(&header, claims, |signed| self.sign(signed))
     }
 
-    /// The public key as an identity provider publishes it.
+    /// The public key as a JWK.
     pub fn jwk(&self) -> Value {
         match &self.pair {
             Pair::Rsa(pair) => {
@@ -140,14 +140,14 @@ impl Signer {
         }
     }
 
-    /// An uncompressed point as a key.
+    /// Converts an uncompressed curve point to a JWK.
     fn point(&self, curve: &str, point: &[u8]) -> Value {
         let (x, y) = point[1..].split_at((point.len() - 1) / 2);
         json!({"kty": "EC", "crv": curve, "kid": self.kid, "x": encoded(x), "y": encoded(y)})
     }
 }
 
-/// A document with the public keys of these signers.
+/// A JWKS document with the public keys of these signers.
 pub fn jwks(signers: &[&Signer]) -> String {
     json!({"keys": signers.iter().map(|signer| signer.jwk()).collect::<Vec<_>>()}).to_string()
 }

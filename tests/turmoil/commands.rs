@@ -1,4 +1,4 @@
-//! What the simulated clients send, and what they read from jobs.
+//! Commands of the simulated clients, and accessors for the jobs they receive.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use beegate::wire::record::{
 };
 use bytes::Bytes;
 
-/// A process with one task of the type that is its own id.
+/// A process with one task whose job type is the process id.
 fn process(id: &str, tag: u64) -> String {
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -45,8 +45,8 @@ fn command(kind: CommandKind, key: Key, route: Route, record: &impl Record) -> C
     }
 }
 
-/// Deploys the process `id`. `tag` comes with each of its jobs: a broker that lost its memory counts
-/// its keys from the start again, and then tells its jobs from earlier ones.
+/// Deploys the process `id`. Each of its jobs carries `tag`. A restarted broker reuses keys, so the
+/// tag distinguishes its jobs from earlier ones.
 pub fn deploy(id: &str, tag: u64) -> Command {
     let resource_name = format!("{id}.bpmn");
     let resource = Binary(Bytes::from(process(id, tag)));
@@ -112,7 +112,7 @@ pub fn number(job: &JobRecord) -> u64 {
     variables["n"]
 }
 
-/// The tag of the deployment that a job comes from.
+/// The tag of the deployment that a job belongs to.
 pub fn tag(job: &JobRecord) -> u64 {
     let headers: BTreeMap<String, String> =
         rmp_serde::from_slice(&job.custom_headers.0).expect("texts by name");

@@ -1,4 +1,4 @@
-//! The software of the simulated hosts: a broker, and gateways with clients on the same host.
+//! The simulated hosts: a broker, and gateways with their clients.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -21,17 +21,17 @@ use crate::ledger::Ledger;
 pub const PARTITIONS: u16 = 3;
 pub const GATEWAYS: usize = 2;
 pub const BROKER: &str = "broker";
-/// Limit of each command.
+/// The timeout of each command.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMAND_PORT: u16 = 26501;
 const INTERNAL_PORT: u16 = 26502;
-/// How long a worker may keep a job.
+/// The job timeout.
 const LOCK_MS: i64 = 5_000;
 const POLL_MS: i64 = 8_000;
-/// A poll that waits through everything.
+/// A poll timeout that outlasts the simulation.
 const PARKED_MS: i64 = 3_600_000;
 
-/// The processes, which are also the types of their jobs.
+/// The process ids, which are also the job types.
 pub const WORK: &str = "work";
 pub const PARKED: &str = "parked";
 
@@ -39,16 +39,16 @@ pub fn gateway_name(gateway: usize) -> String {
     format!("gateway-{gateway}")
 }
 
-/// What the hosts and the test share.
+/// State shared between the hosts and the test.
 pub struct Stage {
     pub ledger: RefCell<Ledger>,
     pub broker: RefCell<Option<broker::BrokerHandle>>,
     pub gateways: RefCell<[Option<Gateway>; GATEWAYS]>,
     /// Whether clients create instances.
     pub creating: Cell<bool>,
-    /// Set to create one instance for those who wait for [`PARKED`].
+    /// Set to create one instance for the clients that wait for [`PARKED`].
     pub wake_parked: Cell<bool>,
-    /// Parked polls that were served.
+    /// Number of parked polls that received a job.
     pub parked_served: Cell<u64>,
 }
 
@@ -68,7 +68,7 @@ impl Stage {
 fn config() -> Config {
     let mut config = Config::defaults();
     config.broker.node_id = 0;
-    // Searches have a thread, whose pace no seed decides.
+    // Searches run on a separate thread, which would make the simulation nondeterministic.
     config.broker.finished_instances = 0;
     config.broker.partitions = PARTITIONS;
     config.broker.host = BROKER.to_owned();
@@ -77,7 +77,7 @@ fn config() -> Config {
     config
 }
 
-/// The broker's host.
+/// Runs the broker's host.
 pub async fn broker(stage: Rc<Stage>) -> turmoil::Result {
     let config = config();
     let handle = broker::start_here(&config.broker, &config.cluster).await?;
@@ -86,7 +86,7 @@ pub async fn broker(stage: Rc<Stage>) -> turmoil::Result {
     std::future::pending().await
 }
 
-/// A gateway's host. The gateway has the same member id in each of its lives.
+/// Runs a gateway's host. The gateway keeps its member id across restarts.
 pub async fn gateway(stage: Rc<Stage>, number: usize) -> turmoil::Result {
     let mut config = config();
     config.cluster.member_id = gateway_name(number);
@@ -140,7 +140,7 @@ impl Client {
         answer
     }
 
-    /// Creates instances, without waiting for one before the next.
+    /// Creates instances without waiting for earlier creations to complete.
     async fn create(self) {
         loop {
             self.pause(200..1500).await;
@@ -165,7 +165,7 @@ impl Client {
             }
             Err(error) if error.class() == ErrorClass::NotFound => {
                 self.deploy(process).await;
-                // What is created for the sake of one waiting client must be created.
+                // The instance for a parked poll must not be lost, so retry.
                 if process == PARKED {
                     self.stage.wake_parked.set(true);
                 }
@@ -180,7 +180,7 @@ impl Client {
             ledger.tags += 1;
             ledger.tags
         };
-        // If it fails, the next creation fails, too, and somebody deploys again.
+        // If this fails, the next creation fails too and triggers another deployment.
         drop(self.execute(commands::deploy(process, tag)).await);
     }
 
@@ -202,7 +202,7 @@ impl Client {
         }
     }
 
-    /// Takes what comes until the end, and sometimes goes away before it.
+    /// Handles deliveries until they end, and sometimes disconnects early.
     async fn work(&self, deliveries: &mut JobDeliveries) {
         while let Some(delivery) = deliveries.next().await {
             let delivery = match delivery {
@@ -219,7 +219,7 @@ impl Client {
                 }
             };
             if random::rng().random_bool(0.05) {
-                // The client went away: the jobs go back.
+                // The client disconnects, so its jobs are returned.
                 return;
             }
             self.take(delivery);
@@ -243,8 +243,8 @@ impl Client {
         delivery.delivered();
     }
 
-    /// Completes a job that was taken in this life of the broker. In another one, its key is another
-    /// job's.
+    /// Completes a job unless the broker has restarted since its activation. After a restart the
+    /// key may belong to a different job.
     async fn finish(&self, life: u64, job: Key) {
         for _ in 0..3 {
             if self.stage.ledger.borrow().broker_lives != life {
@@ -252,7 +252,7 @@ impl Client {
             }
             let answer = self.execute(commands::complete(job)).await;
             match answer {
-                // Not found: completed by this command before, or by another worker.
+                // Not found means that an earlier attempt or another worker completed the job.
                 Err(error) if error.class() != ErrorClass::NotFound => {
                     self.pause(100..1000).await;
                 }
@@ -261,7 +261,7 @@ impl Client {
         }
     }
 
-    /// Waits for a job that comes when all is over.
+    /// Waits for a job that is only created at the end of the simulation.
     async fn park(self) {
         loop {
             let poll = commands::poll(PARKED, LOCK_MS, PARKED_MS);

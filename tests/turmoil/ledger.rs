@@ -1,5 +1,5 @@
-//! What the clients asked, and what became of it. Whatever must never happen is noted as a complaint
-//! the moment it happens.
+//! Records the clients' requests and their outcomes, and detects invariant violations as they
+//! occur.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -10,24 +10,24 @@ use beegate::model::CommandKind;
 
 use crate::hosts::REQUEST_TIMEOUT;
 
-/// How much later than its deadline an answer may come.
+/// How long after its deadline a response may still arrive.
 const SLACK: Duration = Duration::from_millis(1_500);
 
-/// One execution of a creation, whichever broker process did it: its deployment's tag and instance.
+/// Identifies an execution of a creation across broker restarts: deployment tag and instance key.
 pub type Execution = (u64, i64);
 
-/// A creation that a client asked for.
+/// An instance creation that a client requested.
 #[derive(Debug)]
 struct Creation {
-    /// The broker's life it was asked in.
+    /// The broker generation in which it was requested.
     asked_in: u64,
-    /// The instance and the life of the broker it was answered in.
+    /// The instance key and the broker generation of the response.
     answered: Option<(i64, u64)>,
-    /// Executions that came to light by their jobs.
+    /// Executions that were observed through their jobs.
     executions: BTreeSet<Execution>,
 }
 
-/// An answer that is waited for.
+/// A request that awaits its response.
 #[derive(Debug)]
 struct Open {
     gateway: usize,
@@ -37,25 +37,25 @@ struct Open {
 
 #[derive(Debug, Default)]
 pub struct Ledger {
-    /// Lives of the broker so far; it forgets everything between two.
+    /// The broker generation, incremented on each start. A restart loses all state.
     pub broker_lives: u64,
     pub gateway_lives: u64,
     pub tags: u64,
     creations: BTreeMap<u64, Creation>,
     open: BTreeMap<u64, Open>,
     asked: u64,
-    /// Activations that a gateway handed to a client: execution, and the end of the lock. A broker
-    /// that hears nothing of a pushed job offers it to another gateway, so two may have it.
+    /// Activations that a gateway delivered to a client: gateway, execution and job deadline. If a
+    /// push is not acknowledged, the broker offers the job to another gateway, so two may have it.
     activations: BTreeSet<(usize, Execution, i64)>,
     pub errors: BTreeMap<String, u64>,
     pub answers: u64,
     pub jobs: u64,
     pub complaints: Vec<String>,
-    /// Changes with everything that clients see, and when.
+    /// A hash of everything that clients observe, including timing.
     pub trace: u64,
-    /// Whether errors are to be expected.
+    /// Whether errors are expected.
     pub faulty: bool,
-    /// Completions that may have met another job, which has the same key in the broker's new life.
+    /// Completions that may have hit a different job with the same key after a broker restart.
     pub strays: usize,
 }
 
@@ -80,14 +80,14 @@ impl Ledger {
         n
     }
 
-    /// A command leaves a client.
+    /// Records that a client sent a command.
     pub fn ask(&mut self, gateway: usize, kind: CommandKind, since: Duration) -> u64 {
         self.asked += 1;
         self.open.insert(self.asked, Open { gateway, kind, since });
         self.asked
     }
 
-    /// Its answer is there.
+    /// Records the response to a command.
     pub fn answered(&mut self, asked: u64, now: Duration, error: Option<&GatewayError>) {
         let Some(open) = self.open.remove(&asked) else {
             return self.complain(format!("answered twice, or to a dead client: {asked}"));
@@ -108,7 +108,7 @@ impl Ledger {
             | ErrorClass::Overloaded
             | ErrorClass::QuotaExceeded
             | ErrorClass::Aborted => self.faulty,
-            // The broker lost its memory; or a worker completes a job for the second time.
+            // The broker lost its state, or a worker completed a job twice.
             ErrorClass::NotFound => self.faulty || open.kind == CommandKind::CompleteJob,
             _ => false,
         };
@@ -117,12 +117,12 @@ impl Ledger {
         }
     }
 
-    /// A gateway died with its clients.
+    /// Drops the pending requests of a gateway that crashed together with its clients.
     pub fn forget(&mut self, gateway: usize) {
         self.open.retain(|_, open| open.gateway != gateway);
     }
 
-    /// Notes answers that are overdue.
+    /// Reports overdue responses as violations.
     pub fn look(&mut self, now: Duration) {
         let late: Vec<String> = self
             .open
@@ -133,7 +133,7 @@ impl Ledger {
         self.complaints.extend(late);
     }
 
-    /// A creation was answered with this instance.
+    /// Records the instance that a creation returned.
     pub fn created(&mut self, n: u64, instance: i64) {
         let life = self.broker_lives;
         let creation = self.creations.get_mut(&n).expect("was asked for");
@@ -141,7 +141,7 @@ impl Ledger {
         self.check_executions(n);
     }
 
-    /// A job reached a client of this gateway.
+    /// Records that a job reached a client of this gateway.
     pub fn activated(&mut self, gateway: usize, n: u64, execution: Execution, deadline: i64) {
         self.jobs += 1;
         self.note((gateway, n, execution, deadline));
@@ -162,12 +162,12 @@ impl Ledger {
         }
     }
 
-    /// A worker knows that a job is complete that it took in this life of the broker.
+    /// Records the completion of a job that was activated in this broker generation.
     pub fn completed(&mut self, life: u64) {
         self.strays += usize::from(life != self.broker_lives);
     }
 
-    /// Creations that the living broker has executed and whose job no client got.
+    /// Creations that the current broker has executed but whose job no client received.
     pub fn unseen(&self) -> Vec<String> {
         let life = self.broker_lives;
         let owed = |creation: &Creation| {

@@ -1,4 +1,4 @@
-//! One life of a cluster: load, bad days, healing, and what must be true then.
+//! One simulation run: load, faults, recovery and the final checks.
 
 use std::cell::Cell;
 use std::fmt;
@@ -14,20 +14,20 @@ use turmoil::Sim;
 
 use crate::hosts::{self, BROKER, GATEWAYS, PARTITIONS, Stage, gateway_name};
 
-/// The grain of simulated time.
+/// The resolution of simulated time.
 const TICK: Duration = Duration::from_millis(10);
-/// Time for everybody to have met at the start.
+/// Time for the initial discovery.
 const MEETING: Duration = Duration::from_secs(5);
-/// Time after the last fault in which all leaders must be known again, everywhere.
+/// Time after the last fault within which every gateway must know all leaders again.
 const LEADERS: Duration = Duration::from_secs(30);
-/// Time for what faults left behind: connections that are silently dead, locks of jobs, calls.
+/// Time for the effects of faults to clear: half-open connections, job locks and pending calls.
 const SETTLING: Duration = Duration::from_secs(40);
-/// Time with load and without faults, in which no call may fail.
+/// Time under load without faults, during which no call may fail.
 const QUIET: Duration = Duration::from_secs(10);
-/// Time for workers to complete all that was created.
+/// Time for workers to complete all remaining jobs.
 const DRAINING: Duration = Duration::from_secs(40);
 
-/// What a life was like.
+/// Statistics of a run.
 #[derive(Debug, PartialEq)]
 pub struct Outcome {
     pub simulated: Duration,
@@ -36,7 +36,7 @@ pub struct Outcome {
     created: usize,
     broker_lives: u64,
     gateway_lives: u64,
-    /// Differs with anything that clients saw.
+    /// A hash of everything that clients observed.
     trace: u64,
     healed_in: Duration,
     errors: std::collections::BTreeMap<String, u64>,
@@ -61,7 +61,7 @@ impl fmt::Display for Outcome {
 }
 
 thread_local! {
-    /// Panics of this thread, also those that a runtime catches.
+    /// Number of panics on this thread, including those that a runtime catches.
     static PANICS: Cell<usize> = const { Cell::new(0) };
 }
 
@@ -81,12 +81,12 @@ struct World {
     rng: StdRng,
     sim: Sim<'static>,
     stage: Rc<Stage>,
-    /// What happened, for whoever reads a failure.
+    /// Event log for failure messages.
     diary: Vec<String>,
     panics: usize,
 }
 
-/// Lives through `faults` bad days.
+/// Runs a simulation with `faults` faults.
 pub fn live(seed: u64, faults: u64) -> Outcome {
     count_panics();
     let mut world = World::new(seed);
@@ -129,7 +129,7 @@ impl World {
             .enable_random_order()
             .build();
         let stage = Stage::new();
-        // Cold starts happen once per life, before anybody can answer.
+        // Errors are expected during the cold start, before any broker can respond.
         stage.ledger.borrow_mut().faulty = true;
         let shared = Rc::clone(&stage);
         sim.host(BROKER, move || hosts::broker(Rc::clone(&shared)));
@@ -171,7 +171,7 @@ impl World {
         self.look();
     }
 
-    /// Runs until `is_so`, at most for `time`; how long that took.
+    /// Runs until the condition holds, for at most `time`, and returns the elapsed time.
     fn until(&mut self, what: &str, time: Duration, is_so: impl Fn(&Self) -> bool) -> Duration {
         let begin = self.sim.elapsed();
         while !is_so(self) {
@@ -183,7 +183,7 @@ impl World {
         self.sim.elapsed() - begin
     }
 
-    /// Fails on anything that must never be.
+    /// Fails if an invariant is violated.
     fn look(&self) {
         let mut ledger = self.stage.ledger.borrow_mut();
         ledger.look(self.sim.elapsed());
@@ -254,7 +254,7 @@ impl World {
         }
         let time = self.seconds(1, 40);
         self.run(time);
-        // Often the next fault finds the network as the last one left it.
+        // Often leave the network unrepaired, so that faults overlap.
         if self.rng.random_bool(0.6) {
             self.mend();
             let time = self.seconds(0, 20);
@@ -281,7 +281,7 @@ impl World {
         (0..GATEWAYS).map(gateway_name).chain([BROKER.to_owned()]).collect()
     }
 
-    /// The broker's process ends without a word, or its machine does, and a new one starts.
+    /// Crashes the broker's process or its machine, then restarts it.
     fn crash_broker(&mut self) {
         let down = self.seconds(0, 25);
         self.note(format!("the broker is down for {down:?} and forgets everything"));
@@ -306,7 +306,7 @@ impl World {
         self.until("all leaders are known", LEADERS, Self::knows_leaders)
     }
 
-    /// Without faults nothing fails.
+    /// Checks that no call fails in the absence of faults.
     fn calm(&mut self) {
         self.stage.ledger.borrow_mut().faulty = false;
         let before = self.stage.ledger.borrow().created_count();
@@ -326,7 +326,7 @@ impl World {
         what(&broker.as_ref().expect("the broker runs").observe())
     }
 
-    /// Nothing that was created is lost, and who waited through it all is served.
+    /// Checks that no created instance is lost and that the parked polls are served.
     fn drain(&mut self) {
         self.stage.ledger.borrow_mut().faulty = true; // parked: the first creation finds no process
         self.stage.creating.set(false);
@@ -335,7 +335,7 @@ impl World {
         self.until("a parked poll is served", DRAINING, |world| {
             world.stage.parked_served.get() > served
         });
-        // What the broker tells of itself is up to 100 ms old.
+        // The broker's status can be up to 100 ms old.
         self.run(Duration::from_secs(1));
         self.until("all work is done", DRAINING, |world| {
             world.stage.ledger.borrow().is_idle()

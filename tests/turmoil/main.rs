@@ -1,12 +1,13 @@
-//! Whole gateways and the whole embedded broker in a simulated network, with bad days.
+//! Runs complete gateways and the embedded broker on a simulated network with fault injection.
 //!
-//! The actors, the transport, the membership and the broker are the shipped ones; only sockets,
-//! time and chance are [turmoil](https://docs.rs/turmoil)'s (feature `simulation`). One life is a
-//! broker with three partitions and two gateways with load, a number of faults, a healing, and the
-//! questions of `life.rs`.
+//! The actors, transport, membership and broker are the production code. Only sockets, time and
+//! randomness come from [turmoil](https://docs.rs/turmoil) (feature `simulation`). A run has one
+//! broker with three partitions and two gateways under load. It injects faults, repairs the
+//! network, and then applies the checks in `scenario.rs`.
 //!
-//! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` that many besides the pinned ones, `SIM_STEPS=n` sets how
-//! many faults each run goes through. A failure prints its seed; add it to `seeds.txt` with the fix.
+//! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n in addition to the pinned ones, and
+//! `SIM_STEPS=n` sets the number of faults per run. A failure prints its seed; add it to
+//! `seeds.txt` with the fix.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -16,9 +17,9 @@ mod hosts;
 mod ledger;
 mod life;
 
-/// Seeds besides the pinned ones, unless `SIM_SEEDS` says.
+/// Default number of seeds in addition to the pinned ones (`SIM_SEEDS`).
 const SEEDS: u64 = 1;
-/// Faults of a life, unless `SIM_STEPS` says.
+/// Default number of faults per run (`SIM_STEPS`).
 const FAULTS: u64 = 6;
 
 /// Reads a number from the environment.
@@ -27,7 +28,7 @@ fn setting(name: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
 }
 
-/// Seeds that once failed, or that are worth keeping for what they do, and some more.
+/// The pinned seeds, which once failed or cover an interesting scenario, plus additional ones.
 fn seeds() -> Vec<u64> {
     if let Some(seed) = setting("SIM_SEED") {
         return vec![seed];
@@ -47,7 +48,7 @@ fn gateways_and_broker_outlive_partitions_holds_and_crashes() {
     let seeds = Mutex::new(seeds().into_iter());
     let simulated = Mutex::new(Duration::ZERO);
     let next = || seeds.lock().ok().and_then(|mut seeds| seeds.next());
-    // A simulation is bound to its thread, and several threads have one each.
+    // A simulation is bound to its thread, so run one per thread.
     let work = || {
         while let Some(seed) = next() {
             let outcome = life::live(seed, faults);

@@ -1,7 +1,8 @@
-//! What a broker newer than known says: recorded bytes, altered the way newer versions alter them.
+//! Forward compatibility tests: recorded messages, extended as a future broker would extend them.
 //!
-//! SBE grows by a higher schema version, a longer block and more variable data; records grow by
-//! properties; protobuf by fields; enums by values. None of it may keep us from reading the rest.
+//! SBE messages gain a higher schema version, a longer block and more variable data. Records gain
+//! properties, protobuf messages gain fields, and enums gain values. The known parts must still
+//! decode.
 
 use std::collections::BTreeMap;
 
@@ -25,10 +26,10 @@ use crate::support;
 
 const VERSION: u16 = 99;
 const EXTRA: [u8; 5] = [0xee; 5];
-/// A variable-length field: its length, then text.
+/// A variable-length field: a length followed by a string.
 const MORE_DATA: [u8; 7] = [3, 0, 0, 0, b'n', b'e', b'w'];
 
-/// The same SBE message from a schema with a longer block and one more field at its end.
+/// Re-encodes an SBE message for a schema with a longer block and an extra trailing field.
 fn newer(message: &[u8]) -> Bytes {
     let word = |at: usize| u16::from_le_bytes([message[at], message[at + 1]]);
     let block = word(0);
@@ -145,7 +146,8 @@ fn more_properties(value: &Value, out: &mut Vec<u8>) {
             }
             for (name, value) in map {
                 more_properties(&json!(name), out);
-                // A map that is a property's value may be the user's own, but a push holds a job.
+                // A nested map may be user data and is left alone, except for the job record in a
+                // push.
                 if value.is_object() && name != "record" {
                     plain(value, out);
                 } else {
@@ -215,7 +217,7 @@ fn pushes_and_stream_answers_of_a_newer_schema() {
     assert_eq!(StreamError::decode(&newer(&error)).expect("readable"), known);
 }
 
-/// Broker info with longer blocks and entries, more data at the end, and another version.
+/// Broker info with longer blocks and entries, extra trailing data and a different version.
 fn newer_info(info: &BrokerInfo) -> Vec<u8> {
     let mut out = Vec::new();
     for field in [16 + 5, 201, 0, VERSION] {
@@ -281,8 +283,8 @@ fn broker_info_of_a_newer_schema() {
     assert_eq!(read.health, sent.health);
 }
 
-/// A whole member of the future: unknown properties beside a newer broker info, through gossip into
-/// the view that commands are routed by.
+/// A future member with unknown properties and newer broker info passes through gossip into the
+/// routing view.
 #[test]
 fn a_newer_broker_is_routed_to() {
     let file = support::bytes("cluster", "swim-gossip-1.hex");
@@ -308,7 +310,7 @@ fn a_newer_broker_is_routed_to() {
 fn configuration_of_a_newer_schema() {
     let payload = support::bytes("cluster", "topology-gossip-full.hex");
     let known = config::decode(&payload).expect("readable").expect("one");
-    // Field 99, of each wire type a newer schema could use.
+    // Field 99, with each wire type that a newer schema could use.
     let number = [0x98, 0x06, 0x07];
     let text = [0x9a, 0x06, 0x03, b'n', b'e', b'w'];
     let fixed = [0x9d, 0x06, 1, 2, 3, 4];

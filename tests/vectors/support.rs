@@ -1,4 +1,4 @@
-//! Reading vector files, and damaging them.
+//! Helpers to read and corrupt vector files.
 
 use std::path::PathBuf;
 
@@ -32,7 +32,7 @@ pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Hands every truncation and every single bit flip of `bytes` to `read`, which must not panic.
+/// Passes every truncation and every single bit flip of `bytes` to `read`, which must not panic.
 pub fn damage(bytes: &[u8], mut read: impl FnMut(&[u8])) {
     for end in 0..bytes.len() {
         read(&bytes[..end]);

@@ -1,4 +1,4 @@
-//! What is known to be wrong with the crates of `Cargo.lock`, by the list that is kept beside this file.
+//! Checks the crates in `Cargo.lock` against the security advisories in `xtask/advisories.txt`.
 
 use std::collections::HashMap;
 use std::fs;
@@ -18,7 +18,7 @@ const HEAD: &str = "\
 # the GitHub Advisory Database, CC-BY-4.0. Written by `cargo xtask advisories DIRECTORY`.
 ";
 
-/// One advisory, as a line of the list has it.
+/// An advisory, parsed from one line of the list.
 struct Advisory<'a> {
     id: &'a str,
     package: &'a str,
@@ -52,8 +52,8 @@ struct Package {
     version: Version,
 }
 
-/// Fails if a dependency has an advisory that `deny.toml` does not accept with a reason, or if that
-/// accepts one that no dependency has.
+/// Fails if a dependency has an advisory that `deny.toml` does not ignore with a reason, or if
+/// `deny.toml` ignores an advisory that affects no dependency.
 pub fn check() -> Result<()> {
     let read = |path: &str| fs::read_to_string(root().join(path)).context(path.to_owned());
     let lock: Lock = toml::from_str(&read("Cargo.lock")?)?;
@@ -69,7 +69,7 @@ pub fn check() -> Result<()> {
     Ok(())
 }
 
-/// The ids that are accepted with a reason.
+/// The advisory ids that `deny.toml` ignores with a reason.
 fn accepted(deny: &str) -> Result<Vec<String>> {
     let deny: Table = deny.parse()?;
     let ignored = deny["advisories"]["ignore"].as_array().context("deny.toml: no list `ignore`")?;
@@ -94,7 +94,7 @@ fn findings(list: &str, lock: &Lock) -> Result<Vec<(String, String)>> {
     Ok(found)
 }
 
-/// Writes the list anew from a checkout of the database.
+/// Regenerates the list from a checkout of the advisory database.
 pub fn refresh(database: &Path) -> Result<()> {
     let mut lines = Vec::new();
     for package in
@@ -110,7 +110,7 @@ pub fn refresh(database: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The line for one of the database's files, if it was not withdrawn.
+/// Summarizes a database file as one line, unless the advisory was withdrawn.
 fn summary(file: &str) -> Result<Option<String>> {
     let Some((head, _)) = file.split_once("```toml").and_then(|(_, rest)| rest.split_once("\n```"))
     else {

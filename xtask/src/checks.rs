@@ -1,4 +1,4 @@
-//! What must be clean before anything is tested.
+//! Static checks that run before the tests.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,7 +8,7 @@ use anyhow::Result;
 use crate::interop::tours::environment;
 use crate::{advisories, cargo};
 
-/// Formatting, lints, documentation and dependencies.
+/// Checks formatting, lints, documentation and dependencies.
 pub fn run() -> Result<()> {
     let bin = environment("lint-venv", "lint-requirements.txt")?;
     scripts(&bin)?;
@@ -25,7 +25,7 @@ pub fn run() -> Result<()> {
     )
 }
 
-/// Lints of the suites in Python, the pages and the tour in JavaScript.
+/// Lints the Python suites and the JavaScript of the pages and the tour.
 fn scripts(bin: &Path) -> Result<()> {
     crate::run(Command::new(bin.join("ruff")).args(["check", "--no-cache", "."]))?;
     let pages = ["src/api/assets", "src/api/admin/page", "src/api/http/page"];
@@ -33,7 +33,7 @@ fn scripts(bin: &Path) -> Result<()> {
     crate::run(Command::new(bin.join("oxlint")).arg("--deny-warnings").args(scripts))
 }
 
-/// Licences and sources of all crates, and what is known to be wrong with them.
+/// Checks the licenses, sources and advisories of all crates.
 fn dependencies(bin: &Path) -> Result<()> {
     let check = ["check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
     crate::run(Command::new(bin.join("cargo-deny")).args(check))?;

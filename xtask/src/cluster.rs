@@ -1,8 +1,7 @@
-//! A cluster of embedded brokers on loopback, each in a process of its own: for trying things by hand and
-//! for the suites.
+//! A cluster of embedded brokers on loopback, one process each, for manual testing and the suites.
 //!
-//! `up` leaves the processes running and notes their ids in the cache; `down` stops exactly those.
-//! A [`Cluster`] does both: it is up while the value lives.
+//! `up` leaves the processes running and records their ids in the cache; `down` stops exactly
+//! those. A [`Cluster`] does both and runs until it is dropped.
 
 mod control;
 
@@ -20,20 +19,20 @@ use crate::gateway::{self, get};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
 const STOP_LIMIT: Duration = Duration::from_secs(20);
-/// First port unless `--ports` names another; below the ephemeral range, so that no outgoing
-/// connection sits on one of ours.
+/// The default for `--ports`. It is below the ephemeral range, so that no outgoing connection
+/// occupies one of the ports.
 const PORTS: u16 = 27000;
 
-/// What to start.
+/// The size and ports of a cluster.
 #[derive(Clone, Debug)]
 pub struct Shape {
-    /// How many brokers.
+    /// Number of brokers.
     pub brokers: u16,
-    /// How many partitions.
+    /// Number of partitions.
     pub partitions: u16,
-    /// First port; clusters side by side differ in it.
+    /// The first port. Concurrent clusters need different values.
     pub ports: u16,
-    /// By node id, how far the ports of brokers are from where they were at first.
+    /// Port offsets of relocated brokers, by node id.
     pub moved: BTreeMap<u16, u16>,
 }
 
@@ -44,12 +43,12 @@ impl Default for Shape {
 }
 
 impl Shape {
-    /// Reads `--brokers N --partitions N --ports N`.
+    /// Parses `--brokers N --partitions N --ports N`.
     pub fn from_words(words: &[&str]) -> Result<Self> {
         Self::default().with_words(words)
     }
 
-    /// The same with what the words say otherwise.
+    /// Overrides fields with command-line arguments.
     pub fn with_words(self, words: &[&str]) -> Result<Self> {
         let mut shape = self;
         let mut words = words.iter();
@@ -74,7 +73,7 @@ impl Shape {
         (0..self.brokers).map(address).collect()
     }
 
-    /// Where a broker listens.
+    /// The ports of a broker.
     pub fn broker_ports(&self, node: u16) -> gateway::Ports {
         let base = self.ports + node * 10 + self.moved.get(&node).unwrap_or(&0);
         gateway::Ports {
@@ -87,7 +86,7 @@ impl Shape {
         }
     }
 
-    /// What makes one of the processes a broker of this cluster.
+    /// The settings that make a process a broker of this cluster.
     fn settings_of(&self, node: u16, folder: &Path) -> Vec<String> {
         let ports = self.broker_ports(node);
         let mut settings = vec![
@@ -115,16 +114,17 @@ fn folder(ports: u16) -> Result<PathBuf> {
     Ok(cache()?.join(format!("cluster-{ports}")))
 }
 
-/// A cluster that is stopped when the value goes, whatever the reason.
+/// A running cluster that is stopped on drop.
 pub struct Cluster {
-    /// What was started.
+    /// The cluster's size and ports.
     pub shape: Shape,
     binary: PathBuf,
     folder: PathBuf,
 }
 
 impl Cluster {
-    /// Starts it and waits until it is ready; what an earlier run with these ports left is stopped.
+    /// Starts the cluster and waits until it is ready. Stops leftovers of an earlier run on the
+    /// same ports first.
     pub fn start(shape: Shape) -> Result<Self> {
         let folder = folder(shape.ports)?;
         stop(&folder)?;
@@ -147,7 +147,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts the process of a broker, with what its partitions did so far, and returns before it is ready.
+    /// Starts a broker process with its existing partition data. Does not wait until it is ready.
     pub fn start_broker(&self, node: u16) -> Result<()> {
         let log = self.broker_log(node);
         let log = OpenOptions::new().create(true).append(true).open(log)?;
@@ -156,7 +156,7 @@ impl Cluster {
             start.args(["--set", &setting]);
         }
         let child = start
-            // Not in the repository: its config.toml must not be picked up.
+            // Run outside the repository, so that its config.toml is not picked up.
             .current_dir(&self.folder)
             .env_remove("BEEGATE_BINARY")
             .stdin(Stdio::null())
@@ -169,7 +169,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until a broker serves.
+    /// Waits until a broker is ready.
     pub fn wait_until_ready(&self, node: u16) -> Result<()> {
         let (monitoring, began) = (self.shape.broker_ports(node).monitoring, Instant::now());
         while began.elapsed() < START_LIMIT {
@@ -184,12 +184,12 @@ impl Cluster {
         )
     }
 
-    /// Log of a broker.
+    /// The path of a broker's log.
     pub fn broker_log(&self, node: u16) -> PathBuf {
         self.folder.join(format!("broker-{node}.log"))
     }
 
-    /// Stops it; dropping does the same without telling of errors.
+    /// Stops the cluster. Unlike dropping it, this returns errors.
     pub fn stop(self) -> Result<()> {
         stop(&self.folder).map(drop)
     }
@@ -221,21 +221,21 @@ pub fn up(shape: Shape) -> Result<()> {
     Ok(())
 }
 
-/// Stops what `up` started with these ports; reads `--ports N`.
+/// Stops the cluster that `up` started on the ports given by `--ports N`.
 pub fn down(words: &[&str]) -> Result<()> {
     let stopped = stop(&folder(Shape::from_words(words)?.ports)?)?;
     println!("stopped {stopped} processes");
     Ok(())
 }
 
-/// Has a broker of a cluster that is up lead a partition: `PARTITION BROKER [--ports N]`.
+/// Transfers leadership of a partition in a running cluster: `PARTITION BROKER [--ports N]`.
 pub fn lead(words: &[&str]) -> Result<()> {
     let [partition, broker, options @ ..] = words else { bail!("which partition, which broker?") };
     let shape = Shape::from_words(options)?;
     control::hand_over(&shape, partition.parse()?, broker.parse()?)
 }
 
-/// Ids of processes that `up` started and that still run.
+/// Ids of the processes started by `up` that are still running.
 fn pids(folder: &Path) -> Vec<(PathBuf, u32)> {
     let Ok(entries) = fs::read_dir(folder) else { return Vec::new() };
     entries
@@ -243,17 +243,17 @@ fn pids(folder: &Path) -> Vec<(PathBuf, u32)> {
         .map(|entry| entry.path())
         .filter(|path| path.extension().is_some_and(|e| e == "pid"))
         .filter_map(|path| Some((path.clone(), fs::read_to_string(path).ok()?.parse().ok()?)))
-        // The id may have been given to somebody else since: its working directory must be ours.
+        // The pid may have been reused, so check the working directory.
         .filter(|(_, pid)| fs::read_link(format!("/proc/{pid}/cwd")).is_ok_and(|cwd| cwd == folder))
         .collect()
 }
 
-/// Stops what was started with this folder, and says how many processes that were.
+/// Stops the processes started in this folder and returns their number.
 fn stop(folder: &Path) -> Result<usize> {
     let running = pids(folder);
     for (_, pid) in &running {
         signal_group("-TERM", *pid)?;
-        // A stopped process ends only after it goes on.
+        // A suspended process only exits after it is resumed.
         signal_group("-CONT", *pid)?;
     }
     let began = Instant::now();

@@ -1,4 +1,4 @@
-//! Counts of the pieces of the hot path and of whole calls, beside those that are known.
+//! Compares the counts for parts of the hot path and for complete calls with a baseline.
 
 mod calls;
 
@@ -10,15 +10,15 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::gateway::target_folder;
 use crate::{cargo, root, skipped};
 
-/// The counts that are known: a line for each piece.
+/// The baseline file, with one line per count.
 const KNOWN: &str = "benches/counts.txt";
-/// Processors of other kinds need other numbers.
+/// The baseline is only valid for this CPU architecture.
 const ARCHITECTURE: &str = "x86_64";
-/// By how much a piece may grow, in percent.
+/// The maximum growth of a count, in percent.
 const MOST: f64 = 5.0;
 
-/// Counts, and shows how far each piece is from what is known. `--guard` fails if one has grown too much,
-/// `--keep` makes these counts the known ones.
+/// Measures the counts and prints their deviation from the baseline. `--guard` fails if one has
+/// grown too much; `--keep` saves the counts as the new baseline.
 pub fn run(options: &[&str]) -> Result<()> {
     let (guard, keep) = match options {
         [] => (false, false),
@@ -34,7 +34,7 @@ pub fn run(options: &[&str]) -> Result<()> {
         println!("skipped: {KNOWN} is for {ARCHITECTURE}");
         return Ok(());
     }
-    // With the gateway, so that both use the same compiled crates.
+    // Build together with the gateway, so that both use the same compiled crates.
     crate::run(cargo().args(["build", "--profile", "dist", "-p", "beegate", "-p", "benches"]))?;
     let mut bench = Command::new(target_folder().join("dist/counts"));
     bench.stderr(std::process::Stdio::inherit());
@@ -71,7 +71,7 @@ pub fn run(options: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// A name, and the number at the end of its line.
+/// Splits a line into a name and a trailing number.
 fn piece(line: &str) -> Option<(&str, f64)> {
     let (name, count) = line.trim_end().rsplit_once(' ')?;
     Some((name.trim_end(), count.parse().ok()?))

@@ -1,5 +1,5 @@
-//! The figures we publish: start-up, memory, throughput, CPU per call. Measured on the release
-//! binary from outside, by what the kernel says of the process.
+//! The published figures: startup time, memory, throughput and CPU per call. They are measured on
+//! the release binary, from the kernel's process statistics.
 
 mod calls;
 mod idle;
@@ -23,10 +23,10 @@ const CONNECTIONS: usize = 8;
 const CALLS_PER_CONNECTION: usize = 16;
 const WARM_UP: Duration = Duration::from_secs(3);
 const MEASURE: Duration = Duration::from_secs(10);
-/// `USER_HZ`: 100 on every Linux this runs on.
+/// `USER_HZ`, which is 100 on all supported Linux systems.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// Measures and prints: all, or one part.
+/// Measures and prints all figures, or one part.
 pub fn run(part: Option<&str>) -> Result<()> {
     let binary = gateway::build()?;
     if part == Some("--idle") {
@@ -75,7 +75,7 @@ pub fn run(part: Option<&str>) -> Result<()> {
     calls::run(&binary)
 }
 
-/// Deploys the process that is started.
+/// Deploys the benchmark process.
 async fn deploy(address: &str) -> Result<()> {
     let content = std::fs::read(root().join("tests/interop/resources/one_task.bpmn"))?;
     let resource = pb::Resource { name: "one_task.bpmn".to_owned(), content: content.into() };
@@ -84,7 +84,7 @@ async fn deploy(address: &str) -> Result<()> {
     Ok(())
 }
 
-/// The request of every load: 1 KB of variables.
+/// The request used by every load, with 1 KB of variables.
 fn create_request() -> pb::CreateProcessInstanceRequest {
     pb::CreateProcessInstanceRequest {
         bpmn_process_id: "one-task".to_owned(),
@@ -148,10 +148,10 @@ fn rss_mb(pid: u32) -> Result<f64> {
     Ok(kib * 1024.0 / 1e6)
 }
 
-/// User and system time of a process so far.
+/// User and system CPU time of a process so far.
 fn cpu(pid: u32) -> Result<Duration> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    // The name in parentheses may contain blanks: count fields after it.
+    // The name in parentheses may contain spaces, so count fields after it.
     let fields: Vec<&str> =
         stat.rsplit_once(')').context("odd stat")?.1.split_whitespace().collect();
     let field =

@@ -1,4 +1,4 @@
-//! A release binary of the gateway, started on free ports and stopped again.
+//! Builds the gateway's release binary and runs it on free ports.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 
 use crate::{cargo, ports, root, run};
 
-/// Builds the binary as it is shipped; `BEEGATE_BINARY` names one that is built already.
+/// Builds the binary as it is shipped, unless `BEEGATE_BINARY` names an existing one.
 pub fn build() -> Result<PathBuf> {
     if let Some(binary) = std::env::var_os("BEEGATE_BINARY") {
         return Ok(binary.into());
@@ -20,20 +20,20 @@ pub fn build() -> Result<PathBuf> {
     Ok(target_folder().join("dist/beegate"))
 }
 
-/// Where cargo puts what it builds: one folder for all.
+/// The cargo target directory, shared by all builds.
 pub fn target_folder() -> PathBuf {
     let named = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
     named.unwrap_or_else(|| root().join("target"))
 }
 
-/// What is behind a gateway.
+/// The brokers behind a gateway.
 #[derive(Clone, Copy, Debug)]
 pub enum Behind<'a> {
     /// Its embedded broker.
     Embedded,
     /// Brokers with these internal addresses.
     Cluster(&'a [String]),
-    /// A contact point where nobody listens: it is never ready, but serves.
+    /// An unreachable contact point: the gateway serves requests but never becomes ready.
     Nothing,
 }
 
@@ -47,10 +47,10 @@ impl Behind<'_> {
     }
 }
 
-/// An address where nobody listens: a port that needs privileges and has no use.
+/// An address that nothing listens on: the port is privileged and unused.
 pub const NOBODY: &str = "127.0.0.1:1";
 
-/// The ports of a gateway; the command port is that of its embedded broker.
+/// The ports of a gateway. The command port belongs to its embedded broker.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs, reason = "the names say it")]
 pub struct Ports {
@@ -63,7 +63,7 @@ pub struct Ports {
 }
 
 impl Ports {
-    /// Ports that are free now.
+    /// Allocates currently free ports.
     pub fn free() -> Result<Self> {
         let ports = ports::free(6)?;
         let [grpc, rest, monitoring, admin, command, internal] = ports[..] else {
@@ -77,28 +77,28 @@ impl Ports {
 pub struct Gateway {
     child: Child,
     log: PathBuf,
-    /// Port of gRPC.
+    /// The gRPC port.
     pub grpc: u16,
-    /// Port of REST.
+    /// The REST port.
     pub rest: u16,
-    /// Port of health and metrics.
+    /// The port for health checks and metrics.
     pub monitoring: u16,
-    /// Port of the admin endpoints.
+    /// The admin port.
     pub admin: u16,
-    /// Port of the cluster protocol; with the embedded broker inside, the broker's own.
+    /// The cluster protocol port. With an embedded broker, this is the broker's port.
     pub internal: u16,
-    /// From exec until `/ready` said yes.
+    /// Time from exec until `/ready` succeeded.
     pub ready_after: Duration,
 }
 
 impl Gateway {
-    /// Starts the binary on free ports and waits until it is ready. Its log goes to `log`; `more`
-    /// are settings as `--set` takes them.
+    /// Starts the binary on free ports and waits until it is ready. Its log goes to `log`, and
+    /// `more` contains additional `--set` settings.
     pub fn start(binary: &Path, behind: Behind, more: &[&str], log: PathBuf) -> Result<Self> {
         Self::start_in(&[], binary, behind, more, log)
     }
 
-    /// The same with more environment variables.
+    /// Like [`Gateway::start`], with additional environment variables.
     pub fn start_in(
         environment: &[(&str, &str)],
         binary: &Path,
@@ -109,7 +109,7 @@ impl Gateway {
         Self::start_on(Ports::free()?, environment, binary, behind, more, log)
     }
 
-    /// The same on these ports.
+    /// Like [`Gateway::start_in`], on the given ports.
     pub fn start_on(
         ports: Ports,
         environment: &[(&str, &str)],
@@ -125,9 +125,9 @@ impl Gateway {
             format!("rest.port={rest}"),
             format!("monitoring.port={monitoring}"),
             format!("admin.port={admin}"),
-            // No balancer has to notice that it goes.
+            // There is no balancer that needs time to notice the shutdown.
             "drain.delay=0s".to_owned(),
-            // As most of the clients know them, whatever the brokers are.
+            // Most clients expect numeric keys, regardless of the broker version.
             "rest.keys=number".to_owned(),
         ];
         match behind {
@@ -148,9 +148,9 @@ impl Gateway {
             start.args(["--set", pair]);
         }
         start.envs(environment.iter().copied());
-        // Not in the repository: its config.toml must not be picked up.
+        // Run outside the repository, so that its config.toml is not picked up.
         start.current_dir(std::env::temp_dir());
-        // Ours, not the gateway's, which would warn that it knows no such setting.
+        // This variable is for xtask. The gateway would warn about an unknown setting.
         start.env_remove("BEEGATE_BINARY");
         start.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
         stop_leftover(&log);
@@ -182,7 +182,7 @@ impl Gateway {
         bail!("not ready after {:?}:\n{}", harness::PATIENCE, self.log_text())
     }
 
-    /// Its ports; with the embedded broker inside, the internal one is the broker's.
+    /// The gateway's ports. With an embedded broker, the internal port is the broker's.
     pub fn ports(&self) -> Ports {
         let Self { grpc, rest, monitoring, admin, internal, .. } = *self;
         Ports { grpc, rest, monitoring, admin, command: 0, internal }
@@ -193,26 +193,26 @@ impl Gateway {
         self.child.id()
     }
 
-    /// What it has logged so far.
+    /// The log so far.
     pub fn log_text(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_else(|e| format!("(no log: {e})"))
     }
 
-    /// Stops it and returns what it logged.
+    /// Stops the gateway and returns its log.
     pub fn stop_and_read(self) -> Result<String> {
         let log = self.log.clone();
         self.stop()?;
         std::fs::read_to_string(&log).with_context(|| format!("cannot read {}", log.display()))
     }
 
-    /// Ends it without a word, as `kill -9` does.
+    /// Kills the gateway with SIGKILL.
     pub fn kill(&mut self) -> Result<()> {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// Asks it to stop, waits, and checks that it went well and panicked nowhere.
+    /// Stops the gateway gracefully, and checks that it exited successfully and never panicked.
     pub fn stop(mut self) -> Result<Duration> {
         let began = Instant::now();
         let pid = self.pid().to_string();
@@ -237,7 +237,7 @@ impl Gateway {
 
 impl Drop for Gateway {
     fn drop(&mut self) {
-        // A failed tour leaves no process behind; an error only means that it is gone already.
+        // Leave no process behind after a failure. An error only means that it has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
@@ -247,11 +247,11 @@ impl Drop for Gateway {
 fn stop_leftover(log: &Path) {
     let note = std::fs::read_to_string(log.with_extension("pid")).unwrap_or_default();
     let Some((pid, port)) = note.split_once(' ') else { return };
-    // The id may have been given to somebody else since: the port must be among its arguments.
+    // The pid may have been reused, so check that the port is among the process's arguments.
     let arguments = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     if arguments.split('\0').any(|argument| argument == port) {
         println!("stopping the gateway of an interrupted run, process {pid}");
-        // An error only means that it ended just now.
+        // An error only means that the process has just exited.
         Command::new("kill").args(["-KILL", pid]).status().ok();
     }
 }
@@ -261,12 +261,12 @@ pub fn get(port: u16, path: &str) -> Result<u16> {
     Ok(ask("GET", port, path, Duration::from_secs(5))?.0)
 }
 
-/// Status and body of a request without a body on loopback.
+/// Sends a request without a body on loopback and returns the response's status and body.
 pub fn ask(method: &str, port: u16, path: &str, patience: Duration) -> Result<(u16, String)> {
     let address = std::net::SocketAddr::from(([127, 0, 0, 1], port));
     let mut stream = TcpStream::connect_timeout(&address, patience)?;
     stream.set_read_timeout(Some(patience))?;
-    // The old version of HTTP, because its bodies end with the connection and are never chunked.
+    // Use HTTP/1.0, whose bodies end with the connection and are never chunked.
     write!(stream, "{method} {path} HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n")?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;

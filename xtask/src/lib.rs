@@ -1,4 +1,4 @@
-//! What the chores share: real brokers and gateways as processes that are started and stopped.
+//! Helpers shared by the tasks, mainly for running brokers and gateways as child processes.
 
 pub mod cluster;
 pub mod gateway;
@@ -16,7 +16,7 @@ pub fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Where downloads and virtual environments go: never into the repository.
+/// The directory for downloads and virtual environments, outside the repository.
 pub fn cache() -> Result<PathBuf> {
     let base = std::env::var_os("BEEGATE_CACHE").map(PathBuf::from).or_else(|| {
         std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache").join("beegate"))
@@ -26,7 +26,7 @@ pub fn cache() -> Result<PathBuf> {
     Ok(cache)
 }
 
-/// Runs a command in the root of the repository; its output is ours.
+/// Runs a command in the repository root with inherited output.
 pub fn run(command: &mut Command) -> Result<()> {
     let shown = format!("{command:?}");
     println!("$ {shown}");
@@ -38,8 +38,8 @@ pub fn run(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// The cargo that runs us, without what it told us of our own package: build scripts that look at
-/// such variables (ring's does) would run again, and everything that depends on them.
+/// The cargo that started xtask, without the variables it set for this package. They would rerun
+/// build scripts that watch them, such as ring's, and rebuild everything that depends on those.
 pub fn cargo() -> Command {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     for (name, _) in std::env::vars_os() {
@@ -51,8 +51,8 @@ pub fn cargo() -> Command {
     cargo
 }
 
-/// Whether a suite cannot run for want of something, which is told. `BEEGATE_INTEROP_REQUIRE=1`
-/// makes a failure of it: where the suite must run, nothing is skipped.
+/// Returns whether a suite is skipped because a prerequisite is missing, and prints the reason.
+/// With `BEEGATE_INTEROP_REQUIRE=1`, a missing prerequisite is an error instead.
 pub fn skipped<T>(needed: Result<T>) -> Result<bool> {
     match needed {
         Ok(_) => Ok(false),
@@ -66,7 +66,7 @@ pub fn skipped<T>(needed: Result<T>) -> Result<bool> {
     }
 }
 
-/// Waits until something is so, and says how long that took.
+/// Waits until a condition holds and returns the elapsed time.
 pub fn until(
     what: &str,
     limit: Duration,
@@ -80,7 +80,8 @@ pub fn until(
     Ok(began.elapsed())
 }
 
-/// Does the work for all items at the same time, which pays where it mostly waits. All end, also if one fails.
+/// Processes all items concurrently, which helps when the work mostly waits. All run to completion
+/// even if one fails.
 pub fn side_by_side<I: Send, T: Send>(
     items: impl IntoIterator<Item = I>,
     work: impl Fn(I) -> Result<T> + Sync,

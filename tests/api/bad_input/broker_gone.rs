@@ -1,4 +1,4 @@
-//! The broker stops while it is needed, and another one comes up at its place.
+//! Tests in which the broker stops under load and a new one starts at the same address.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 use super::stand::{Stand, complete, creation, task_process};
 use crate::http::Request;
 
-/// How long a command may take.
+/// The request timeout.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// What an answer may take beyond that, on a busy machine.
 const MARGIN: Duration = Duration::from_secs(3);
@@ -29,7 +29,7 @@ impl Stand {
         self.broker = Some(broker.expect("a new broker"));
     }
 
-    /// Time until a command to each partition is executed again.
+    /// Waits until commands succeed on every partition again, and returns the time that took.
     async fn recovered(&self) -> Duration {
         let (begin, mut client) = (Instant::now(), self.client().await);
         for partition in 1..=self.config.broker.partitions {
@@ -46,7 +46,7 @@ impl Stand {
     }
 }
 
-/// A call that is repeated until it fails; how, and how long that call took.
+/// Repeats a call until it fails. Returns the status and duration of the failed call.
 async fn until_failure<F>(call: impl Fn() -> F) -> (Status, Duration)
 where
     F: Future<Output = Result<(), Status>>,
@@ -61,7 +61,7 @@ where
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
-    // A port of the system's choice might go to the broker of another test while this one is gone.
+    // An ephemeral port could be reused by another test's broker while this one is down.
     let ports = harness::ports::free(2).expect("free ports");
     let mut stand = Stand::start(|config| {
         config.cluster.request_timeout = TIMEOUT;
@@ -71,7 +71,7 @@ async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     let client = stand.client().await;
 
-    // Calls that wait for their instance, and load of commands that are answered quickly.
+    // Start calls that await their instance's result, and a load of short commands.
     let held: Vec<_> = (0..6)
         .map(|_| {
             let mut client = client.clone();
@@ -117,7 +117,7 @@ async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
     tokio::time::sleep(Duration::from_millis(300)).await;
     stand.stop_broker().await;
 
-    // Sent, not answered: it may have been executed, so it is not tried again.
+    // These commands were sent and may have been executed, so they are not retried.
     for call in held {
         let ended = tokio::time::timeout(MARGIN, call).await.expect("at once").expect("runs");
         let status = ended.expect_err("its broker is gone");
@@ -141,7 +141,7 @@ async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
         assert!(took < TIMEOUT + MARGIN, "{took:?}: {status}");
     }
 
-    // With nobody there: REST says so at once, gRPC waits for a leader as long as it may.
+    // Without a broker, REST fails immediately and gRPC waits for a leader until the timeout.
     let key = Key::new(PartitionId(1), 7).0;
     for path in [format!("/v2/jobs/{key}/completion"), "/v2/signals/broadcast".to_owned()] {
         let begin = Instant::now();
@@ -163,7 +163,7 @@ async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
     stand.end().await;
 }
 
-/// The gateway has buried the broker by the time another one comes up.
+/// The gateway has declared the broker dead before a new one starts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broker_that_was_given_up_is_found_again() {
     let mut stand = Stand::start(|config| {
@@ -180,7 +180,7 @@ async fn a_broker_that_was_given_up_is_found_again() {
     stand.end().await;
 }
 
-/// A worker's poll and stream survive the broker: they get the jobs of the next one.
+/// A worker's poll and stream survive a broker restart and receive the new broker's jobs.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn polls_and_streams_outlive_the_broker() {
     let mut stand = Stand::start(|config| config.cluster.request_timeout = TIMEOUT).await;
@@ -205,7 +205,7 @@ async fn polls_and_streams_outlive_the_broker() {
         stand.deploy(&task_process(id, id)).await.expect("deploys");
     }
     eventually("the stream is registered again", || {
-        // Asked of the new broker: the gateway may not know yet that the old one is gone.
+        // Query the new broker, because the gateway may not have noticed that the old one is gone.
         let broker = stand.broker.as_ref().expect("a broker").observe();
         broker["job_stream_registrations"] == 1
     })

@@ -1,4 +1,4 @@
-//! Clients that give their calls up, or vanish.
+//! Tests of clients that cancel their calls or disconnect.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::http::Request;
 
 const CALLS: u64 = 200;
 
-/// What the n-th client does before it leaves.
+/// The call that the n-th client makes before it disconnects.
 async fn call(stand: &Stand, number: u64) {
     let mut client = stand.client().await;
     match number % 5 {
@@ -50,7 +50,7 @@ async fn call(stand: &Stand, number: u64) {
                 .json(r#"{"processDefinitionId":"p"}"#)
                 .bytes();
             let mut stream = TcpStream::connect(stand.rest).await.expect("connects");
-            // Some leave in the middle of their request.
+            // Some clients disconnect in the middle of their request.
             let sent = request.len() - usize::try_from(number % 3).expect("small") * 10;
             stream.write_all(&request[..sent]).await.expect("writes");
             if !number.is_multiple_of(3) {
@@ -65,7 +65,7 @@ async fn call(stand: &Stand, number: u64) {
 async fn nothing_stays_of_calls_that_were_given_up_and_no_job_is_lost() {
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    // A fixed sequence of moments from at once to a little after the answer.
+    // A deterministic sequence of delays, from zero to slightly after the response.
     let (mut moment, mut latest) = (1u64, 30_000);
     for round in 0..CALLS / 20 {
         let calls = (0..20).map(|index| {
@@ -73,19 +73,19 @@ async fn nothing_stays_of_calls_that_were_given_up_and_no_job_is_lost() {
             let patience = Duration::from_micros((moment >> 33) % latest);
             let stand = &stand;
             async move {
-                // Dropping the call is what a client does that cancels.
+                // Dropping the future cancels the call.
                 drop(tokio::time::timeout(patience, call(stand, round * 20 + index)).await);
             }
         });
         futures::future::join_all(calls).await;
-        // On a busy machine the answer comes later.
+        // Responses take longer on a busy machine.
         if stand.count("process_instances") == 0 {
             latest *= 2;
         }
     }
     stand.quiet().await;
-    // Jobs that were on their way to a client that left come back; what a client took but did not
-    // complete is its own until the timeout, and is not counted as lost.
+    // Jobs in transit to a disconnected client are returned. Jobs that a client received but did
+    // not complete stay locked until their timeout and do not count as lost.
     eventually("every instance has its job", || {
         let jobs = ["jobs_activatable", "jobs_activated", "jobs_failed"];
         let jobs: u64 = jobs.iter().map(|state| stand.count(state)).sum();

@@ -1,4 +1,4 @@
-//! Models, expressions, processes and keys that are not what they should be.
+//! Tests of invalid models and expressions, and of unknown processes and keys.
 
 use beegate::api::grpc::proto as pb;
 use beegate::model::{Key, PartitionId};
@@ -8,14 +8,14 @@ use tonic::Code;
 use super::stand::{Stand, complete, creation, process, refused, take, task_process};
 use crate::http::Request;
 
-/// An entity that doubles itself to a gigabyte, and one that reads a file.
+/// An XML entity that expands to a gigabyte, and one that reads a file.
 const BOMB: &str = r#"<?xml version="1.0"?><!DOCTYPE d [<!ENTITY a "aaaaaaaaaa">
 <!ENTITY b "&a;&a;&a;&a;&a;&a;&a;&a;&a;&a;"><!ENTITY c "&b;&b;&b;&b;&b;&b;&b;&b;&b;&b;">]>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL">&c;</definitions>"#;
 const FILE: &str =
     r#"<!DOCTYPE d [<!ENTITY f SYSTEM "file:///etc/passwd">]><definitions>&f;</definitions>"#;
 
-/// A choice with this condition, then a task.
+/// An exclusive gateway with this condition, followed by a task.
 fn condition(id: &str, expression: &str) -> String {
     process(
         id,
@@ -146,7 +146,7 @@ async fn unknown_processes_and_keys_are_not_found_and_foreign_partitions_unavail
             assert_eq!((answer.status, &answer.json()["title"]), (404, &"NOT_FOUND".into()));
         }
     }
-    // Partitions that do not exist: 0, one too many, the highest, a negative one.
+    // Nonexistent partitions: 0, one past the last, the highest possible and a negative one.
     for key in [0, 1, -1, i64::MIN, i64::MAX, Key::new(PartitionId(4), 1).0] {
         let (code, message) = refused(complete(&mut client, key).await);
         let expected = format!(

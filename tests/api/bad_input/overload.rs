@@ -1,4 +1,4 @@
-//! Limits that are reached: an answer at once, never a wait.
+//! Tests that requests over a limit are rejected instead of queued.
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +21,7 @@ async fn what_is_over_the_limit_is_refused_at_once() {
     let stand = Stand::start(|config| config.limits.in_flight = 8).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     let client = stand.client().await;
-    // Four calls that wait for their instance's end take all there is for such calls.
+    // Four calls that await their instance's result use up the capacity for such calls.
     let held: Vec<_> = (0..4)
         .map(|_| {
             let mut client = client.clone();
@@ -44,7 +44,7 @@ async fn what_is_over_the_limit_is_refused_at_once() {
         assert_eq!((answer.status, answer.header("retry-after")), (503, Some("1")));
     }
     assert!(begin.elapsed() < Duration::from_secs(5), "{:?}", begin.elapsed());
-    // Workers find room for what those calls wait for.
+    // Workers still have capacity to complete the jobs that those calls wait for.
     let mut worker = stand.client().await;
     for job in take(&mut worker, "t", 10).await {
         complete(&mut worker, job.key).await.expect("completes");
@@ -81,7 +81,7 @@ async fn bytes_and_sessions_have_limits_too() {
     assert_eq!(code, Code::ResourceExhausted);
     let words = "gateway limit `limits.in_flight_per_session` reached";
     assert!(message.starts_with(words), "{message}");
-    // Another connection has a budget of its own.
+    // Each connection has a separate budget.
     let mut other = stand.client().await;
     for job in take(&mut other, "t", 10).await {
         complete(&mut other, job.key).await.expect("completes");

@@ -1,4 +1,4 @@
-//! Bytes between gateway and broker that are not what they should be, in both directions.
+//! Tests of malformed messages between gateway and broker, in both directions.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -44,8 +44,8 @@ fn created(value: &'static [u8]) -> ExecuteCommandResponse {
     }
 }
 
-/// A map of 2^32-1 entries that are not there, a text of 4 GiB, nesting, cut text, a reserved byte,
-/// no map, a map with a wrong type for a known name.
+/// A map that announces 2^32-1 missing entries, a 4 GiB string, deep nesting, a truncated string, a
+/// reserved byte, a non-map, and a map with the wrong type for a known key.
 const BAD_VALUES: [&[u8]; 8] = [
     &[],
     &[0xdf, 0xff, 0xff, 0xff, 0xff],
@@ -68,7 +68,7 @@ fn bad_replies() -> Vec<Bytes> {
         Bytes::new(),
         Bytes::from_static(b"garbage"),
         Bytes::from(vec![0xff; 4096]),
-        // Another template, another schema.
+        // Wrong template id, wrong schema id.
         changed(2, 99),
         changed(4, 99),
         encoded(&ExecuteCommandResponse { value_type: ValueType::Job, ..created(&[0x80]) }),
@@ -78,7 +78,7 @@ fn bad_replies() -> Vec<Bytes> {
     replies
 }
 
-/// A broker that answers everything at partition 1 to 3 with the bytes it is told.
+/// A broker for partitions 1 to 3 that responds to every request with preset bytes.
 async fn answering(stop: CancellationToken) -> (Address, Arc<Mutex<Bytes>>) {
     let listener = Listener::bind("127.0.0.1", 0).await.expect("listens");
     let address = Address::new("127.0.0.1", listener.local_addr().expect("bound").port());
@@ -119,7 +119,7 @@ async fn an_unreadable_reply_is_one_internal_error_and_the_connection_goes_on() 
         let start = "Unexpected error occurred during the request processing: ";
         let cause = message.strip_prefix(start).unwrap_or_else(|| panic!("{shown:?}: {message}"));
         assert!(cause.len() > 10, "{shown:?} has no cause: {message}");
-        // A poll goes on to the next partition (command-api §4.1), so it ends without jobs.
+        // A poll continues with the next partition (command-api §4.1), so it returns no jobs.
         let jobs = super::stand::take(&mut client, "t", 1).await;
         assert_eq!(jobs, [], "{shown:?}");
     }
@@ -164,7 +164,7 @@ async fn the_broker_refuses_what_it_cannot_read() {
                 value: Bytes::from_static(value),
                 authorization: AuthInfo::unknown(),
             };
-            // The last one is a name that a deployment does not know, which is allowed.
+            // The last value has a key that deployments do not define, which is allowed.
             if kind == CommandKind::Deploy && value.ends_with(&[7]) {
                 continue;
             }
@@ -189,13 +189,13 @@ async fn the_broker_refuses_what_it_cannot_read() {
     let unknown = unknown.await.expect_err("no such partition");
     assert!(matches!(unknown, RequestError::NoHandler { .. }), "{unknown}");
 
-    // Bytes that are no frames cost their own connection.
+    // Bytes that are not frames close only their own connection.
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n"[..], &[0xff; 100], &[0; 100]] {
         let mut stream = TcpStream::connect((to.host.as_ref(), to.port)).await.expect("connects");
         stream.write_all(garbage).await.expect("writes");
         let mut rest = Vec::new();
         let closed = stream.read_to_end(&mut rest);
-        // Closed or reset: either way it is over.
+        // Both a close and a reset are acceptable.
         drop(tokio::time::timeout(harness::PATIENCE, closed).await.expect("in time"));
     }
     let mut client = stand.client().await;

@@ -1,4 +1,4 @@
-//! Requests that cannot be read, on both frontends.
+//! Tests of malformed requests on both frontends.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -31,7 +31,7 @@ impl HttpBody for Whole {
     }
 }
 
-/// Sends a body as it is; gives back status code and text of the answer.
+/// Sends a raw body and returns the response's status code and message.
 async fn send(channel: &mut Channel, request: Request<Body>) -> Response<Body> {
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.expect("ready");
     let answer = tokio::time::timeout(harness::PATIENCE, channel.call(request)).await;
@@ -54,7 +54,7 @@ fn status(response: &Response<Body>) -> (i32, String) {
     (text("grpc-status").parse().expect("a status in the headers"), text("grpc-message"))
 }
 
-/// A message in its frame.
+/// Adds the gRPC length prefix to a message.
 fn framed(flag: u8, length: usize, message: &[u8]) -> Bytes {
     let length = u32::try_from(length).expect("a length").to_be_bytes();
     [&[flag][..], &length, message].concat().into()
@@ -87,7 +87,7 @@ async fn unreadable_grpc_messages_get_the_recorded_status() {
     let stand = Stand::start(|_| ()).await;
     let mut channel = stand.channel().await;
     let malformed = (2, "Application error processing RPC".to_owned());
-    // Cut in a length, endless varint, wrong wire type, group without end, field number 0.
+    // Truncated length, unterminated varint, wrong wire type, unterminated group, field number 0.
     for message in [
         &[0x0a, 0xff][..],
         &[0x80; 11],
@@ -102,7 +102,7 @@ async fn unreadable_grpc_messages_get_the_recorded_status() {
             assert_eq!(status(&response), malformed, "{rpc} {message:02x?}");
         }
     }
-    // Invalid UTF-8 where a text belongs: the variables, and the process id.
+    // Invalid UTF-8 in string fields: the variables and the process id.
     for message in [&[0x22, 2, 0xc3, 0x28][..], &[0x12, 1, 0xff]] {
         let frame = framed(0, message.len(), message);
         let response = send(&mut channel, post("CreateProcessInstance", frame)).await;
@@ -146,14 +146,14 @@ async fn broken_grpc_framing_gets_the_recorded_status() {
     let text = "Content-Type 'text/html' is not supported".to_owned();
     assert_eq!(status(&response), (13, text));
     drop(response);
-    // The connection survived all of it.
+    // The connection is still usable.
     let two = framed(0, 0, b"");
     assert_eq!(send(&mut channel, post("Topology", two)).await.status(), 200);
     drop(channel);
     stand.end().await;
 }
 
-/// What both frontends must refuse: the text, and the words that name its fault over gRPC.
+/// Variables that both frontends must reject, each with part of the expected gRPC error message.
 fn not_documents() -> Vec<(String, &'static str)> {
     let unreadable = "Invalid JSON value: ";
     let not_object = "Property 'variables' is invalid: Expected document to be a root level object";
@@ -269,7 +269,7 @@ async fn what_is_too_large_is_refused_by_who_knows_it() {
     let answer = stand.post("/v2/process-instances", &rest(5_000_000)).await;
     assert_eq!(answer.status, 413, "{answer:?}");
 
-    // Fits the gateway, but not the broker's batch: its rejection, at once.
+    // Within the gateway's limit but too large for the broker's batch, so the broker rejects it.
     let (code, message) =
         refused(client.create_process_instance(creation("p", &variables(3_900_000))).await);
     assert_eq!(code, Code::InvalidArgument, "{message}");
@@ -279,7 +279,7 @@ async fn what_is_too_large_is_refused_by_who_knows_it() {
     assert_eq!((answer.status, &answer.json()["title"]), (413, &"MESSAGE_TOO_LARGE".into()));
     assert_eq!(stand.count("process_instances"), 0);
 
-    // The same with the commands that change an instance.
+    // Commands that modify an instance are rejected in the same way.
     client.create_process_instance(creation("p", "{}")).await.expect("created");
     let job = super::stand::take(&mut client, "large", 1).await.remove(0);
     let set = beegate::api::grpc::proto::SetVariablesRequest {
@@ -320,8 +320,8 @@ fn nested() -> impl proptest::strategy::Strategy<Value = String> {
 proptest::proptest! {
     #![proptest_config(proptest::prelude::ProptestConfig::with_cases(64))]
 
-    /// On a stack smaller than any thread of ours has, there is an answer to any nesting; what is read
-    /// is no deeper than the limit and comes out as it went in.
+    /// Any nesting is handled on a stack smaller than that of any gateway thread. Accepted
+    /// documents are within the depth limit and survive a round trip.
     #[test]
     fn nesting_is_followed_to_its_limit_and_no_further(text in nested()) {
         use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
@@ -342,7 +342,7 @@ proptest::proptest! {
     }
 }
 
-/// How deep brackets nest in a text without brackets in its strings.
+/// The nesting depth of JSON that has no brackets inside strings.
 fn depth_of(text: &str) -> usize {
     let mut depth = 0_usize;
     let mut deepest = 0;

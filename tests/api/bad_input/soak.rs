@@ -1,11 +1,11 @@
-//! Much ordinary work: nothing may stay of it.
+//! Checks that a large amount of ordinary work leaks no state.
 
 use super::stand::{Stand, complete, creation, take, task_process};
 
-/// Calls under way at a time.
+/// Number of concurrent calls.
 const WIDTH: usize = 32;
 
-/// Creates and completes so many instances.
+/// Creates and completes `instances` instances.
 async fn work(stand: &Stand, instances: usize) {
     let client = stand.client().await;
     let mut left = instances;

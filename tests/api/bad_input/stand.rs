@@ -1,4 +1,4 @@
-//! A whole gateway with gRPC and REST, beside an embedded broker.
+//! Test fixture: a complete gateway with gRPC and REST in front of an embedded broker.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use tonic::{Code, Status};
 use crate::http::{Request, Response};
 use crate::whole::{self, Surfaces};
 
-/// Engine counts that stay: definitions are for ever.
+/// Engine counts that never return to zero, because definitions are retained.
 const STAYS: [&str; 1] = ["process_definitions"];
 
 pub struct Stand {
@@ -36,7 +36,7 @@ impl Stand {
         config.drain.timeout = Duration::from_secs(2);
         change(&mut config);
         let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
-        // For the next one at the same place.
+        // A restarted broker reuses these ports.
         config.broker.command_port = broker.command_address().port;
         config.broker.internal_port = broker.internal_address().port;
         let (gateway, shutdown) = whole::beside(&config, &broker).await;
@@ -66,7 +66,7 @@ impl Stand {
         request.send(self.rest).await
     }
 
-    /// Deploys over gRPC and waits until every partition knows it.
+    /// Deploys over gRPC and waits until every partition has the deployment.
     pub async fn deploy(&self, xml: &str) -> Result<(), Status> {
         let resource =
             pb::Resource { name: "p.bpmn".into(), content: Bytes::copy_from_slice(xml.as_bytes()) };
@@ -82,14 +82,14 @@ impl Stand {
         Ok(())
     }
 
-    /// The counts of the engines.
+    /// The state counts of each engine.
     pub fn engines(&self) -> Vec<Value> {
         let observed = self.broker.as_ref().expect("a broker").observe();
         let partitions = observed["partitions"].as_array().expect("partitions");
         partitions.iter().map(|partition| partition["stats"]["engine"].clone()).collect()
     }
 
-    /// The sum of one count over the engines.
+    /// Sums one count over all engines.
     pub fn count(&self, name: &str) -> u64 {
         self.engines().iter().filter_map(|engine| engine[name].as_u64()).sum()
     }
@@ -114,10 +114,10 @@ impl Stand {
         }
     }
 
-    /// Everything the gateway still works on, by actor.
+    /// Lists the gateway's outstanding work, by actor.
     pub fn work(&self) -> Vec<String> {
-        // What a connection remembers of replies that nobody waits for any more is bounded in
-        // number and time, and holds nothing.
+        // A connection's entries for abandoned requests are not counted: they are bounded in number
+        // and age and hold no resources.
         const COUNTS: [&str; 5] = [
             "in_flight",
             "waiting_for_connection",
@@ -141,7 +141,7 @@ impl Stand {
         self.gateway.actors().iter().filter(|actor| actor.kind == "session").count()
     }
 
-    /// Waits until nothing is under way any more; clients must be gone by now.
+    /// Waits until no work is outstanding. All clients must have disconnected.
     pub async fn quiet(&self) {
         let mut retry = Retry::default();
         loop {
@@ -153,7 +153,7 @@ impl Stand {
         }
     }
 
-    /// Nothing is left, nothing panicked; stops everything.
+    /// Asserts that nothing leaked or panicked, then stops everything.
     pub async fn end(mut self) {
         self.quiet().await;
         for actor in self.gateway.actors() {
@@ -170,7 +170,7 @@ impl Stand {
         }
     }
 
-    /// Stops the gateway while clients are there, and then the broker.
+    /// Stops the gateway while clients are connected, then the broker.
     pub async fn stop_under_clients(mut self) {
         self.finish().await;
         if let Some(broker) = self.broker.take() {
@@ -178,7 +178,7 @@ impl Stand {
         }
     }
 
-    /// Stops in the order of the binary: its threads end after the last connection.
+    /// Shuts down in the same order as the binary: threads exit after the last connection closes.
     pub async fn drain(self) {
         self.surfaces.close().await;
         self.shutdown.as_ref().expect("it runs").retire();
@@ -189,13 +189,13 @@ impl Stand {
     async fn finish(&mut self) {
         self.surfaces.close().await;
         let shutdown = self.shutdown.take().expect("stopped once");
-        // What clients gave up is cleared out once a second; the last of it may still be there.
+        // Cancelled requests are pruned once a second, so some may remain.
         let left = shutdown.stop(Duration::from_secs(5)).await;
         assert_eq!(left, 0, "permits are still taken");
     }
 }
 
-/// A service task of this type in a process of this id.
+/// A process with one service task of this type.
 pub fn task_process(id: &str, job_type: &str) -> String {
     process(
         id,
@@ -208,7 +208,7 @@ pub fn task_process(id: &str, job_type: &str) -> String {
     )
 }
 
-/// A process around these elements.
+/// A process that contains these elements.
 pub fn process(id: &str, inner: &str) -> String {
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -220,7 +220,7 @@ pub fn process(id: &str, inner: &str) -> String {
     )
 }
 
-/// The start of an instance with these variables.
+/// A request to create an instance with these variables.
 pub fn creation(id: &str, variables: &str) -> pb::CreateProcessInstanceRequest {
     pb::CreateProcessInstanceRequest {
         bpmn_process_id: id.into(),
@@ -242,7 +242,7 @@ pub fn poll(job_type: &str, max: i32, request_timeout: i64) -> pb::ActivateJobsR
     }
 }
 
-/// Jobs that are there now.
+/// Activates the currently available jobs.
 pub async fn take(
     client: &mut GatewayClient<Channel>,
     job_type: &str,
@@ -263,7 +263,7 @@ pub async fn complete(client: &mut GatewayClient<Channel>, key: i64) -> Result<(
     client.complete_job(request).await.map(drop)
 }
 
-/// Code and text of what must be a failure.
+/// Returns the code and message of a call that must have failed.
 pub fn refused<T: std::fmt::Debug>(result: Result<T, Status>) -> (Code, String) {
     let status = result.expect_err("must be refused");
     (status.code(), status.message().to_owned())

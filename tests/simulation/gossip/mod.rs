@@ -1,4 +1,5 @@
-//! Whole clusters of gossip cores: they agree after any weather, and lose nobody for good.
+//! Simulates clusters of gossip cores. They must converge after any network fault and never lose a
+//! live member permanently.
 
 pub mod world;
 
@@ -10,8 +11,8 @@ use world::{Weather, World};
 
 const SEEDS: u64 = 2;
 const FAULTS: u64 = 6;
-/// Time for everybody to have met, and for all suspicions and deaths to have been settled: a suspect
-/// has 10 s, a turn of synchronisations over 30 members takes 300 s but each spreads all news.
+/// Time for all members to discover each other and resolve all suspicions and deaths. A suspicion
+/// lasts 10 s. A full sync round over 30 members takes 300 s, but every sync spreads all updates.
 const HEALING: Millis = Millis(90_000);
 const QUIET: Millis = Millis(30_000);
 
@@ -19,7 +20,7 @@ fn seconds(from: i64, to: i64, world: &mut World) -> Millis {
     Millis(world.rng.random_range(from * 1000..to * 1000))
 }
 
-/// Starts everybody within two seconds, in fair weather.
+/// Starts all members within two seconds on a healthy network.
 fn grow(world: &mut World) {
     for n in 0..world.nodes.len() {
         world.start(n);
@@ -36,7 +37,7 @@ fn restart(world: &mut World, n: usize) {
     if !world.is_contact_point(n) && world.rng.random_bool(0.5) {
         world.relocate(n);
     }
-    // A clock never shows the same millisecond to two lives of a process.
+    // A restarted process never has the same start time as its predecessor.
     world.run(Millis(1));
     world.start(n);
 }
@@ -84,7 +85,7 @@ fn expect_agreement(world: &mut World) {
     }
 }
 
-/// One cluster's life; the number of its trace.
+/// Runs one simulation and returns the hash of its trace.
 fn life(seed: u64, deaf: bool) -> u64 {
     let mut sizes = rand::rngs::StdRng::seed_from_u64(seed ^ 0x5eed);
     let size = sizes.random_range(3..=30);

@@ -1,4 +1,4 @@
-//! A network of gossip cores with one clock, and everything that can go wrong between them.
+//! A simulated network of gossip cores, with a shared clock and fault injection.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -11,17 +11,17 @@ use beegate::wire::swim::{Address, Member, Properties, Request, Response, Versio
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-/// Lines of the trace kept for a failure.
+/// Number of trace lines retained for failure messages.
 const TRACE_LINES: usize = 40;
 
-/// How the network behaves.
+/// Network conditions.
 #[derive(Clone, Copy, Debug)]
 pub struct Weather {
-    /// Share of messages that vanish.
+    /// Fraction of messages that are dropped.
     pub loss: f64,
-    /// Share of datagrams that come twice.
+    /// Fraction of datagrams that are duplicated.
     pub duplicate: f64,
-    /// Longest time a message takes, one way.
+    /// Maximum one-way delay.
     pub delay_max: Millis,
 }
 
@@ -29,7 +29,7 @@ impl Weather {
     pub const FAIR: Weather = Weather { loss: 0.0, duplicate: 0.0, delay_max: Millis(10) };
 }
 
-/// What is under way.
+/// A message in transit.
 enum Parcel {
     Request { from: usize, life: u32, token: RequestToken, to: Address, request: Request },
     Response { to: usize, life: u32, token: RequestToken, response: Response },
@@ -37,20 +37,20 @@ enum Parcel {
     Gossip { from: usize, to: Address, updates: Vec<Member> },
 }
 
-/// A member's process, or the lack of one.
+/// A member's process, which may be stopped.
 pub struct Node {
     pub id: MemberId,
     pub address: Address,
     pub swim: Option<Swim>,
     /// Whether it never reads datagrams.
     pub deaf: bool,
-    /// Side of the partition it is on.
+    /// Its side of the network partition.
     pub side: u8,
     life: u32,
     properties: Properties,
-    /// Highest incarnation others were seen to have, by their id and start, as it knows them.
+    /// The start time and highest incarnation that it has seen for each other member.
     seen: BTreeMap<MemberId, (Millis, i64)>,
-    /// Requests it still owes an answer.
+    /// Requests that it has not responded to yet.
     owed: BTreeMap<ReplyToken, (usize, u32, RequestToken, Millis)>,
 }
 
@@ -67,9 +67,9 @@ pub struct World {
     next_port: u16,
     trace: DefaultHasher,
     recent: VecDeque<String>,
-    /// Members removed by anybody since the counter was reset.
+    /// Removals by any member since the counter was reset.
     pub removals: usize,
-    /// Members suspected by anybody since the counter was reset.
+    /// Suspicions by any member since the counter was reset.
     pub suspicions: usize,
 }
 
@@ -105,7 +105,7 @@ impl World {
         }
     }
 
-    /// A number for everything that happened so far.
+    /// A hash of all events so far.
     pub fn trace(&self) -> u64 {
         self.trace.finish()
     }
@@ -159,7 +159,7 @@ impl World {
         self.note(format!("{} stop {n}", self.now.0));
     }
 
-    /// Gives a stopped member another address, as a new container gets one.
+    /// Assigns a new address to a stopped member, as happens to a new container.
     pub fn relocate(&mut self, n: usize) {
         assert!(self.nodes[n].swim.is_none(), "it runs");
         self.nodes[n].address = Address::new("sim", self.next_port);
@@ -173,7 +173,7 @@ impl World {
         }
     }
 
-    /// Runs the clock for this long.
+    /// Advances the clock by `span`.
     pub fn run(&mut self, span: Millis) {
         let end = self.now + span;
         loop {
@@ -208,7 +208,7 @@ impl World {
         self.rng.random_bool(loss)
     }
 
-    /// Whether a message can pass between a member and an address; the member there.
+    /// Returns the member at an address, if it is reachable from `from`.
     fn route(&self, from: usize, to: &Address) -> Option<usize> {
         let found = self.nodes.iter().position(|node| node.address.port == to.port)?;
         let node = &self.nodes[found];
@@ -305,7 +305,7 @@ impl World {
             Event::ReachabilityChanged(member) => ("reachability", member),
             Event::MetadataChanged(member) => ("metadata", member),
             Event::IdentityConflict(member) => {
-                // Only a member that moved can be taken for somebody else.
+                // Only a member that changed its address can be confused with another.
                 assert_ne!(member.address, self.nodes[n].address);
                 ("conflict", member)
             }
@@ -321,7 +321,7 @@ impl World {
         ));
     }
 
-    /// What must hold at every moment.
+    /// Checks the invariants.
     fn check(&mut self, n: usize) {
         let Some(swim) = &self.nodes[n].swim else { return };
         let mut problem = None;
@@ -350,7 +350,8 @@ impl World {
         }
     }
 
-    /// What each running member sees otherwise than it is; empty when all agree.
+    /// Lists where the views of running members differ from reality. Empty once they have
+    /// converged.
     pub fn disagreements(&self) -> Vec<String> {
         let mut found = Vec::new();
         let running = || self.nodes.iter().filter_map(|node| node.swim.as_ref());

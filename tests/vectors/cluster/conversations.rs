@@ -1,4 +1,4 @@
-//! Recorded conversations between real programs: every byte of every connection is read.
+//! Decodes every byte of every connection in the recorded conversations between real programs.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -18,19 +18,19 @@ struct Direction {
     decoder: Option<FrameDecoder>,
 }
 
-/// A connection: requests of the initiator that wait for a reply, and both directions.
+/// Both directions of a connection, and the initiator's requests that await a reply.
 struct Connection {
     directions: [Direction; 2],
     waiting: HashMap<i64, String>,
 }
 
-/// What was seen, by subject.
+/// Message counts by subject.
 #[derive(Default)]
 struct Tally {
     requests: BTreeMap<String, usize>,
     replies: BTreeMap<(String, &'static str), usize>,
     datagrams: usize,
-    /// Membership messages that we would write with exactly the recorded bytes.
+    /// Membership messages that we encode to exactly the recorded bytes.
     identical: usize,
     different: usize,
 }
@@ -43,7 +43,7 @@ impl Connection {
         Self { directions: [direction(), direction()], waiting: HashMap::new() }
     }
 
-    /// A connection whose beginning was not recorded: handshake and senders are past.
+    /// A connection recorded after its handshake and sender addresses were exchanged.
     fn midway() -> Self {
         let mut connection = Self::new();
         for direction in &mut connection.directions {
@@ -110,7 +110,7 @@ fn check_request(subject: &str, payload: &Bytes, tally: &mut Tally) {
     }
 }
 
-/// Reads an SBE message and writes it again.
+/// Checks that an SBE message survives a round trip.
 fn same_message<M: Message>(payload: &Bytes) {
     let mut written = BytesMut::new();
     M::decode(payload).expect("an SBE message").encode(&mut written);
@@ -201,7 +201,7 @@ fn replay(file: &str) -> Tally {
     tally
 }
 
-/// Requests by subject and outcome; every request of these recordings was answered or is one-way.
+/// Requests by subject and outcome. Every recorded request has a reply or is one-way.
 fn answered(tally: &Tally) -> Vec<String> {
     let lines = tally.replies.iter();
     lines.map(|((subject, outcome), count)| format!("{subject} {outcome} {count}")).collect()
@@ -252,6 +252,6 @@ fn minimal_conversation() {
     ];
     assert_eq!(answered(&tally), expected);
     assert_eq!(tally.datagrams, 1);
-    // The script cuts its chunks differently; what the broker wrote, we write alike.
+    // The script splits its chunks differently. The broker's messages encode identically.
     assert_eq!((tally.identical, tally.different), (26, 25));
 }

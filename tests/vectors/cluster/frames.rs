@@ -1,4 +1,4 @@
-//! Handshake and frames.
+//! Golden tests of the handshake and framing.
 
 use beegate::wire::Address;
 use beegate::wire::frame::{

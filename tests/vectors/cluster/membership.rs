@@ -1,4 +1,4 @@
-//! Membership payloads and datagrams.
+//! Golden tests of membership payloads and datagrams.
 
 use beegate::gossip::{Input, Output, Swim, SwimConfig, SwimIdentity};
 use beegate::model::{MemberId, MemberState, Millis};
@@ -57,7 +57,7 @@ fn broker_with_dns_name() -> Member {
     }
 }
 
-/// The broker with a long property; its value is only stated by the bytes.
+/// The broker with a long property, whose value is only available from the recorded bytes.
 fn large_broker() -> Member {
     let file = "swim-sync-request-broker-60-partitions.hex";
     let decoded = match RequestKind::Sync.decode_request(&vector(file)) {
@@ -100,7 +100,7 @@ fn requests() -> Vec<(&'static str, Request)> {
     ]
 }
 
-/// The contact point's placeholder; its random id is only stated by the bytes.
+/// The contact point's placeholder, whose random id is only available from the recorded bytes.
 fn bootstrap_target() -> Member {
     let payload = vector("swim-probe-request-bootstrap.hex");
     match RequestKind::Probe.decode_request(&payload) {
@@ -114,7 +114,7 @@ fn bootstrap_target() -> Member {
     }
 }
 
-/// The same values in other bytes, which only decoding meets.
+/// Alternative encodings of the same values, which we decode but never produce.
 fn foreign_requests() -> Vec<(&'static str, Request)> {
     vec![
         ("swim-probe-request-relayed.hex", probe(gateway(), broker())),

@@ -1,4 +1,4 @@
-//! Broker info, events, cluster configuration, heartbeats, plain Kryo objects.
+//! Golden tests of broker info, events, cluster configuration, heartbeats and plain Kryo objects.
 
 use std::collections::BTreeSet;
 

@@ -16,7 +16,7 @@ fn assert_bytes(file: &str, encoded: &[u8]) {
     assert_eq!(support::hex(encoded), support::hex(&vector(file)), "{file}");
 }
 
-/// Every file of the area is read by some test: a new vector without a test fails here.
+/// Fails if a file in this area is not read by any test.
 #[test]
 fn every_vector_is_used() {
     let sources = [
@@ -29,7 +29,7 @@ fn every_vector_is_used() {
     let unused: Vec<String> = std::fs::read_dir(support::area("cluster"))
         .expect("the area exists")
         .map(|entry| entry.expect("readable").file_name().into_string().expect("plain name"))
-        // Job stream messages belong to the SBE codecs, which read them in their own area.
+        // Job stream messages are tested with the SBE codecs, in the command area.
         .filter(|name| !name.starts_with("stream-"))
         .filter(|name| name.ends_with(".hex") || name.ends_with(".txt"))
         .filter(|name| !sources.contains(&format!("\"{name}\"")))

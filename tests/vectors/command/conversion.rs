@@ -1,4 +1,4 @@
-//! JSON ↔ MsgPack against what the JVM gateway's converters gave.
+//! Compares JSON ↔ MsgPack conversion with the output of the JVM gateway's converters.
 
 use beegate::wire::msgpack::json::{
     JsonDialect, document_from_json, json_to_msgpack, msgpack_to_json,

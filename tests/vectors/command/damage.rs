@@ -1,9 +1,9 @@
-//! Damaged input: every truncation and every single bit flip of every vector, announced lengths
-//! that lie, and depth. Nothing panics, and nothing takes memory that the input does not justify.
+//! Tests corrupt input: every truncation and single bit flip of every vector, false length
+//! prefixes, and deep nesting. No decoder may panic or allocate out of proportion to its input.
 //!
-//! The bound is four times the input plus [`CONSTANT`]. The constant is the budget of the lists in
-//! a record, which short messages may use in full (see `list_budget`), and the fixed size of the
-//! largest records, errors and scratch space.
+//! The bound is four times the input size plus [`CONSTANT`]. The constant covers the budget for
+//! lists in a record, which short messages may use in full (see `list_budget`), and the fixed size
+//! of the largest records, errors and scratch space.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ use crate::support::{damage, unhex};
 
 const CONSTANT: u64 = 64 * 1024 + 8 * 1024;
 
-/// Runs `decode` and checks the memory it took at its peak.
+/// Runs `decode` and checks its peak memory use.
 #[track_caller]
 fn bounded<T>(what: &str, input: usize, decode: impl FnOnce() -> T) -> T {
     let mut result = None;
@@ -36,10 +36,10 @@ fn bounded<T>(what: &str, input: usize, decode: impl FnOnce() -> T) -> T {
     result.expect("decode ran")
 }
 
-/// The message that the header announces, and what it carries.
+/// Decodes the message type that the header announces and returns its payloads.
 fn envelope(bytes: &Bytes) -> Vec<(Carried, Bytes)> {
     let Ok(header) = Header::decode(bytes) else { return Vec::new() };
-    // Which decoder meets a message depends on the topic, so their order says nothing.
+    // The topic selects the decoder, so the order here is irrelevant.
     match header.template_id {
         1 => drop(admin::AdminRequest::decode(bytes)),
         2 => drop(admin::AdminResponse::decode(bytes)),
@@ -75,7 +75,7 @@ fn envelope(bytes: &Bytes) -> Vec<(Carried, Bytes)> {
     Vec::new()
 }
 
-/// What a message carries.
+/// The kind of payload in a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Carried {
     Record(u8),
@@ -97,11 +97,11 @@ impl Carried {
     }
 }
 
-/// A deployment carries whole files: a part of them is enough.
+/// Deployments contain entire files, of which a prefix is enough.
 const LONG_ENOUGH: usize = 1500;
 
-/// An envelope never looks into what it carries. So every message is damaged as an envelope, and
-/// every distinct record and authorization on its own: together all damage to every vector.
+/// Envelope decoders do not inspect their payload. Corrupting every envelope, and every distinct
+/// record and authorization separately, therefore covers all corruptions of every vector.
 #[test]
 fn every_truncation_and_bit_flip_of_every_vector() {
     let mut payloads = BTreeSet::new();
@@ -140,7 +140,7 @@ fn damaged_msgpack_and_json() {
     }
 }
 
-/// An envelope whose data is announced 4 GiB long is refused without reserving it.
+/// An envelope that announces 4 GiB of data is rejected without allocating it.
 #[test]
 fn announced_lengths_are_not_believed() {
     for header in [&[0xdd, 0xff, 0xff, 0xff, 0xff][..], &[0xdf, 0xff, 0xff, 0xff, 0xff]] {
@@ -155,7 +155,7 @@ fn announced_lengths_are_not_believed() {
     assert!(decoded.is_err());
 }
 
-/// A list whose elements are one byte on the wire but hundreds in memory stops at the budget.
+/// Decoding stops at the budget if list elements take one byte on the wire but hundreds in memory.
 #[test]
 fn small_messages_cannot_become_huge_records() {
     for element in [0x80, 0x90, 0xa0, 0x00] {
@@ -191,7 +191,7 @@ fn depth_is_followed_far_and_stops_somewhere() {
     assert!(bounded("deep MsgPack", deep.len(), || Reader::new(&deep).skip()).is_err());
 }
 
-/// The worst texts for each of the converter's own lists.
+/// The worst-case input for each of the converter's internal lists.
 #[test]
 fn hostile_json_stays_within_its_bound() {
     let cases = [

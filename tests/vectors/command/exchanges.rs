@@ -1,4 +1,5 @@
-//! Requests and replies between a JVM gateway and a broker, and commands of other versions.
+//! Golden tests of requests and replies between a JVM gateway and a broker, and of commands from
+//! other versions.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ use super::values::{agrees, of_msgpack, rewritten, stated};
 use super::{assert_encodes, encoded, index, response, vector};
 use crate::support::hex;
 
-/// One message of an exchange: its name, file, and what it says.
+/// One message of an exchange: its name, file and expected values.
 struct Stated {
     file: String,
     decoded: Value,
@@ -76,7 +77,7 @@ fn assert_request(stated_request: &Stated) {
     }
 }
 
-/// Whatever a broker would make of the values, the envelope says what it says.
+/// Envelopes decode even if a broker would reject their values.
 #[test]
 fn request_envelopes_decode() {
     let is_command = |stated: &Stated| stated.decoded["message"] == "ExecuteCommandRequest";
@@ -112,7 +113,7 @@ fn requests_of_gateways_encode_identically() {
     assert!(count > 170, "{count} requests");
 }
 
-/// Commands of other versions are read by the rules of theirs.
+/// Commands from other versions are decoded by the rules of their version.
 #[test]
 fn commands_of_all_versions_decode() {
     let mut count = 0;
@@ -130,7 +131,7 @@ fn commands_of_all_versions_decode() {
     assert_eq!(count, 24);
 }
 
-/// Hand-made requests are accepted and refused exactly as the broker did.
+/// Handcrafted requests are accepted or rejected exactly as the broker did.
 #[test]
 fn malformed_commands_are_refused_like_a_broker_does() {
     let mut refused = 0;
@@ -202,7 +203,7 @@ fn assert_command_response(file: &str, decoded: &Value) {
     assert!(agrees(&value, &stated), "{file}: {value} is not {stated}");
 }
 
-/// Every reply decodes to what is stated, and encodes back to the same bytes.
+/// Every reply decodes to the expected values and encodes back to the same bytes.
 #[test]
 fn replies_both_ways() {
     let mut count = 0;
@@ -236,7 +237,7 @@ fn replies_both_ways() {
     assert!(count > 230, "{count} replies");
 }
 
-/// Queries, admin and backup requests sent by hand.
+/// Handcrafted query, admin and backup requests.
 #[test]
 fn other_requests_both_ways() {
     let mut count = 0;

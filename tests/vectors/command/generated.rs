@@ -1,4 +1,4 @@
-//! Messages made by the real encoders, built here from the values they were made from.
+//! Rebuilds messages produced by the JVM encoders from their input values.
 
 use beegate::model::{AdminRequestType, BackupRequestType, BackupStatusCode};
 use beegate::wire::record::AuthInfo;
@@ -139,7 +139,7 @@ fn authorization() {
     }
 }
 
-/// A reply of another schema or template is an error, never misread.
+/// A reply with a different schema or template is an error and is never misinterpreted.
 #[test]
 fn unexpected_replies_are_errors() {
     let status = vector("generated/backup-list-response.hex");

@@ -1,4 +1,4 @@
-//! Commands written out by hand, so that a field bound to the wrong property would show.
+//! Commands spelled out as literals, to catch fields that are bound to the wrong property.
 
 use beegate::model::CommandKind;
 use beegate::wire::msgpack::json::{JsonDialect, document_from_json};
@@ -20,12 +20,12 @@ fn command(kind: CommandKind, partition: u16, key: i64, value: Bytes) -> Execute
     }
 }
 
-/// What a client may write as variables.
+/// Converts a client's JSON variables to a document.
 fn variables(text: &str) -> Document {
     document_from_json(text, JsonDialect::Lenient).expect(text)
 }
 
-/// The text of the `variables` a client sent in this exchange.
+/// The `variables` that the client sent in this exchange.
 fn sent_variables(name: &str) -> Document {
     let index = index();
     let exchanges = index["exchanges"].as_array().expect("a list");
@@ -37,7 +37,7 @@ fn sent_variables(name: &str) -> Document {
 fn process_instance_commands() {
     let create = ProcessInstanceCreationRecord {
         bpmn_process_id: "proc1".to_owned(),
-        // What gRPC sends for an unset key.
+        // gRPC sends 0 for an unset key.
         process_definition_key: 0,
         variables: sent_variables("grpc/create-process-instance"),
         ..Default::default()

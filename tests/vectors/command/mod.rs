@@ -23,7 +23,7 @@ fn vector(file: &str) -> Bytes {
     support::bytes("command", file).into()
 }
 
-/// `vectors.json`.
+/// The parsed `vectors.json`.
 fn index() -> Value {
     json("vectors.json")
 }
@@ -43,7 +43,7 @@ fn assert_encodes(file: &str, message: &impl Message) {
     assert_eq!(support::hex(&encoded(message)), support::hex(&vector(file)), "{file}");
 }
 
-/// Encoding the message gives the vector, decoding the vector gives the message.
+/// Asserts that the message encodes to the vector and the vector decodes to the message.
 #[track_caller]
 fn assert_both_ways<M: Message + PartialEq + std::fmt::Debug>(file: &str, message: &M) {
     assert_encodes(file, message);
@@ -77,7 +77,7 @@ fn hex_files() -> BTreeSet<String> {
     found
 }
 
-/// A vector that no test reads fails here. Exchanges and versions are read through the index;
+/// Fails if a vector is not read by any test. Exchanges and versions are read through the index;
 /// all others must be named by a test.
 #[test]
 fn every_vector_is_used() {
@@ -86,7 +86,7 @@ fn every_vector_is_used() {
     let unused: Vec<String> = hex_files()
         .into_iter()
         .filter(|file| !indexed.contains(file) && !sources.contains(&format!("\"{file}\"")))
-        // Bodies of cluster events belong to the cluster codecs, which read them.
+        // Cluster event bodies are tested with the cluster codecs.
         .filter(|file| !file.contains("jobs-available"))
         .collect();
     assert!(unused.is_empty(), "vectors no test reads: {unused:?}");

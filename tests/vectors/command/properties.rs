@@ -1,4 +1,4 @@
-//! Round trips of arbitrary values.
+//! Property tests that round-trip arbitrary values.
 
 use beegate::model::{
     AdminRequestType, BackupRequestType, BackupStatusCode, ErrorCode, RecordType, RejectionType,
@@ -20,7 +20,7 @@ fn bytes() -> impl Strategy<Value = Bytes> {
     vec(any::<u8>(), 0..300).prop_map(Bytes::from)
 }
 
-/// Texts around the borders of the string headers.
+/// Strings with lengths near the boundaries of the MsgPack string formats.
 fn text() -> impl Strategy<Value = String> {
     prop_oneof![".{0,40}", "[a-zü]{250,260}", Just("x".repeat(0x1_0000))]
 }
@@ -29,7 +29,7 @@ fn both_ways<M: Message + PartialEq + std::fmt::Debug>(message: &M) {
     assert_eq!(M::decode(&encoded(message)).as_ref(), Ok(message));
 }
 
-/// Arbitrary values of the types that properties have.
+/// Strategies for the types of record properties.
 trait Arbitrary: Sized {
     fn arbitrary() -> BoxedStrategy<Self>;
 }
@@ -90,8 +90,8 @@ fn json_value() -> BoxedStrategy<Value> {
         .boxed()
 }
 
-/// A record with every property arbitrary: a test for each, and its strategy for those that
-/// contain it. Naming every property makes a new one fail to compile until it is tested.
+/// Generates a round-trip test and a strategy for each record. Every property must be listed, so a
+/// new one fails to compile until it is tested.
 macro_rules! records {
     ($($test:ident: $record:ident { $($field:ident),* $(,)? })*) => {
         $(
@@ -122,7 +122,7 @@ macro_rules! records {
     };
 }
 
-/// The strategy for a property's type, named by a way to reach the property.
+/// Returns the strategy for a property, whose type is inferred from an accessor.
 fn of<R, T: Arbitrary>(_: fn(&R) -> &T) -> BoxedStrategy<T> {
     T::arbitrary()
 }
@@ -272,7 +272,7 @@ proptest! {
         payload in bytes(),
         texts in vec(text(), 5),
     ) {
-        // The null values themselves cannot be told from absence.
+        // The null values are indistinguishable from absent ones.
         prop_assume!(broker != Some(u16::MAX) && partitions != Some(u16::MAX));
         prop_assume!(checkpoint_position != Some(i64::MIN));
         let kind = AdminRequestType::from_wire(code);
@@ -318,7 +318,7 @@ proptest! {
         both_ways(&stream::StreamError { code, message, details });
     }
 
-    /// What serde_json writes comes back the same, and so does what the converter printed.
+    /// The output of serde_json survives a round trip, and so does the converter's.
     #[test]
     fn json(value in json_value()) {
         for dialect in [JsonDialect::Lenient, JsonDialect::Strict] {
@@ -331,7 +331,7 @@ proptest! {
         }
     }
 
-    /// The smallest form of every integer, as others choose it.
+    /// Every integer uses its shortest encoding, as in other implementations.
     #[test]
     fn integers(signed: i64, unsigned: u64, shift in 0u32..64) {
         let mut ours = Writer::default();

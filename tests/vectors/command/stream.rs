@@ -1,4 +1,4 @@
-//! Job streams.
+//! Golden tests of job stream messages.
 
 use beegate::model::StreamErrorCode;
 use beegate::wire::record::{JobPush, JobStreamMetadata, Record};
@@ -80,7 +80,7 @@ fn replies() {
     assert_both_ways("stream/stream-error-response-details.hex", &error);
 }
 
-/// The messages of job streams that were recorded together with the cluster protocol.
+/// Job stream messages that were recorded together with the cluster protocol.
 mod of_the_cluster_area {
     use super::*;
 

@@ -1,4 +1,4 @@
-//! The notation of the vectors' values, and every record by its value type.
+//! Helpers for the vectors' value notation, and for decoding records by value type.
 
 use beegate::model::ValueType;
 use beegate::wire::msgpack::{Kind, Reader};
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use crate::support;
 
-/// Reads a record of the value type and writes it again.
+/// Decodes a record of this value type and encodes it again.
 pub fn rewritten(value_type: ValueType, bytes: &Bytes) -> Option<Result<Bytes, DecodeError>> {
     fn again<R: Record>(bytes: &Bytes) -> Result<Bytes, DecodeError> {
         R::from_bytes(bytes).map(|record| record.to_bytes())
@@ -40,7 +40,7 @@ pub fn rewritten(value_type: ValueType, bytes: &Bytes) -> Option<Result<Bytes, D
     Some(again(bytes))
 }
 
-/// MsgPack in the notation of the vectors, binary data as `{"$bin": hex}`.
+/// Converts MsgPack to the vectors' notation, with binary data as `{"$bin": hex}`.
 pub fn of_msgpack(bytes: &Bytes) -> Value {
     let mut reader = Reader::new(bytes);
     let value = next(&mut reader);
@@ -72,7 +72,7 @@ fn next(reader: &mut Reader<'_>) -> Value {
     }
 }
 
-/// The stated value with all its binary notations turned into `{"$bin": hex}`.
+/// Normalizes all binary notations in an expected value to `{"$bin": hex}`.
 pub fn stated(value: &Value) -> Value {
     match value {
         Value::Object(map) => {
@@ -93,8 +93,8 @@ pub fn stated(value: &Value) -> Value {
     }
 }
 
-/// Whether `actual` agrees with `stated` in everything both name: records of other versions lack
-/// properties or have more.
+/// Whether two values agree in all properties they share. Records from other versions have fewer or
+/// more properties.
 pub fn agrees(actual: &Value, stated: &Value) -> bool {
     match (actual, stated) {
         (Value::Object(actual), Value::Object(stated)) => stated

@@ -1,4 +1,4 @@
-//! One broker of a running cluster: hurting it, asking it who leads, moving what it leads.
+//! Controls the brokers of a running cluster: signals, leader queries and leadership transfer.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +11,7 @@ use beegate_wire::address::Address;
 use super::{Cluster, Shape, pids, signal_group};
 use crate::gateway::ask;
 
-/// A broker that does not answer in this time is not asked again.
+/// Timeout for a broker's status request, which is not retried.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 impl Cluster {
@@ -27,7 +27,7 @@ impl Cluster {
         signal_group(&format!("-{signal}"), self.broker_pid(node)?)
     }
 
-    /// Waits until the process of a broker is gone.
+    /// Waits until a broker's process has exited.
     pub fn wait_until_gone(&self, node: u16, limit: Duration) -> Result<()> {
         let pid = self.broker_pid(node)?;
         let began = Instant::now();
@@ -38,12 +38,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Which broker leads each partition, by what the brokers that answer say of themselves.
+    /// The leader of each partition, as reported by the reachable brokers.
     pub fn leaders(&self) -> BTreeMap<u16, u16> {
         leaders(&self.shape)
     }
 
-    /// Waits until every partition has a leader, and says who.
+    /// Waits until every partition has a leader and returns the leaders.
     pub fn wait_for_leaders(&self, limit: Duration) -> Result<BTreeMap<u16, u16>> {
         let began = Instant::now();
         loop {
@@ -58,7 +58,7 @@ impl Cluster {
         }
     }
 
-    /// Has another broker lead a partition, and waits until it does.
+    /// Transfers leadership of a partition and waits until the transfer is complete.
     pub fn hand_over(&self, partition: u16, to: u16) -> Result<()> {
         hand_over(&self.shape, partition, to)
     }
@@ -76,7 +76,7 @@ fn leaders(shape: &Shape) -> BTreeMap<u16, u16> {
     all.flat_map(|(node, led)| led.into_iter().map(move |partition| (partition, node))).collect()
 }
 
-/// Asks the leader of a partition to let another broker lead it, and waits until that one does.
+/// Requests a leadership transfer from a partition's leader and waits until it is complete.
 pub(super) fn hand_over(shape: &Shape, partition: u16, to: u16) -> Result<()> {
     let leaders = leaders(shape);
     let leader = leaders.get(&partition).with_context(|| format!("{partition} has no leader"))?;
@@ -86,13 +86,14 @@ pub(super) fn hand_over(shape: &Shape, partition: u16, to: u16) -> Result<()> {
     let address = Address::new("127.0.0.1", shape.broker_ports(*leader).internal);
     let asked = async {
         let options = EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: 1 << 20 };
-        // Nobody answers to this one: it is no member.
+        // This endpoint is not a member, so its address is never contacted.
         let endpoint = Endpoint::new("zeebe-cluster", Address::new("127.0.0.1", 1), options);
         let messenger = Messenger::new(endpoint, MessengerOptions::default());
         let payload = format!("{partition} {to}").into();
         messenger.request(&address, HAND_OVER, payload, PATIENCE * 5).await
     };
-    // On a thread of its own: callers may be in a runtime, where another can neither block nor end.
+    // Use a separate thread: the caller may be inside a runtime, where another runtime can neither
+    // block nor be dropped.
     let ask = || -> Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(asked)?;

@@ -1,4 +1,4 @@
-//! What whole calls need in the shipped binary, from socket to socket, as valgrind counts it.
+//! Counts the cost of complete calls in the shipped binary, from socket to socket, with valgrind.
 
 use anyhow::{Context as _, Result};
 
@@ -6,18 +6,18 @@ use crate::cache;
 use crate::load::valgrind::{tell, under_valgrind};
 use crate::load::{Call, Rig};
 
-/// Calls that are counted together, one after the other. Of several such windows the lowest counts, because
-/// timers and gossip fall into some.
+/// Number of sequential calls in a window. The lowest count of several windows is used, because
+/// some include timers and gossip.
 const CALLS: usize = 15;
 const WINDOWS: usize = 12;
-/// So that the slowness of valgrind changes nothing.
+/// Settings that prevent valgrind's slowdown from changing behavior.
 const SETTINGS: &[&str] =
     &["threads.data=1", "limits.max_queue_time=0s", "cluster.membership.probe_timeout=30s"];
-/// What is counted, in the order of [`read_profile`].
+/// The counted events, in the order of [`read_profile`].
 const COUNTED: [&str; 5] =
     ["instructions", "atomic operations", "system calls", "allocations", "wake-ups by threads"];
 
-/// A name and a number for each count of each kind of call.
+/// Returns the name and value of each count for each kind of call.
 pub fn count() -> Result<Vec<(String, f64)>> {
     let folder = cache()?.join("counts");
     let options = "--tool=callgrind --collect-bus=yes --collect-systime=yes --compress-strings=no --callgrind-out-file";
@@ -41,14 +41,16 @@ pub fn count() -> Result<Vec<(String, f64)>> {
     Ok(counts)
 }
 
-/// Whether a count is the same on every run, within a percent or two. Small numbers are not. Nor are the
-/// instructions of Topology, of which timers are too large a part, and of a push, which two threads share.
+/// Whether a count is reproducible within one or two percent. Small counts are not. Neither are the
+/// instructions of Topology, where timers are too large a share, or of a push, which involves two
+/// threads.
 pub fn is_steady(name: &str) -> bool {
     let varies = [Call::Topology, Call::Push].iter().any(|call| name.starts_with(call.name()));
     name.ends_with(COUNTED[0]) && !varies
 }
 
-/// How often `memcpy` moves each byte of variables: what larger ones add to all that is copied.
+/// How often `memcpy` copies each byte of variables, derived from the increase in copied bytes with
+/// larger variables.
 pub fn copies() -> Result<Vec<(String, f64)>> {
     const SIZES: [usize; 2] = [1_000, 5_000];
     const TIMES: usize = 500;
@@ -74,7 +76,7 @@ pub fn copies() -> Result<Vec<(String, f64)>> {
         .collect()
 }
 
-/// The sums in a profile of callgrind.
+/// Reads the totals from a callgrind profile.
 fn read_profile(profile: &str) -> Result<[f64; COUNTED.len()]> {
     let words = |head: &str| {
         let line = profile.lines().find_map(|line| line.strip_prefix(head));
@@ -94,7 +96,7 @@ fn read_profile(profile: &str) -> Result<[f64; COUNTED.len()]> {
             .fold(0.0, |a, b| a + b)
     };
     let allocations = calls_of(&["mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned"]);
-    // Only under valgrind is a look at the clock a system call.
+    // Reading the clock is a system call only under valgrind.
     let system_calls = total("sysCount")? - calls_of(&["clock_gettime"]);
     // Sockets use `send`; a thread is woken by a `write` to its eventfd.
     Ok([total("Ir")?, total("Ge")?, system_calls, allocations, calls_of(&["write"])])

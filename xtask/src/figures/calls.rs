@@ -1,4 +1,4 @@
-//! The gateway's processor time for each kind of call under full load.
+//! Measures the gateway's CPU time for each kind of call under full load.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! What workers cost that wait: parked polls, and open job streams, in CPU and memory. The broker is
-//! a process of its own, so only the gateway is counted.
+//! Measures the CPU and memory cost of idle workers: parked polls and open job streams. The broker
+//! runs in a separate process, so only the gateway is measured.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::gateway::{Behind, Gateway};
 
 const CLIENTS: usize = 1000;
 const TYPES: usize = 50;
-/// Calls of one kind on one connection.
+/// Number of calls per connection.
 const CALLS_PER_CONNECTION: usize = 50;
 /// Long enough for three probes of each type and one verification of each stream.
 const MEASURE: Duration = Duration::from_secs(30);
@@ -33,7 +33,7 @@ enum Waiting {
 pub fn run(binary: &std::path::Path) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     for kind in [Waiting::Polls, Waiting::Streams] {
-        // Each in a process of its own, so that one's memory is not the other's.
+        // Use a new process for each case, so that memory figures are independent.
         let log = cache()?.join("figures-broker.log");
         let broker = Gateway::start(binary, Behind::Embedded, &[], log)?;
         let contact = [format!("127.0.0.1:{}", broker.internal)];
@@ -76,7 +76,7 @@ async fn measure(gateway: &Gateway, kind: Waiting) -> Result<()> {
     Ok(())
 }
 
-/// A worker that waits; ends only if its call does.
+/// An idle worker. Returns only if its call ends.
 async fn wait(channel: Channel, kind: Waiting, job_type: String) -> Result<()> {
     let mut client = GatewayClient::new(channel);
     let worker = "figures".to_owned();
@@ -105,7 +105,7 @@ async fn wait(channel: Channel, kind: Waiting, job_type: String) -> Result<()> {
     Ok(())
 }
 
-/// CPU of a process over the time of the measurement, in % of one core.
+/// CPU use of a process during the measurement, in percent of one core.
 async fn cpu_share(pid: u32) -> Result<f64> {
     let (before, began) = (cpu(pid)?, Instant::now());
     tokio::time::sleep(MEASURE).await;

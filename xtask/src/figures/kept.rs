@@ -1,5 +1,5 @@
-//! What it costs that the embedded broker keeps everything (`--data`): calls beside those of a broker in
-//! memory, which take turns with them, and the start with many instances.
+//! Measures the cost of persistence in the embedded broker (`--data`): calls, alternating with an
+//! in-memory broker, and startup with many instances.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ pub fn run(binary: &Path) -> Result<()> {
             create(gateway, CREATIONS).await?;
         }
         for round in 0..ROUNDS {
-            // Neither is always the first.
+            // Alternate the order to avoid bias.
             let (first, second) = if round % 2 == 0 { (&memory, &kept) } else { (&kept, &memory) };
             let times = (create(first, CREATIONS).await?, create(second, CREATIONS).await?);
             let ratio = times.1.as_secs_f64() / times.0.as_secs_f64();
@@ -112,7 +112,7 @@ fn address(gateway: &Gateway) -> String {
     format!("http://127.0.0.1:{}", gateway.grpc)
 }
 
-/// How long so many creations take.
+/// Measures the time for `count` creations.
 async fn create(gateway: &Gateway, count: i64) -> Result<Duration> {
     let left = Arc::new(AtomicI64::new(count));
     let mut callers = JoinSet::new();
@@ -139,7 +139,7 @@ async fn one_after_the_other(channel: Channel, left: Arc<AtomicI64>) -> Result<(
     Ok(())
 }
 
-/// The median, and the least and the greatest.
+/// Median, minimum and maximum.
 struct Spread(f64, f64, f64);
 
 impl Spread {

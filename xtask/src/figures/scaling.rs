@@ -1,4 +1,5 @@
-//! How the cost of a creation changes with calls in flight, connections, partitions and payload.
+//! Measures how the cost of a creation scales with calls in flight, connections, partitions and
+//! payload size.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -10,7 +11,7 @@ use crate::root;
 
 const PLOT: &str = "docs/development/scaling.svg";
 const ROUNDS: usize = 5;
-/// A rig that shares the gateway's cores keeps 16,000 calls waiting for longer than the defaults allow.
+/// The rig shares the gateway's cores, so 16,000 calls wait longer than the defaults allow.
 const SETTINGS: &[&str] =
     &["limits.max_queue_time=0s", "limits.in_flight=20000", "limits.in_flight_per_partition=20000"];
 
@@ -22,10 +23,10 @@ struct Shape {
     bytes: usize,
 }
 
-/// What every other shape is compared with, by turns.
+/// The reference, which is measured alternately with every other shape.
 const REFERENCE: Shape = Shape { in_flight: 128, connections: 8, partitions: 3, bytes: 1_000 };
 
-/// What is varied, its values, and the shape for each.
+/// The varied parameter, its values, and the shape for each value.
 type Series = (&'static str, [usize; 5], fn(usize) -> Shape);
 
 const SERIES: [Series; 5] = [
@@ -52,7 +53,7 @@ const SERIES: [Series; 5] = [
     }),
 ];
 
-/// Prints a table, and draws it.
+/// Prints a table and plots it.
 pub fn run(binary: &Path) -> Result<()> {
     let mut reference = Loaded::start(binary, REFERENCE)?;
     let mut plot = String::from(concat!(
@@ -79,7 +80,7 @@ pub fn run(binary: &Path) -> Result<()> {
 struct Loaded {
     clients: Vec<Client>,
     rig: Rig,
-    /// Of each client in a round.
+    /// Calls per client and round.
     calls: usize,
 }
 

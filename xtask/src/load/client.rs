@@ -1,6 +1,7 @@
-//! Clients that make one kind of call again and again. An answer that is no success is an error.
+//! Clients that repeat one kind of call. Any unsuccessful response is an error.
 //!
-//! gRPC is spoken with h2 alone: head and message leave in one write, so the gateway always does the same work.
+//! gRPC calls use h2 directly and send headers and message in one write, so that the gateway always
+//! does the same work.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use beegate_proto::gateway as pb;
@@ -13,7 +14,7 @@ use tokio::net::TcpStream;
 use super::stub::{BATCH, KEY, Stub};
 use crate::gateway::Gateway;
 
-/// The calls that gateways spend their time on.
+/// The calls that dominate a gateway's load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Call {
     Topology,
@@ -45,7 +46,7 @@ impl Call {
         }
     }
 
-    /// How many documents of variables it carries.
+    /// The number of variable documents that the call carries.
     pub fn documents(self) -> usize {
         match self {
             Self::Topology => 0,
@@ -55,14 +56,14 @@ impl Call {
     }
 }
 
-/// Bytes that the gateway may send before they are read.
+/// The HTTP/2 receive window.
 const WINDOW: u32 = 16 << 20;
 
-/// Has one call in flight at most.
+/// A client with at most one call in flight.
 pub enum Client {
     Grpc(SendRequest<Bytes>, Request),
     Rest(TcpStream, Request),
-    /// The broker begins the call; the streams of this job type take its jobs.
+    /// The broker initiates the call, and the streams of this job type receive the jobs.
     Push(Stub, String),
 }
 
@@ -70,12 +71,12 @@ pub enum Client {
 pub struct Request {
     rpc: &'static str,
     bytes: Bytes,
-    /// Bytes that its answer has at least.
+    /// The minimum response size in bytes.
     least: usize,
 }
 
 impl Client {
-    /// Over REST each has a connection of its own.
+    /// Connects clients. Each REST client has a separate connection.
     pub(super) async fn connect(
         gateway: &Gateway,
         stub: &Stub,
@@ -90,7 +91,7 @@ impl Client {
             let mut http = h2::client::Builder::new();
             http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
             let (sender, connection) = http.handshake(dial(gateway.grpc).await?).await?;
-            // If one of these tasks fails, so do the calls.
+            // If one of these tasks fails, the calls fail too.
             tokio::spawn(connection);
             if call == Call::Push {
                 tokio::spawn(rpc(sender.clone(), request.clone()));
@@ -108,7 +109,7 @@ impl Client {
         Ok(clients)
     }
 
-    /// Clients on the same connection, one for each of the other commands that most applications send.
+    /// Returns a client on the same connection for each of the other common commands.
     pub fn for_other_commands(&self) -> Result<Vec<Self>> {
         let Self::Grpc(sender, _) = self else { bail!("not a gRPC client") };
         let (key, variables) = (KEY.0, || r#"{"paid":true}"#.to_owned());
@@ -206,7 +207,7 @@ async fn dial(port: u16) -> Result<TcpStream> {
     Ok(stream)
 }
 
-/// With a deadline, as Zeebe's clients send it.
+/// Sends a call with a deadline, as Zeebe's clients do.
 async fn rpc(sender: SendRequest<Bytes>, Request { rpc, bytes, least }: Request) -> Result<()> {
     let head = http::Request::post(format!("http://localhost/gateway_protocol.Gateway/{rpc}"))
         .header("content-type", "application/grpc")
@@ -234,7 +235,7 @@ async fn post(stream: &mut TcpStream, request: &Request) -> Result<()> {
     Ok(())
 }
 
-/// Whether this is a whole answer; one that is no success is an error.
+/// Whether the response is complete. An unsuccessful response is an error.
 fn complete(answer: &[u8]) -> Result<bool> {
     let text = std::str::from_utf8(answer)?;
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return Ok(false) };

@@ -1,4 +1,4 @@
-//! A gateway between clients and a broker that answers at once: for counts, figures and training.
+//! Load generation for counts, figures and PGO training.
 
 mod client;
 mod stub;
@@ -15,7 +15,7 @@ use crate::gateway::{Behind, Gateway};
 pub use client::{Call, Client};
 use stub::Stub;
 
-/// See the module. Clients and broker share one thread.
+/// A gateway between load clients and a stub broker. The clients and the broker share one thread.
 pub struct Rig {
     pub gateway: Gateway,
     stub: Stub,
@@ -23,7 +23,7 @@ pub struct Rig {
 }
 
 impl Rig {
-    /// Starts broker and gateway. Commands and jobs will have so many bytes of `variables`.
+    /// Starts the broker and the gateway. Commands and jobs carry `variables` bytes of variables.
     pub fn start(
         binary: &Path,
         partitions: u16,
@@ -41,13 +41,13 @@ impl Rig {
         Ok(Self { gateway, stub, runtime })
     }
 
-    /// Connects so many clients, spread over so many connections.
+    /// Connects `count` clients, spread over `connections` connections.
     pub fn clients(&self, call: Call, count: usize, connections: usize) -> Result<Vec<Client>> {
         let Self { gateway, stub, runtime } = self;
         runtime.block_on(Client::connect(gateway, stub, call, count, connections))
     }
 
-    /// Has each client make so many calls, one after the other.
+    /// Makes `calls` sequential calls with each client.
     pub fn run(&self, clients: &mut Vec<Client>, calls: usize) -> Result<()> {
         self.runtime.block_on(async {
             let run = |mut client: Client| async move {
@@ -70,7 +70,8 @@ impl Rig {
         Ok(used as f64 / 1e3 / (calls * clients.len()) as f64)
     }
 
-    /// The CPU time of all threads as the scheduler counts it, which is finer than ticks.
+    /// The CPU time of all threads from the scheduler's statistics, which are more precise than
+    /// ticks.
     fn cpu_nanos(&self) -> Result<u64> {
         let threads = std::fs::read_dir(format!("/proc/{}/task", self.gateway.pid()))?;
         threads
@@ -86,7 +87,7 @@ impl Rig {
     }
 }
 
-/// Variables of about this size, as an order might have them.
+/// Variables of about this size that resemble an order.
 fn order(bytes: usize) -> String {
     let item = |n: usize| {
         serde_json::json!({

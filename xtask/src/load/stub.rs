@@ -1,4 +1,4 @@
-//! A broker without an engine. It leads all partitions, answers each command at once, and always has jobs.
+//! A stub broker without an engine.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -29,22 +29,23 @@ use harness::PATIENCE;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Jobs in the answer to a poll.
+/// Number of jobs in the response to a poll.
 pub const BATCH: usize = 32;
-/// Of whatever is made.
+/// The key of every created entity.
 pub const KEY: Key = Key((1 << 51) + 1);
 
-/// See the module. It ends with its runtime.
+/// Leads all partitions, responds to each command immediately and always has jobs. It stops with
+/// its runtime.
 #[derive(Clone)]
 pub struct Stub {
     pub address: Address,
-    /// Of its jobs, as JSON.
+    /// The variables of its jobs, as JSON.
     pub variables: Arc<str>,
     messenger: Messenger,
     streams: watch::Receiver<Streams>,
 }
 
-/// For each job type the gateway of its newest stream, and a push for that stream.
+/// For each job type, the gateway with the newest stream and a push for that stream.
 type Streams = HashMap<Bytes, (Address, Bytes)>;
 
 impl Stub {
@@ -68,7 +69,7 @@ impl Stub {
             id: MemberId::new("0"),
             version: Version::new(8, 6, 0),
             properties: [(PROPERTY.to_owned(), info(&address, partitions).to_property()?)].into(),
-            // A gateway under valgrind is slow to answer.
+            // A gateway under valgrind responds slowly.
             config: SwimConfig { probe_timeout: PATIENCE.into(), ..SwimConfig::default() },
             contact_points: Vec::new(),
             seed: 1,
@@ -82,7 +83,7 @@ impl Stub {
         Ok(Self { address, variables: variables.into(), messenger, streams })
     }
 
-    /// The same, pushing over a connection of its own as another broker would.
+    /// Returns a copy that pushes over a separate connection, as another broker would.
     pub fn apart(&self) -> Self {
         let messenger = Messenger::new(self.messenger.endpoint().clone(), Default::default());
         Self { messenger, ..self.clone() }
