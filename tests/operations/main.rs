@@ -14,4 +14,5 @@ mod metrics;
 mod process;
 mod reload;
 mod security;
+mod tutorial;
 mod verify;

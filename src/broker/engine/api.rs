@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::cluster_wide::ClusterWide;
 use super::request::RequestId;
-use crate::state::PartitionMessage;
+use super::state::PartitionMessage;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::JobRecord;
 

@@ -1,11 +1,9 @@
 //! Subscriptions of conditional events. A condition is re-evaluated when one of its variables
 //! changes.
 
-use crate::state::Event;
+use super::state::{ConditionWait, Entries, Event, Name, Step};
 
-use super::state::{ConditionWait, Entries, Name};
 use super::transaction::Transaction;
-use crate::state::Step;
 use beegate_bpmn::{Condition, ElementKind, Trigger};
 use beegate_model::Key;
 

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use super::api::Response;
 use super::element;
 use super::message::settle;
-use super::state::{Address, Message, Phase, Subscription, SubscriptionId, entries};
+use super::state::{
+    Address, CorrelateCommand, Event, Message, Phase, RemoteCommand, Step, SubscribeCommand,
+    Subscription, SubscriptionId, entries,
+};
 use super::suspension;
 use super::transaction::Transaction;
-use crate::state::Event;
-use crate::state::Step;
-use crate::state::{CorrelateCommand, RemoteCommand, SubscribeCommand};
 use beegate_model::intent::message_correlation;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::{MessageCorrelationRecord, Record};

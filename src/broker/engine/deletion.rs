@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::api::Response;
+use super::request::RequestId;
 use super::start_event;
-use super::state::Deletion;
+use super::state::{Deletion, Event, RemoteCommand};
 use super::transaction::Transaction;
-use crate::request::RequestId;
-use crate::state::Event;
-use crate::state::RemoteCommand;
 use beegate_model::intent::resource_deletion;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 

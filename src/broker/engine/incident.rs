@@ -1,8 +1,6 @@
 //! Raising and discarding incidents, and their records.
 
-use crate::state::Event;
-
-use super::state::{Definition, ElementInstance, Incident, IncidentKind, State};
+use super::state::{Definition, ElementInstance, Event, Incident, IncidentKind, State};
 
 use super::transaction::Transaction;
 use beegate_model::Key;

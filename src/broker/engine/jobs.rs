@@ -5,9 +5,8 @@ use std::sync::Arc;
 use super::api::JobStream;
 use super::incident;
 use super::scope;
-use super::state::{IncidentKind, Job, JobState};
+use super::state::{Event, IncidentKind, Job, JobState};
 use super::transaction::Transaction;
-use crate::state::Event;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{JobRecord, Property};
 

@@ -3,10 +3,8 @@
 
 use super::api::Response;
 use super::incident;
-use super::state::{IncidentKind, Phase, Timer};
+use super::state::{Event, IncidentKind, Phase, Step, Timer};
 use super::transaction::Transaction;
-use crate::state::Event;
-use crate::state::Step;
 use beegate_model::{CommandKind, ErrorCode, Key, Millis};
 
 /// How long a repeating timer pauses at the limit.

@@ -6,11 +6,10 @@
 use std::sync::Arc;
 
 use super::state::{
-    ConditionWait, Definition, ElementInstance, Entity, Entries, Incident, Job, JobState, Labels,
-    MessageWait, Part, Phase, Repetition, Resource, SignalWait, State, Subscription, Timer,
+    ConditionWait, Definition, ElementInstance, Entity, Entries, Event, Incident, Job, JobState,
+    Labels, MessageWait, Part, Phase, Repetition, Resource, SignalWait, State, Subscription, Timer,
     UserTask,
 };
-use crate::state::Event;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Trigger};
 use beegate_model::{Key, Millis};
 use beegate_wire::record::DecisionEvaluationRecord;
@@ -326,6 +325,12 @@ fn change(state: &State, event: &Event) -> Option<Change> {
             let element_ref = state.element_ref_of(incident.element_instance)?;
             Change::Incident { incident, element_ref, resolved: true }
         }
+        other => return subscription_change(state, other),
+    })
+}
+
+fn subscription_change(state: &State, event: &Event) -> Option<Change> {
+    Some(match event {
         Event::MessageAwaited { wait } => Change::MessageAwaited {
             element_ref: state.element_ref_of(wait.id.element_instance)?,
             wait: wait.clone(),

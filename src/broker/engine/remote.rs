@@ -8,10 +8,9 @@
 use super::correlation;
 use super::deletion;
 use super::start_event;
+use super::state::{Event, PartitionMessage, RemoteCommand};
 use super::transaction::Transaction;
 use super::trigger;
-use crate::state::Event;
-use crate::state::{PartitionMessage, RemoteCommand};
 use beegate_model::{Millis, PartitionId};
 
 /// Handles a message from another partition.

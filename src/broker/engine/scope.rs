@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::condition;
-use super::state::{Entries, Name, State, document};
+use super::state::{Entries, Event, Name, State, document};
 use super::transaction::Transaction;
-use crate::state::Event;
 use beegate_model::Key;
 use beegate_wire::record::Document;
 

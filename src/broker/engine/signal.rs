@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use super::state::SignalWait;
-use crate::state::Event;
-use crate::state::{BroadcastCommand, RemoteCommand};
+use super::state::{BroadcastCommand, Event, RemoteCommand, SignalWait};
 
 use super::transaction::Transaction;
 use beegate_bpmn::ElementIndex;

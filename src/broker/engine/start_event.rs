@@ -8,9 +8,8 @@ use std::sync::Arc;
 
 use super::element::{self, Failure};
 use super::signal;
-use super::state::{Definition, StartSubscription, Timer};
+use super::state::{Definition, Event, StartSubscription, Timer};
 use super::transaction::Transaction;
-use crate::state::Event;
 use beegate_bpmn::{ElementIndex, Process, Trigger};
 use beegate_model::{Key, PartitionId};
 

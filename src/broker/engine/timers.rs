@@ -2,11 +2,10 @@
 
 use super::jobs;
 use super::remote;
-use super::state::Deadline;
+use super::state::{Deadline, Event};
 use super::suspension;
 use super::transaction::Transaction;
 use super::trigger;
-use crate::state::Event;
 use beegate_model::Key;
 
 /// Fires the due deadlines, oldest first, up to the limit of one transaction.

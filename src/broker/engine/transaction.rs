@@ -5,12 +5,9 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::api::{EngineConfig, Output, Response, StreamId};
 use super::records::{self, Change, Record};
-use super::state::State;
+use super::request::RequestId;
+use super::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use super::streams::Streams;
-use crate::request::RequestId;
-use crate::state::Step;
-use crate::state::{Event, EventBatch};
-use crate::state::{PartitionMessage, RemoteCommand};
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::{DecisionEvaluationRecord, JobRecord};
 

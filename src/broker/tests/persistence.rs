@@ -105,7 +105,7 @@ async fn a_data_directory_allows_one_broker_and_one_partition_count() {
     let (mut config, cluster) = broker_config();
     (config.data, config.partitions) = (dir.path().display().to_string(), 2);
     let other = start(&config, &cluster).expect_err("another number").to_string();
-    assert!(other.contains("made with 3 partitions, and `broker.partitions` is 2"), "{other}");
+    assert!(other.contains("created with 3 partitions, and `broker.partitions` is 2"), "{other}");
     fs::write(dir.path().join("partition-1.db"), "something else, and not short").unwrap();
     let foreign = broker_in(dir.path()).expect_err("no database").to_string();
     assert!(foreign.contains("partition-1.db is not a broker database"), "{foreign}");

@@ -3,9 +3,7 @@
 use super::outcome::{Outcome, Processed, event, reject};
 use crate::api::CommandInput;
 use crate::deletion;
-use crate::state::Event;
-use crate::state::RemoteCommand;
-use crate::state::Resource;
+use crate::state::{Event, RemoteCommand, Resource};
 use crate::transaction::Transaction;
 use beegate_model::intent::resource_deletion;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use md5::{Digest, Md5};
 
-use crate::state::Event;
-use crate::state::{Resource, ResourceKind};
+use crate::state::{Event, Resource, ResourceKind};
 use crate::transaction::Transaction;
 use beegate_dmn::DecisionRequirements;
 use beegate_model::Key;

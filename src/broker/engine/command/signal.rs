@@ -3,8 +3,7 @@
 use super::outcome::{Processed, check_size, event};
 use crate::api::CommandInput;
 use crate::signal;
-use crate::state::Event;
-use crate::state::entries;
+use crate::state::{Event, entries};
 use crate::transaction::Transaction;
 use beegate_model::ValueType;
 use beegate_model::intent::signal as intents;

@@ -2,8 +2,7 @@
 
 use super::outcome::{Processed, Refusal, event, reject};
 use crate::api::CommandInput;
-use crate::state::Event;
-use crate::state::{ElementInstance, Phase};
+use crate::state::{ElementInstance, Event, Phase};
 use crate::suspension;
 use crate::transaction::Transaction;
 use beegate_model::intent::process_instance;

@@ -3,8 +3,7 @@
 use super::outcome::{Processed, check_size, event, reject};
 use crate::api::CommandInput;
 use crate::scope;
-use crate::state::Event;
-use crate::state::entries;
+use crate::state::{Event, entries};
 use crate::transaction::Transaction;
 use beegate_model::intent::variable_document;
 use beegate_model::{Key, RejectionType, ValueType};

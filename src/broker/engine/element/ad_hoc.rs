@@ -6,10 +6,8 @@ use super::context::{Context, Failure};
 use super::lifecycle::{self, activated};
 use super::{expression, job_task, subscriptions};
 use crate::scope;
-use crate::state::Event;
-use crate::state::Step;
 use crate::state::{
-    ElementInstance, Entries, Entry, IncidentKind, Job, Name, Part, Phase, entries,
+    ElementInstance, Entries, Entry, Event, IncidentKind, Job, Name, Part, Phase, Step, entries,
 };
 use crate::transaction::Transaction;
 use beegate_bpmn::{AdHoc, ElementIndex, ElementKind};

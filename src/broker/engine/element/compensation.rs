@@ -5,9 +5,7 @@
 
 use super::context::Context;
 use super::lifecycle;
-use crate::state::Event;
-use crate::state::Step;
-use crate::state::{Compensation, ElementInstance};
+use crate::state::{Compensation, ElementInstance, Event, Step};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_model::Key;

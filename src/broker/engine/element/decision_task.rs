@@ -3,8 +3,7 @@
 use super::context::{Context, Failure};
 use super::expression;
 use crate::decision;
-use crate::state::Event;
-use crate::state::{DeployedDecision, Entries, IncidentKind, Name};
+use crate::state::{DeployedDecision, Entries, Event, IncidentKind, Name};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Binding, CalledDecision};
 use beegate_wire::record::DecisionEvaluationRecord;

@@ -1,9 +1,7 @@
 //! Event sub-processes, interrupting and non-interrupting.
 
 use super::{lifecycle, subscriptions};
-use crate::state::Event;
-use crate::state::Step;
-use crate::state::{ElementInstance, Entry, Occurrence, Phase};
+use crate::state::{ElementInstance, Entry, Event, Occurrence, Phase, Step};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::Key;

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::lifecycle;
-use crate::state::Step;
-use crate::state::{ElementInstance, Phase};
+use crate::state::{ElementInstance, Phase, Step};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Process};
 use beegate_model::Key;

@@ -7,12 +7,10 @@ use super::{
     throw_event, user_task,
 };
 
-use crate::state::Event;
+use crate::state::{ElementInstance, Entries, Event, ListenerEvent, Occurrence, Part, Phase, Step};
 
 use crate::overload;
 
-use crate::state::Step;
-use crate::state::{ElementInstance, Entries, ListenerEvent, Occurrence, Part, Phase};
 use crate::suspension;
 use crate::transaction::Transaction;
 use crate::{incident, scope};
@@ -89,6 +87,11 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
     if listener::next(tx, context, ListenerEvent::Start)? {
         return Ok(());
     }
+    start_behaviour(tx, context)
+}
+
+/// Activates an element according to its kind.
+fn start_behaviour(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
     match &context.element().kind {
         ElementKind::JobTask(task) => {
             let job = job_task::new_job(tx, context, task)?;

@@ -3,9 +3,7 @@
 use super::context::{Context, Failure};
 use super::{expression, job_task, lifecycle};
 use crate::scope;
-use crate::state::Event;
-use crate::state::Step;
-use crate::state::{Entries, Job, ListenerEvent, Phase};
+use crate::state::{Entries, Event, Job, ListenerEvent, Phase, Step};
 use crate::transaction::Transaction;
 use beegate_bpmn::Listener;
 use beegate_model::Key;

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use super::context::{Context, Failure};
 use super::subscriptions;
-use crate::state::Event;
-use crate::state::{Definition, MigrationPlan};
+use crate::state::{Definition, Event, MigrationPlan};
 use crate::transaction::Transaction;
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;

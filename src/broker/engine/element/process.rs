@@ -6,12 +6,11 @@ use super::context::Context;
 use super::{jump, lifecycle, message_start};
 use crate::api::Response;
 use crate::scope;
-use crate::state::Event;
-
-use crate::state::Step;
 use crate::state::{
-    Definition, ElementInstance, Entries, Entry, Labels, Occurrence, Phase, State, entries,
+    Definition, ElementInstance, Entries, Entry, Event, Labels, Occurrence, Phase, State, Step,
+    entries,
 };
+
 use crate::transaction::Transaction;
 use beegate_bpmn::ElementIndex;
 use beegate_model::intent::{process_instance_creation, process_instance_result};

@@ -6,13 +6,14 @@ use super::context::{Context, Failure};
 use super::expression;
 use super::time::{self, Firing};
 use crate::condition;
-use crate::state::Event;
+use crate::state::{
+    Address, ConditionWait, Event, MessageWait, RemoteCommand, Repetition, SubscribeCommand,
+    SubscriptionId, Timer,
+};
 
 use crate::message::partition_of_correlation_key;
 use crate::signal;
-use crate::state::{RemoteCommand, SubscribeCommand};
 
-use crate::state::{Address, ConditionWait, MessageWait, Repetition, SubscriptionId, Timer};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Message, Timer as TimerModel, Trigger};
 use beegate_feel::Expression;

@@ -5,8 +5,7 @@ use super::error::{self, Thrown};
 use super::lifecycle::activated;
 use super::{compensation, expression, job_task};
 use crate::signal;
-use crate::state::Step;
-use crate::state::{Entries, document};
+use crate::state::{Entries, Step, document};
 use crate::transaction::Transaction;
 use beegate_bpmn::Throw;
 

@@ -3,8 +3,7 @@
 use super::context::{Context, Failure};
 use super::job_task::{encode_headers, headers_of};
 use super::{expression, form, task_listener};
-use crate::state::Event;
-use crate::state::{IncidentKind, UserTask as OpenTask, UserTaskChange};
+use crate::state::{Event, IncidentKind, UserTask as OpenTask, UserTaskChange};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Element, Form, TaskEvent, UserTask};
 use beegate_feel::{Expression, Value, parse_due_date};

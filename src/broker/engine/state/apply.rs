@@ -109,22 +109,6 @@ impl State {
                 self.remove_element(key);
             }
             Event::ElementTerminated { key } => self.remove_element(key),
-            Event::InstanceMigrated { process_instance, definition, plan } => {
-                self.migrate(process_instance, &definition, &plan);
-            }
-            Event::BusinessIdAssigned { process_instance, business_id } => {
-                self.elements.update(process_instance, |process| {
-                    process.names.get_or_insert_default().business_id = business_id;
-                });
-            }
-            Event::InstanceSuspended { process_instance } => {
-                self.suspend(process_instance, Suspension::default());
-            }
-            Event::StepHeld { process_instance, step } => {
-                self.suspensions.hold(process_instance, *step);
-            }
-            Event::TimerHeld { process_instance, key } => self.hold_timer(process_instance, key),
-            Event::InstanceResumed { process_instance, at } => self.resume(process_instance, at),
             Event::ListenerDone { key } => {
                 self.elements.update(key, |instance| instance.listeners_done += 1);
             }
@@ -156,6 +140,28 @@ impl State {
                     scope.interrupted = true;
                 });
             }
+            other => self.apply_to_process_instance(other),
+        }
+    }
+
+    fn apply_to_process_instance(&mut self, event: Event) {
+        match event {
+            Event::InstanceMigrated { process_instance, definition, plan } => {
+                self.migrate(process_instance, &definition, &plan);
+            }
+            Event::BusinessIdAssigned { process_instance, business_id } => {
+                self.elements.update(process_instance, |process| {
+                    process.names.get_or_insert_default().business_id = business_id;
+                });
+            }
+            Event::InstanceSuspended { process_instance } => {
+                self.suspend(process_instance, Suspension::default());
+            }
+            Event::StepHeld { process_instance, step } => {
+                self.suspensions.hold(process_instance, *step);
+            }
+            Event::TimerHeld { process_instance, key } => self.hold_timer(process_instance, key),
+            Event::InstanceResumed { process_instance, at } => self.resume(process_instance, at),
             other => self.apply_to_job(other),
         }
     }
@@ -301,11 +307,11 @@ impl State {
             }
             Event::SubscriptionResumed { id } => self.messages.set_correlating(&id, None),
             Event::CorrelationResponseSent { message } => self.messages.clear_request(message),
-            other => self.apply_to_link(other),
+            other => self.apply_to_channel(other),
         }
     }
 
-    fn apply_to_link(&mut self, event: Event) {
+    fn apply_to_channel(&mut self, event: Event) {
         match event {
             Event::CommandSent { to, command, resend_at } => {
                 self.channels.sent(to, *command, resend_at, &mut self.schedule);

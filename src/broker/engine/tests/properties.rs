@@ -211,11 +211,11 @@ impl Client {
                 let code = if caught { "E1" } else { "E2" };
                 self.cluster.throw(job, code, json!({"thrown": true}));
             }
-            other => self.perform_more(other),
+            other => self.perform_across_partitions(other),
         }
     }
 
-    fn perform_more(&mut self, action: Action) {
+    fn perform_across_partitions(&mut self, action: Action) {
         let cluster = &mut self.cluster;
         match action {
             Action::Publish { name, key, ttl, id } => {
@@ -258,6 +258,13 @@ impl Client {
                 let request = cluster.send(1, CommandKind::DeleteResource, key, record.to_bytes());
                 self.held.push(request);
             }
+            other => self.perform_other(other),
+        }
+    }
+
+    fn perform_other(&mut self, action: Action) {
+        let cluster = &mut self.cluster;
+        match action {
             Action::Cancel { instance } => {
                 let key = pick(&self.instances, instance);
                 cluster.cancel(key);
