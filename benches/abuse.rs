@@ -30,17 +30,17 @@ use crate::raw::{
 struct Abuse {
     name: &'static str,
     begin: fn() -> Vec<u8>,
-    again: fn(u32) -> Vec<u8>,
+    repeat: fn(u32) -> Vec<u8>,
 }
 
 const NOTHING: fn() -> Vec<u8> = Vec::new;
 
 static ABUSES: [Abuse; 6] = [
-    Abuse { name: "PING flood", begin: NOTHING, again: |_| frame(PING, 0, 0, &[7; 8]) },
+    Abuse { name: "PING flood", begin: NOTHING, repeat: |_| frame(PING, 0, 0, &[7; 8]) },
     Abuse {
         name: "rapid reset",
         begin: NOTHING,
-        again: |n| {
+        repeat: |n| {
             let mut bytes = frame(HEADERS, END_HEADERS, 2 * n + 1, &headers("Topology"));
             bytes.extend(frame(RST_STREAM, 0, 2 * n + 1, &8u32.to_be_bytes()));
             bytes
@@ -49,44 +49,44 @@ static ABUSES: [Abuse; 6] = [
     Abuse {
         name: "CONTINUATION flood",
         begin: || frame(HEADERS, 0, 1, &headers("Topology")),
-        again: |_| frame(CONTINUATION, 0, 1, &[]),
+        repeat: |_| frame(CONTINUATION, 0, 1, &[]),
     },
-    Abuse { name: "SETTINGS flood", begin: NOTHING, again: |_| frame(SETTINGS, 0, 0, &[]) },
-    Abuse { name: "unknown frames", begin: NOTHING, again: |_| frame(0xf0, 0, 0, b"unknown") },
+    Abuse { name: "SETTINGS flood", begin: NOTHING, repeat: |_| frame(SETTINGS, 0, 0, &[]) },
+    Abuse { name: "unknown frames", begin: NOTHING, repeat: |_| frame(0xf0, 0, 0, b"unknown") },
     Abuse {
         name: "empty DATA",
         begin: || frame(HEADERS, END_HEADERS, 1, &headers("CreateProcessInstance")),
-        again: |_| frame(DATA, 0, 1, &[]),
+        repeat: |_| frame(DATA, 0, 1, &[]),
     },
 ];
 
 /// A client that makes sequential calls and records their latencies.
 struct Bystander {
-    took: Arc<Mutex<Vec<Duration>>>,
+    latencies: Arc<Mutex<Vec<Duration>>>,
     calls: JoinHandle<()>,
 }
 
 impl Bystander {
     async fn start(process: &Process) -> Self {
-        let took = Arc::<Mutex<Vec<Duration>>>::default();
-        let noted = Arc::clone(&took);
+        let latencies = Arc::<Mutex<Vec<Duration>>>::default();
+        let recorded = Arc::clone(&latencies);
         let mut client = process.client().await;
         let calls = tokio::spawn(async move {
             loop {
                 let begin = Instant::now();
                 while let Err(status) = client.topology(pb::TopologyRequest {}).await {
-                    assert!(never_sent(&status), "others are served: {status:?}");
+                    assert!(never_sent(&status), "the bystander's call failed: {status:?}");
                 }
-                noted.lock().expect("whole").push(begin.elapsed());
+                recorded.lock().expect("not poisoned").push(begin.elapsed());
             }
         });
-        Self { took, calls }
+        Self { latencies, calls }
     }
 
     /// Returns the latencies recorded since the previous call.
     fn take(&self) -> Vec<Duration> {
-        assert!(!self.calls.is_finished(), "others are served");
-        std::mem::take(&mut *self.took.lock().expect("whole"))
+        assert!(!self.calls.is_finished(), "the bystander has stopped");
+        std::mem::take(&mut *self.latencies.lock().expect("not poisoned"))
     }
 }
 
@@ -102,39 +102,41 @@ struct Attacker(mpsc::UnboundedSender<(&'static Abuse, oneshot::Sender<()>)>);
 impl Attacker {
     /// Starts the thread with the lowest scheduling priority.
     fn start(address: String) -> Self {
-        let (orders, mut taken) =
+        let (attacks, mut receiver) =
             mpsc::unbounded_channel::<(&'static Abuse, oneshot::Sender<()>)>();
         std::thread::spawn(move || {
-            let thread = std::fs::read_link("/proc/thread-self").expect("a thread of Linux");
-            let id = thread.file_name().expect("its number").to_owned();
+            let thread = std::fs::read_link("/proc/thread-self").expect("procfs is mounted");
+            let id = thread.file_name().expect("a thread id").to_owned();
             let idle = Command::new("chrt").args(["--idle", "--pid", "0"]).arg(id).status();
             assert!(idle.expect("chrt of util-linux").success());
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.expect("a runtime").block_on(async {
-                while let Some((abuse, done)) = taken.recv().await {
+                while let Some((abuse, done)) = receiver.recv().await {
                     let mut raw = Raw::greeted(&address).await;
                     raw.send(&(abuse.begin)()).await;
-                    raw.flood(abuse.again, 20_000).await;
+                    raw.flood(abuse.repeat, 20_000).await;
                     // The receiver is gone once the benchmark has finished.
                     done.send(()).ok();
                 }
             });
         });
-        Self(orders)
+        Self(attacks)
     }
 
     /// Attacks over one connection until the gateway closes it.
     async fn attack(&self, abuse: &'static Abuse) {
         let (done, ended) = oneshot::channel();
-        self.0.send((abuse, done)).expect("the attacker lives");
-        ended.await.expect("the attacker lives");
+        self.0.send((abuse, done)).expect("the attacker is running");
+        ended.await.expect("the attacker is running");
     }
 }
 
 /// The 99th percentile in microseconds.
-fn p99(mut took: Vec<Duration>) -> f64 {
-    took.sort_unstable();
-    took.get(took.len() * 99 / 100).map_or(f64::NAN, |took| took.as_secs_f64() * 1e6)
+fn p99(mut latencies: Vec<Duration>) -> f64 {
+    latencies.sort_unstable();
+    latencies
+        .get(latencies.len() * 99 / 100)
+        .map_or(f64::NAN, |latencies| latencies.as_secs_f64() * 1e6)
 }
 
 /// Measures `pairs` pairs of windows, each with one window under attack, and prints a row.
@@ -149,7 +151,7 @@ async fn measure(
     attacker.attack(abuse).await;
     tokio::time::sleep(window).await;
     bystander.take();
-    let mut took = [Vec::new(), Vec::new()];
+    let mut latencies = [Vec::new(), Vec::new()];
     let mut used = [Duration::ZERO; 2];
     for pair in 0..pairs {
         // Alternate the order to avoid bias.
@@ -159,15 +161,15 @@ async fn measure(
                 attacker.attack(abuse).await;
             }
             tokio::time::sleep(window.saturating_sub(begin.elapsed())).await;
-            took[usize::from(attacked)].extend(bystander.take());
+            latencies[usize::from(attacked)].extend(bystander.take());
             used[usize::from(attacked)] += process.cpu().saturating_sub(cpu);
         }
     }
-    let calls = took[1].len();
-    let [calm, attacked] = took.map(p99);
-    let ratio = attacked / calm;
+    let calls = latencies[1].len();
+    let [baseline, attacked] = latencies.map(p99);
+    let ratio = attacked / baseline;
     let each = used[1].saturating_sub(used[0]).as_secs_f64() * 1e3 / f64::from(pairs);
-    println!("| {} | {ratio:.2} | {calm:.0} µs | {calls} | {each:.1} ms |", abuse.name);
+    println!("| {} | {ratio:.2} | {baseline:.0} µs | {calls} | {each:.1} ms |", abuse.name);
 }
 
 #[tokio::main(worker_threads = 2)]

@@ -130,8 +130,8 @@ fn engine_command(kind: CommandKind, record: &impl Record) -> Command {
 async fn through_actors(session: &SessionHandle, command: &Command, depth: u64, rounds: u64) {
     for _ in 0..rounds {
         let calls = (0..depth).map(|_| session.execute(command.clone()));
-        for answer in join_all(calls).await {
-            black_box(answer.expect("answered"));
+        for response in join_all(calls).await {
+            black_box(response.expect("a response"));
         }
     }
 }
@@ -147,8 +147,8 @@ async fn through_grpc(
             let (mut client, request) = (client.clone(), request.clone());
             async move { client.create_process_instance(request).await }
         });
-        for answer in join_all(calls).await {
-            black_box(answer.expect("created"));
+        for response in join_all(calls).await {
+            black_box(response.expect("created"));
         }
     }
 }
@@ -181,7 +181,7 @@ impl Bare {
             connection.writer.flush().await.expect("written");
             let mut left = depth;
             while left > 0 {
-                left -= connection.reader.read(&mut frames).await.expect("answered") as u64;
+                left -= connection.reader.read(&mut frames).await.expect("a response") as u64;
                 frames.clear();
             }
         }
@@ -189,12 +189,13 @@ impl Bare {
 }
 
 /// Starts the actors with a fixed view of one broker.
-fn gateway(address: &Address, own: &Endpoint) -> (Gateway, SessionHandle) {
+fn gateway(address: &Address, local: &Endpoint) -> (Gateway, SessionHandle) {
     let fatal = Fatal::new(|reason| eprintln!("{reason}"));
     let (gateway, _shutdown) =
-        Gateway::detached(Config::defaults(), own.clone(), view(address), fatal).expect("threads");
+        Gateway::detached(Config::defaults(), local.clone(), view(address), fatal)
+            .expect("threads");
     let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
-    let session = gateway.open_session(info).expect("room");
+    let session = gateway.open_session(info).expect("capacity for a session");
     (gateway, session)
 }
 
@@ -240,10 +241,10 @@ fn compare(
 fn scripted_broker(criterion: &mut Criterion) {
     let runtime = Runtime::new().expect("a runtime");
     let address = runtime.block_on(scripted());
-    let own = endpoint(CLUSTER);
-    let (_gateway, session) = gateway(&address, &own);
+    let local = endpoint(CLUSTER);
+    let (_gateway, session) = gateway(&address, &local);
     let command = command();
-    let bare = runtime.block_on(Bare::connect(&own, &address, &command));
+    let bare = runtime.block_on(Bare::connect(&local, &address, &command));
     let bare = Arc::new(Mutex::new(bare));
     let mut group = criterion.benchmark_group("scripted");
     for depth in DEPTHS {
@@ -260,12 +261,12 @@ fn embedded_broker(criterion: &mut Criterion) {
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
 
     let runtime = Runtime::new().expect("a runtime");
-    let own = endpoint(&config.cluster.name);
-    let (gateway, session) = gateway(broker.command_address(), &own);
+    let local = endpoint(&config.cluster.name);
+    let (gateway, session) = gateway(broker.command_address(), &local);
     let deploy = engine_command(CommandKind::Deploy, &fixtures::deployment());
     runtime.block_on(session.execute(deploy)).expect("deployed");
     let command = engine_command(CommandKind::CreateProcessInstance, &fixtures::creation("quick"));
-    let bare = runtime.block_on(Bare::connect(&own, broker.command_address(), &command));
+    let bare = runtime.block_on(Bare::connect(&local, broker.command_address(), &command));
     let bare = Arc::new(Mutex::new(bare));
 
     let stop = CancellationToken::new();

@@ -38,7 +38,7 @@ for index, case in enumerate(json.loads((COMMAND / "conversion/msgpack-to-json.j
 for path in CLUSTER.glob("*.hex"):
     message, name = bytes.fromhex(path.read_text().strip()), path.stem
     if name.startswith(("tcp-", "event-jobsAvailable-frame", "hb-867")):
-        # The target takes the protocol version and the cut from the front.
+        # The target reads the protocol version and the chunk size from the first two bytes.
         seed("frame", name, bytes([name.startswith("tcp-v1"), 7]) + message)
     elif name.startswith(("swim-", "udp-")):
         seed("swim", name, message)

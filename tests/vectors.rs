@@ -7,7 +7,7 @@
 mod cluster;
 #[path = "vectors/command/mod.rs"]
 mod command;
-#[path = "vectors/newer.rs"]
-mod newer;
+#[path = "vectors/forward_compatibility.rs"]
+mod forward_compatibility;
 #[path = "vectors/support.rs"]
 mod support;

@@ -86,7 +86,7 @@ fn transcoding(criterion: &mut Criterion) {
         group.bench_function("simd-json writes", |bencher| {
             bencher.iter(|| {
                 scratch.clear();
-                black_box(&tree).write(&mut scratch).expect("a vector takes all");
+                black_box(&tree).write(&mut scratch).expect("writing to a Vec cannot fail");
             });
         });
         group.finish();

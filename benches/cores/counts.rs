@@ -77,8 +77,8 @@ fn count_all() -> ExitCode {
     for (index, (name, _)) in CASES.iter().enumerate() {
         match count(index, FEW).and_then(|few| Ok((few, count(index, MANY)?))) {
             Ok((few, many)) => println!("{name:<50} {:>10}", (many - few) / (MANY - FEW)),
-            Err(why) => {
-                eprintln!("{name}: {why}");
+            Err(error) => {
+                eprintln!("{name}: {error}");
                 return ExitCode::FAILURE;
             }
         }
@@ -88,10 +88,10 @@ fn count_all() -> ExitCode {
 
 /// Counts the instructions this program executes to run a case `times` times.
 fn count(case: usize, times: u64) -> Result<u64, String> {
-    let own = std::env::current_exe().map_err(|e| e.to_string())?;
+    let program = std::env::current_exe().map_err(|e| e.to_string())?;
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--callgrind-out-file=/dev/null"])
-        .arg(own)
+        .arg(program)
         .args(["run", &case.to_string(), &times.to_string()])
         .stdin(Stdio::null())
         .output()
@@ -223,7 +223,7 @@ impl Bench {
             Output::Reply { response, .. } => panic!("{response:?}"),
             _ => None,
         });
-        event.expect("answered")
+        event.expect("a response")
     }
 }
 

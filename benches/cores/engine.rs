@@ -21,12 +21,12 @@ const CHUNK: u64 = 500;
 const NOW: Millis = Millis(1_800_000_000_000);
 
 /// A process with one element between its start and end events, plus any sibling elements.
-fn process(id: &str, element: &str, beside: &str) -> String {
+fn process(id: &str, element: &str, siblings: &str) -> String {
     format!(
         r#"<process id="{id}" isExecutable="true"><startEvent id="{id}-s"/>
         <sequenceFlow id="{id}-1" sourceRef="{id}-s" targetRef="{id}-e"/>{element}
         <sequenceFlow id="{id}-2" sourceRef="{id}-e" targetRef="{id}-x"/><endEvent id="{id}-x"/>
-        </process>{beside}"#
+        </process>{siblings}"#
     )
 }
 
@@ -113,7 +113,7 @@ impl Partition {
 
     /// Completes all jobs of the running instances.
     fn work(&mut self) -> u64 {
-        let wanted = JobBatchRecord {
+        let activation = JobBatchRecord {
             job_type: "work".to_owned(),
             worker: "bench".to_owned(),
             timeout: 60_000,
@@ -122,7 +122,7 @@ impl Partition {
         };
         let mut done = 0;
         loop {
-            let (_, batch) = self.call(CommandKind::ActivateJobs, Key::NONE, &wanted);
+            let (_, batch) = self.call(CommandKind::ActivateJobs, Key::NONE, &activation);
             let batch = JobBatchRecord::from_bytes(&batch).expect("a batch");
             if batch.job_keys.is_empty() {
                 return done;

@@ -25,29 +25,29 @@ const COUNTED: usize = 30;
 
 fn main() {
     println!(
-        "| gateways | brokers | partitions | sent by each, KB/s | by all, MB/s | memory of each, KB | all have met | all know a new leader |"
+        "| gateways | brokers | partitions | sent by each, KB/s | by all, MB/s | memory of each, KB | full discovery | leader change propagated |"
     );
     println!("|---:|---:|---:|---:|---:|---:|---:|---:|");
     for (gateways, brokers) in SIZES {
         let members = usize::from(gateways + brokers);
         let mut cluster = Cluster::start(gateways, brokers);
-        let met = cluster.until_all(|swim| swim.members().count() == members - 1);
+        let discovered = cluster.until_all(|swim| swim.members().count() == members - 1);
         // Members synchronize more often just after they start.
         (0..10).for_each(|_| cluster.run_a_second());
         cluster.bytes = 0;
         (0..COUNTED).for_each(|_| cluster.run_a_second());
         let sent = (cluster.bytes / COUNTED) as f64;
-        let (id, news) = (MemberId::new("0"), leadership(0, brokers, 2));
-        cluster.set_property(0, broker_info::PROPERTY, news.clone());
+        let (id, update) = (MemberId::new("0"), leadership(0, brokers, 2));
+        cluster.set_property(0, broker_info::PROPERTY, update.clone());
         let known = cluster.until_all(|swim| {
             let broker = swim.member(&id).map_or(swim.own(), |known| &known.member);
-            broker.properties.get(broker_info::PROPERTY) == Some(&news)
+            broker.properties.get(broker_info::PROPERTY) == Some(&update)
         });
         let partitions = brokers * LED_BY_EACH;
         let memory = memory(cluster.members.pop().expect("a gateway"), partitions) / 1_000;
         let (each, all) = (sent / members as f64 / 1e3, sent / 1e6);
         println!(
-            "| {gateways} | {brokers} | {partitions} | {each:.1} | {all:.2} | {memory} | {met} s | {known} s |"
+            "| {gateways} | {brokers} | {partitions} | {each:.1} | {all:.2} | {memory} | {discovered} s | {known} s |"
         );
     }
 }
@@ -84,7 +84,7 @@ fn leadership(broker: u16, brokers: u16, term: i64) -> String {
         health: roles.iter().map(|(id, _)| (*id, PartitionHealth::Healthy)).collect(),
         roles,
     };
-    info.to_property().expect("few enough")
+    info.to_property().expect("fewer than 255 entries")
 }
 
 /// Brokers followed by gateways. A member's port is its index.
@@ -97,7 +97,7 @@ struct Cluster {
     inputs: BTreeMap<(Millis, u64), (u16, Input)>,
     posted: u64,
     timers: BTreeSet<(Millis, u16)>,
-    askers: BTreeMap<ReplyToken, (u16, RequestToken)>,
+    requesters: BTreeMap<ReplyToken, (u16, RequestToken)>,
     bytes: usize,
 }
 
@@ -128,7 +128,7 @@ impl Cluster {
             inputs: BTreeMap::new(),
             posted: 0,
             timers: BTreeSet::new(),
-            askers: BTreeMap::new(),
+            requesters: BTreeMap::new(),
             bytes: 0,
         };
         (0..all).for_each(|n| cluster.send(n, 0, Input::Tick));
@@ -136,12 +136,12 @@ impl Cluster {
     }
 
     /// Returns the seconds until the condition holds for every member.
-    fn until_all(&mut self, is_so: impl Fn(&Swim) -> bool) -> u32 {
+    fn until_all(&mut self, condition: impl Fn(&Swim) -> bool) -> u32 {
         let agreed = (1..=300).find(|_| {
             self.run_a_second();
-            self.members.iter().all(&is_so)
+            self.members.iter().all(&condition)
         });
-        agreed.expect("they agree within five minutes")
+        agreed.expect("convergence within five minutes")
     }
 
     fn run_a_second(&mut self) {
@@ -161,7 +161,7 @@ impl Cluster {
         let mut paces = std::mem::take(&mut self.paces);
         for (&n, pace) in &mut paces {
             pace.members = self.members[usize::from(n)].members().count();
-            let we = Announcement {
+            let current = Announcement {
                 cluster_id: format!("fleet-{}", n % 4),
                 member_id: format!("gateway-{n}"),
                 grpc: format!("gateway-{n}.example:26500"),
@@ -170,8 +170,12 @@ impl Cluster {
                 load: Load { connections: self.rng.random_range(0..1_000), ..Load::default() },
                 ..Announcement::default()
             };
-            if let Some(told) = pace.announce(self.now, &we) {
-                self.set_property(n, beegate_fleet::PROPERTY, told.to_property().expect("plain"));
+            if let Some(announcement) = pace.announce(self.now, &current) {
+                self.set_property(
+                    n,
+                    beegate_fleet::PROPERTY,
+                    announcement.to_property().expect("plain"),
+                );
             }
         }
         self.paces = paces;
@@ -188,7 +192,7 @@ impl Cluster {
             match output {
                 Output::Send { to, token, request, .. } => {
                     let reply = ReplyToken(self.posted);
-                    self.askers.insert(reply, (member, token));
+                    self.requesters.insert(reply, (member, token));
                     self.send(
                         to.port,
                         request.encode().len(),
@@ -196,7 +200,7 @@ impl Cluster {
                     );
                 }
                 Output::Reply { token, response } => {
-                    let (to, token) = self.askers.remove(&token).expect("somebody asked");
+                    let (to, token) = self.requesters.remove(&token).expect("a pending request");
                     self.send(to, response.encode().len(), Input::Response { token, response });
                 }
                 Output::Datagram { to, updates } => {

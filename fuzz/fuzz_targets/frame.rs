@@ -57,15 +57,15 @@ fuzz_target!(|data: (bool, u8, &[u8])| {
                 encoder.reply(&mut written, *id, *status, payload)
             }
         }
-        .expect("it was read, so it fits");
+        .expect("a decoded frame can be encoded");
     }
     let (mut decoder, mut back) = (FrameDecoder::new(version, LIMIT), Vec::new());
-    drain(&mut decoder, &mut written, &mut back).expect("frames of our own");
+    drain(&mut decoder, &mut written, &mut back).expect("encoded frames decode");
     assert_eq!(frames, back);
 
     if let Some(handshake) = Handshake::take(&mut BytesMut::from(stream)) {
         assert_eq!(handshake.encode(), stream[..Handshake::LEN]);
-        _ = handshake.accept(handshake.preamble).expect("our own cluster");
+        _ = handshake.accept(handshake.preamble).expect("the preamble matches");
         _ = handshake.confirm(0);
     }
 });

@@ -44,7 +44,7 @@ async fn page(to: SocketAddr) -> Response {
 }
 
 #[test]
-fn browsers_get_the_page_and_others_the_list() {
+fn browsers_get_the_page_and_other_clients_get_the_index() {
     served(
         |_| {},
         |to, _| async move {
@@ -85,7 +85,7 @@ fn browsers_get_the_page_and_others_the_list() {
 }
 
 #[test]
-fn files_of_the_page_are_sent_again_only_when_they_changed() {
+fn page_assets_support_conditional_requests() {
     served(
         |_| {},
         |to, _| async move {
@@ -100,8 +100,8 @@ fn files_of_the_page_are_sent_again_only_when_they_changed() {
                 for (known, status) in
                     [(tag.to_owned(), 304), (format!("\"x\", W/{tag}"), 304), ("\"x\"".into(), 200)]
                 {
-                    let asked = Request::new("GET", path).header("If-None-Match", &known);
-                    let again = asked.send(to).await;
+                    let request = Request::new("GET", path).header("If-None-Match", &known);
+                    let again = request.send(to).await;
                     assert_eq!(again.status, status, "{path} {known}");
                     assert_eq!(again.header("etag"), Some(tag));
                     assert_eq!(again.body.is_empty(), status == 304);
@@ -114,7 +114,7 @@ fn files_of_the_page_are_sent_again_only_when_they_changed() {
 }
 
 #[test]
-fn with_a_token_only_the_page_is_open() {
+fn with_a_token_only_the_page_is_public() {
     let token = "a-token-of-some-length";
     served(
         |config| config.admin.token = token.to_owned(),
@@ -136,13 +136,13 @@ fn with_a_token_only_the_page_is_open() {
             assert_eq!(with(token).send(to).await.status, 200);
             assert_eq!(with("a-token-of-some-lengtH").send(to).await.status, 401);
             let pause = Request::new("POST", "/actuator/exporting/pause");
-            assert_eq!(pause.send(to).await.status, 401, "nor may anything be changed");
+            assert_eq!(pause.send(to).await.status, 401, "changes require the token too");
         },
     );
 }
 
 #[test]
-fn names_that_are_not_ours_and_pages_of_others_are_refused() {
+fn foreign_hosts_and_cross_origin_requests_are_rejected() {
     served(
         |_| {},
         |to, _| async move {
@@ -182,7 +182,7 @@ fn poll() -> ActivateJobs {
 }
 
 #[test]
-fn sessions_tell_what_their_clients_wait_for() {
+fn sessions_report_their_open_polls() {
     served(
         |_| {},
         |to, gateway| async move {
@@ -197,18 +197,18 @@ fn sessions_tell_what_their_clients_wait_for() {
             let poll = session.activate_jobs(poll());
             let is_open = || gateway.actors().iter().any(|actor| actor.observed["open_polls"] == 1);
             harness::eventually("the session has opened the poll", is_open).await;
-            let shown = get(to, "/sessions").await.json();
-            assert_eq!((&shown["total"], &shown["open_polls"]), (&2.into(), &1.into()), "{shown}");
-            let first = &shown["sessions"][0];
+            let body = get(to, "/sessions").await.json();
+            assert_eq!((&body["total"], &body["open_polls"]), (&2.into(), &1.into()), "{body}");
+            let first = &body["sessions"][0];
             assert_eq!((&first["id"], &first["peer"]), (&1.into(), &"10.0.0.1:7".into()));
             assert_eq!((&first["polls"], &first["open_polls"]), (&1.into(), &1.into()), "{first}");
-            for member in ["user_agent", "principal", "caller"] {
-                assert_eq!(first[member], Value::Null);
+            for field in ["user_agent", "principal", "caller"] {
+                assert_eq!(first[field], Value::Null);
             }
             drop(poll);
             let deadline = std::time::Instant::now() + PATIENCE;
             while get(to, "/sessions").await.json()["open_polls"] != 0 {
-                assert!(std::time::Instant::now() < deadline, "a poll that is over counts");
+                assert!(std::time::Instant::now() < deadline, "a closed poll is still counted");
             }
             let actors = get(to, "/actors?without=session").await.json();
             let kinds = actors.as_array().expect("a list").iter().map(|a| a["kind"].clone());
@@ -218,18 +218,18 @@ fn sessions_tell_what_their_clients_wait_for() {
 }
 
 #[test]
-fn the_overview_and_the_partitions_tell_numbers() {
+fn overview_and_partitions_report_statistics() {
     served(
         |_| {},
         |to, _| async move {
-            let shown = get(to, "/gateway").await.json();
-            assert_eq!(shown["version"], env!("CARGO_PKG_VERSION"));
+            let body = get(to, "/gateway").await.json();
+            assert_eq!(body["version"], env!("CARGO_PKG_VERSION"));
             assert_eq!(
-                (&shown["mode"], &shown["stopping"]),
+                (&body["mode"], &body["stopping"]),
                 (&"embedded-broker".into(), &false.into())
             );
-            assert_eq!(shown["limits"].as_array().map(Vec::len), Some(3));
-            assert!(shown["uptime_ms"].is_u64() && shown["resident_bytes"].is_u64(), "{shown}");
+            assert_eq!(body["limits"].as_array().map(Vec::len), Some(3));
+            assert!(body["uptime_ms"].is_u64() && body["resident_bytes"].is_u64(), "{body}");
             let partitions = get(to, "/partitions").await.json();
             assert_eq!(partitions.as_array().map(Vec::len), Some(2));
             let one = &partitions[0];

@@ -35,7 +35,7 @@ fn served<F: Future<Output = ()>>(
         gateway.fleet().serve(1001, Some(1002));
         let mut retry = Retry::default();
         while gateway.fleet().view().members.is_empty() {
-            retry.pause("it does not see itself").await;
+            retry.pause("the gateway is not in its fleet view").await;
         }
         test(rest_at, admin_at, gateway.clone()).await;
         for handle in handles {
@@ -50,7 +50,7 @@ async fn get(to: SocketAddr, path: &str) -> Response {
 }
 
 #[test]
-fn a_gateway_alone_names_itself_for_every_partition() {
+fn a_single_gateway_maps_every_partition_to_itself() {
     served(
         |_| {},
         |rest, admin, _| async move {
@@ -70,8 +70,8 @@ fn a_gateway_alone_names_itself_for_every_partition() {
                 ],
             });
             for to in [rest, admin] {
-                let answer = get(to, "/cluster/gateways?client=me&rack=b").await;
-                assert_eq!((answer.status, answer.json()), (200, expected.clone()));
+                let response = get(to, "/cluster/gateways?client=me&rack=b").await;
+                assert_eq!((response.status, response.json()), (200, expected.clone()));
                 let plain = get(to, "/cluster/gateways?format=plain").await;
                 assert_eq!(plain.body, "127.0.0.1:1001\n");
                 let accept =
@@ -82,16 +82,16 @@ fn a_gateway_alone_names_itself_for_every_partition() {
                 let long = format!("/cluster/gateways?client={}", "c".repeat(300));
                 assert_eq!(get(to, &long).await.status, 400);
             }
-            let shown = get(admin, "/fleet").await.json();
-            assert_eq!(shown["members"][0]["own"], true);
-            assert_eq!(shown["mapping"], expected["mapping"]);
-            assert_eq!(shown["announced"], 0);
+            let fleet_status = get(admin, "/fleet").await.json();
+            assert_eq!(fleet_status["members"][0]["own"], true);
+            assert_eq!(fleet_status["mapping"], expected["mapping"]);
+            assert_eq!(fleet_status["announced"], 0);
         },
     );
 }
 
 #[test]
-fn behind_a_balancer_only_the_balancer_is_named() {
+fn behind_a_balancer_only_its_address_is_advertised() {
     served(
         |config| {
             config.fleet.internal_load_balancing = false;
@@ -100,10 +100,10 @@ fn behind_a_balancer_only_the_balancer_is_named() {
             config.fleet.topology_addresses = TopologyAddresses::Gateways;
         },
         |rest, _, _| async move {
-            let answer = get(rest, "/cluster/gateways").await.json();
-            assert_eq!(answer["gateways"][0]["grpc"], "lb.example:443");
-            assert_eq!(answer["gateways"][0]["rest"], "lb.example:8443");
-            assert_eq!(answer["mapping"][1]["gateway"], "one");
+            let response = get(rest, "/cluster/gateways").await.json();
+            assert_eq!(response["gateways"][0]["grpc"], "lb.example:443");
+            assert_eq!(response["gateways"][0]["rest"], "lb.example:8443");
+            assert_eq!(response["mapping"][1]["gateway"], "one");
             let plain = get(rest, "/cluster/gateways?format=plain").await;
             assert_eq!(plain.body, "lb.example:443\n");
             let topology = get(rest, "/v2/topology").await.json();
@@ -118,7 +118,7 @@ fn broker_of(topology: &Value) -> (&Value, &Value) {
 }
 
 #[test]
-fn topology_shows_brokers_unless_gateways_are_asked_for() {
+fn topology_lists_brokers_unless_configured_to_list_gateways() {
     served(
         |_| {},
         |rest, _, _| async move {

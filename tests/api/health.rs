@@ -19,16 +19,16 @@ use crate::vectors::{request, steps};
 
 /// Recorded steps whose responses differ, with the reason. Where they are errors here too,
 /// `monitoring::errors_of_the_monitoring_port_are_as_recorded` compares their statuses.
-const OTHERWISE: &[(&str, &str)] = &[
+const DEVIATIONS: &[(&str, &str)] = &[
     ("alias /health", "a JVM gateway has no such path"),
     ("alias /ready", "a JVM gateway has no such path"),
     ("alias /startup", "a JVM gateway has no such path"),
     ("alias /live", "a JVM gateway has no such path"),
     ("alias /metrics", "a JVM gateway has no such path"),
-    ("info", "tells the build, which is another"),
+    ("info", "reports the build, which differs"),
 ];
 /// Omitted from the recorded responses, because the gateway stores nothing on disk.
-const WITHOUT: &str = "diskSpace";
+const OMITTED_COMPONENT: &str = "diskSpace";
 
 /// Starts the monitoring port on the current actix system.
 fn monitoring(config: &Config, gateway: &Gateway) -> (SocketAddr, ServerHandle) {
@@ -46,7 +46,7 @@ async fn replay(file: &str, to: SocketAddr) -> usize {
     for mut step in steps("monitoring", file) {
         let name = step["name"].as_str().expect("a name").to_owned();
         let response = request(&step).send(to).await;
-        if OTHERWISE.iter().any(|(known, _)| *known == name) {
+        if DEVIATIONS.iter().any(|(known, _)| *known == name) {
             assert_ne!(response.status, 500, "{name}");
             continue;
         }
@@ -58,7 +58,7 @@ async fn replay(file: &str, to: SocketAddr) -> usize {
         }
         let components = expected.get_mut("body_json").and_then(|body| body.get_mut("components"));
         if let Some(components) = components.and_then(Value::as_object_mut) {
-            components.remove(WITHOUT);
+            components.remove(OMITTED_COMPONENT);
         }
         match (expected.get("body_json"), expected["body_text"].as_str()) {
             (Some(body), _) => {
@@ -107,15 +107,15 @@ fn health_without_brokers_is_as_recorded() {
 }
 
 /// Fields of the recorded options that are not reported, with the reason.
-const NOT_TOLD: &[(&str, &str)] = &[
+const NOT_REPORTED: &[(&str, &str)] = &[
     ("/cluster/security/authentication", "has no effect on a JVM gateway either"),
     ("/threads", "beegate has no JVM threads"),
 ];
 
 /// Collects the paths of all fields in a JSON tree.
 fn names(tree: &Value, at: &str, found: &mut Vec<String>) {
-    if let Value::Object(members) = tree {
-        for (name, inner) in members {
+    if let Value::Object(fields) = tree {
+        for (name, inner) in fields {
             let at = format!("{at}/{name}");
             names(inner, &at, found);
             found.push(at);
@@ -126,7 +126,7 @@ fn names(tree: &Value, at: &str, found: &mut Vec<String>) {
 #[test]
 fn options_have_the_recorded_names_and_the_same_defaults() {
     /// Options that were set explicitly on the recorded gateway.
-    const TOLD: [&str; 9] = [
+    const OVERRIDDEN: [&str; 9] = [
         "/cluster/initialContactPoints",
         "/cluster/memberId",
         "/cluster/host",
@@ -158,14 +158,16 @@ fn options_have_the_recorded_names_and_the_same_defaults() {
         names(&recorded.1["properties"], "", &mut recorded_names);
         let mut checked = 0;
         for name in recorded_names {
-            if NOT_TOLD.iter().any(|(start, _)| name.starts_with(start)) || TOLD.contains(&&*name) {
+            if NOT_REPORTED.iter().any(|(start, _)| name.starts_with(start))
+                || OVERRIDDEN.contains(&&*name)
+            {
                 continue;
             }
             let (ours, theirs) = (&ours.1["properties"], &recorded.1["properties"]);
-            let told = ours.pointer(&name).unwrap_or_else(|| panic!("{name} in {ours}"));
+            let reported = ours.pointer(&name).unwrap_or_else(|| panic!("{name} in {ours}"));
             let theirs = theirs.pointer(&name).expect("just found");
             if !theirs.is_object() || theirs.as_object().is_some_and(serde_json::Map::is_empty) {
-                assert_eq!(told, theirs, "{name}");
+                assert_eq!(reported, theirs, "{name}");
                 checked += 1;
             }
         }
@@ -175,7 +177,7 @@ fn options_have_the_recorded_names_and_the_same_defaults() {
         let mut recorded_names = Vec::new();
         names(&recorded.1["properties"], "", &mut recorded_names);
         let more: Vec<_> = options.iter().filter(|name| !recorded_names.contains(name)).collect();
-        assert!(more.is_empty(), "no options of a JVM gateway: {more:?}");
+        assert!(more.is_empty(), "options that a JVM gateway lacks: {more:?}");
         let all = Request::new("GET", "/actuator/configprops").send(to).await;
         assert_eq!((all.status, all.header("content-disposition")), (200, None));
         for missing in ["/actuator/configprops/nope", "/actuator/configprops/a/b"] {

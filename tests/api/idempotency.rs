@@ -13,7 +13,7 @@ fn quick(id: &str) -> String {
     )
 }
 
-fn named<T>(key: &str, request: T) -> Call<T> {
+fn with_key<T>(key: &str, request: T) -> Call<T> {
     let mut call = Call::new(request);
     call.metadata_mut().insert("x-idempotency-key", key.parse().expect("ASCII"));
     call
@@ -25,18 +25,18 @@ async fn the_same_call_over_grpc_creates_once() {
     stand.deploy(&quick("quick")).await.expect("deployed");
     let mut client = stand.client().await;
     let create = creation("quick", r#"{"a":1}"#);
-    let first = client.create_process_instance(named("one", create.clone())).await;
+    let first = client.create_process_instance(with_key("one", create.clone())).await;
     let first = first.expect("created").into_inner();
     let mut other = stand.client().await;
-    let again = other.create_process_instance(named("one", create.clone())).await;
-    assert_eq!(again.expect("answered again").into_inner(), first);
-    let new = client.create_process_instance(named("two", create.clone())).await;
+    let again = other.create_process_instance(with_key("one", create.clone())).await;
+    assert_eq!(again.expect("the response is replayed").into_inner(), first);
+    let new = client.create_process_instance(with_key("two", create.clone())).await;
     assert_ne!(new.expect("created").into_inner(), first);
 
-    let differs = named("one", creation("quick", r#"{"a":2}"#));
+    let differs = with_key("one", creation("quick", r#"{"a":2}"#));
     let refused = client.create_process_instance(differs).await.expect_err("another request");
     assert_eq!(refused.code(), Code::InvalidArgument, "{refused:?}");
-    let refused = client.create_process_instance(named("a b", create.clone())).await;
+    let refused = client.create_process_instance(with_key("a b", create.clone())).await;
     assert_eq!(refused.expect_err("no key").code(), Code::InvalidArgument);
 
     let with_result = pb::CreateProcessInstanceWithResultRequest {
@@ -44,9 +44,9 @@ async fn the_same_call_over_grpc_creates_once() {
         request_timeout: 0,
         fetch_variables: Vec::new(),
     };
-    let call = named("three", with_result.clone());
+    let call = with_key("three", with_result.clone());
     let first = client.create_process_instance_with_result(call).await.expect("a result");
-    let call = named("three", with_result);
+    let call = with_key("three", with_result);
     let again = client.create_process_instance_with_result(call).await.expect("a result");
     assert_eq!(again.into_inner(), first.into_inner());
     drop((client, other));

@@ -82,7 +82,7 @@ const FIXED: &str = "the embedded broker's cluster has a fixed configuration";
 const LIMITS: &str = "The embedded broker has no limit for writing";
 
 /// Steps with a different outcome, with the expected status and part of the response.
-const OTHERWISE: &[(&str, &str, u16, &str)] = &[
+const DEVIATIONS: &[(&str, &str, u16, &str)] = &[
     ("03-cluster", "dry-run add broker", 400, FIXED),
     ("03-cluster", "remove unknown broker dry run", 400, FIXED),
     ("03-cluster", "cancel change unknown", 400, FIXED),
@@ -114,21 +114,21 @@ const OTHERWISE: &[(&str, &str, u16, &str)] = &[
 ];
 
 #[test]
-fn operations_end_as_recorded_or_are_refused_with_a_reason() {
+fn operations_match_the_recording_or_are_rejected_with_a_reason() {
     with_broker(|to| async move {
-        let mut otherwise = 0;
+        let mut deviations = 0;
         for file in
             ["03-cluster", "04-backups", "05-exporting-rebalance-banning", "06-flow-control"]
         {
             for step in steps("monitoring", &format!("{file}.json")) {
                 let name = step["name"].as_str().expect("a name");
                 let response = request(&step).send(to).await;
-                let exception = OTHERWISE.iter().find(|(f, n, ..)| (*f, *n) == (file, name));
+                let exception = DEVIATIONS.iter().find(|(f, n, ..)| (*f, *n) == (file, name));
                 match exception {
-                    Some((_, _, status, says)) => {
+                    Some((_, _, status, fragment)) => {
                         assert_eq!(response.status, *status, "{file} {name}: {response:?}");
-                        assert!(response.body.contains(says), "{file} {name}: {response:?}");
-                        otherwise += 1;
+                        assert!(response.body.contains(fragment), "{file} {name}: {response:?}");
+                        deviations += 1;
                     }
                     None => {
                         assert!(as_recorded(&step, &response), "{file} {name}: {response:?}")
@@ -136,7 +136,7 @@ fn operations_end_as_recorded_or_are_refused_with_a_reason() {
                 }
             }
         }
-        assert_eq!(otherwise, OTHERWISE.len());
+        assert_eq!(deviations, DEVIATIONS.len());
 
         let actors = Request::new("GET", "/actors/management").send(to).await.json();
         assert_eq!(actors["observed"]["running"], 0, "{actors}");
@@ -156,7 +156,7 @@ fn pausing_reaches_every_partition_of_the_broker() {
 }
 
 #[test]
-fn what_cannot_be_reached_is_a_bad_gateway() {
+fn an_unreachable_broker_is_a_bad_gateway() {
     // Nothing listens on port 1.
     served(view(2, "127.0.0.1:1"), |to, _| async move {
         for (method, path) in [
@@ -174,7 +174,7 @@ fn what_cannot_be_reached_is_a_bad_gateway() {
 }
 
 #[test]
-fn without_brokers_there_is_an_answer_at_once() {
+fn operations_respond_without_brokers() {
     served(ClusterView::default(), |to, _| async move {
         let backups = Request::new("GET", "/actuator/backups").send(to).await;
         assert_eq!((backups.status, backups.body.as_str()), (200, "[]"));
@@ -188,7 +188,7 @@ fn without_brokers_there_is_an_answer_at_once() {
 }
 
 #[test]
-fn nonsense_is_refused_with_what_is_wrong() {
+fn invalid_requests_are_rejected_with_the_cause() {
     served(ClusterView::default(), |to, _| async move {
         let long = format!("[{}1]", "1,".repeat(40_000));
         let cases = [
@@ -210,16 +210,16 @@ fn nonsense_is_refused_with_what_is_wrong() {
             (Request::new("PUT", "/actuator/cluster"), 405, "Not Allowed"),
             (Request::new("POST", "/actuator/exporters/a/restart"), 404, "Not Found"),
         ];
-        for (request, status, says) in cases {
+        for (request, status, fragment) in cases {
             let response = request.send(to).await;
             assert_eq!(response.status, status, "{request:?}: {response:?}");
-            assert!(response.body.contains(says), "{request:?}: {response:?}");
+            assert!(response.body.contains(fragment), "{request:?}: {response:?}");
         }
     });
 }
 
 #[test]
-fn pages_of_other_origins_change_nothing() {
+fn cross_origin_requests_are_rejected() {
     served(ClusterView::default(), |to, _| async move {
         let pause = Request::new("POST", "/actuator/exporting/pause");
         let from = |origin: &str| pause.clone().header("Origin", origin);
@@ -231,7 +231,7 @@ fn pages_of_other_origins_change_nothing() {
 }
 
 #[test]
-fn the_monitoring_port_has_them_only_where_it_may() {
+fn the_monitoring_port_serves_operations_only_when_enabled() {
     for allowed in [false, true] {
         without_brokers(config(), |_, gateway| async move {
             let mut config = config();

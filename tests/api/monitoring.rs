@@ -40,7 +40,7 @@ async fn get(to: SocketAddr, path: &str) -> Response {
 }
 
 #[test]
-fn without_brokers_the_gateway_is_started_but_neither_alive_nor_able_to_work() {
+fn without_brokers_the_gateway_is_started_but_not_live_or_healthy() {
     let lifecycle = Lifecycle::default();
     served(lifecycle.clone(), |to, _, _| async move {
         assert_eq!(get(to, "/actuator/health/readiness").await.status, 503);
@@ -96,7 +96,7 @@ fn errors_of_the_monitoring_port_are_as_recorded() {
 /// Bodies are compared as strings, because the JVM gateway's are not always valid JSON despite
 /// their content type.
 #[test]
-fn the_clock_answers_as_recorded() {
+fn the_clock_responds_as_recorded() {
     served(Lifecycle::default(), |to, _, _| async move {
         let mut checked = 0;
         for step in steps("monitoring", "02-clock.json") {
@@ -122,7 +122,7 @@ fn the_clock_answers_as_recorded() {
 }
 
 #[test]
-fn job_streams_answer_as_recorded() {
+fn job_streams_respond_as_recorded() {
     served(Lifecycle::default(), |to, _, _| async move {
         let mut checked = 0;
         for step in steps("monitoring", "07-jobstreams-loggers-configprops.json") {
@@ -172,7 +172,7 @@ fn metrics_are_well_formed_and_count_requests() {
 const POLLS: &str = "zeebe_long_polling_queued_current";
 
 #[test]
-fn clients_cannot_multiply_series() {
+fn clients_cannot_inflate_metric_cardinality() {
     without_brokers(config(), |rest, gateway| async move {
         let monitoring = serve_monitoring(&config(), gateway, Lifecycle::default());
         let monitoring = monitoring.expect("monitoring listens");

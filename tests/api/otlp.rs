@@ -20,7 +20,7 @@ const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 /// ones.
 #[derive(Clone, Default)]
 struct Collector {
-    taken: Arc<Mutex<Vec<(String, Value)>>>,
+    accepted: Arc<Mutex<Vec<(String, Value)>>>,
     refused: Arc<AtomicBool>,
 }
 
@@ -29,10 +29,10 @@ impl Collector {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("bound");
         let collector = Self::default();
-        let own = collector.clone();
+        let server = collector.clone();
         std::thread::spawn(move || {
             for stream in listener.incoming() {
-                own.serve(stream.expect("accepts"));
+                server.serve(stream.expect("accepts"));
             }
         });
         (collector, address)
@@ -46,19 +46,19 @@ impl Collector {
             received.extend_from_slice(&piece[..count]);
             while let Some((request, rest)) = split(&received) {
                 received = rest;
-                let answer = if self.refused.swap(true, Relaxed) {
-                    self.taken.lock().expect("whole").push(request);
+                let response = if self.refused.swap(true, Relaxed) {
+                    self.accepted.lock().expect("not poisoned").push(request);
                     "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
                 } else {
-                    "HTTP/1.1 503 No time\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n"
+                    "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n"
                 };
-                stream.write_all(answer.as_bytes()).expect("writes");
+                stream.write_all(response.as_bytes()).expect("writes");
             }
         }
     }
 
     fn spans(&self) -> Vec<Value> {
-        let posted = self.taken.lock().expect("whole");
+        let posted = self.accepted.lock().expect("not poisoned");
         let spans = posted.iter().flat_map(|(path, body)| {
             assert_eq!(path, "/v1/traces");
             let resource = &body["resourceSpans"][0];
@@ -84,7 +84,7 @@ fn split(received: &[u8]) -> Option<((String, Value), Vec<u8>)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_call_is_a_span_with_the_brokers_part_within_it() {
+async fn a_call_produces_a_span_with_queue_and_broker_children() {
     let (collector, address) = Collector::start();
     let stand = Stand::start(|config| {
         config.tracing.otlp_endpoint = format!("http://{address}/");

@@ -12,7 +12,7 @@ async fn page(to: SocketAddr, path: &str) -> Response {
 }
 
 /// The files that a page or script at `base` loads.
-fn loaded(text: &str, base: &str) -> Vec<String> {
+fn referenced_files(text: &str, base: &str) -> Vec<String> {
     let quoted = text.split(['"', '\'']);
     let names =
         quoted.filter_map(|word| word.strip_prefix("./").or_else(|| word.strip_prefix("page/")));
@@ -20,11 +20,11 @@ fn loaded(text: &str, base: &str) -> Vec<String> {
 }
 
 /// Fetches the page at `base` and all files that it references.
-async fn whole(to: SocketAddr, base: &str) -> usize {
+async fn fetch_with_assets(to: SocketAddr, base: &str) -> usize {
     let html = page(to, &format!("{base}/")).await;
     assert_eq!((html.status, html.header("content-type")), (200, Some("text/html; charset=utf-8")));
     assert_eq!(html.header("vary"), Some("Accept"));
-    let mut waiting = loaded(&html.body, base);
+    let mut waiting = referenced_files(&html.body, base);
     let mut seen = Vec::new();
     while let Some(path) = waiting.pop() {
         if seen.contains(&path) {
@@ -39,16 +39,16 @@ async fn whole(to: SocketAddr, base: &str) -> usize {
             assert!(policy.contains(rule), "{path}: {rule} in {policy}");
         }
         assert!(!policy.contains("unsafe"), "{path}: {policy}");
-        waiting.extend(loaded(&file.body, base));
+        waiting.extend(referenced_files(&file.body, base));
         seen.push(path);
     }
     seen.len()
 }
 
 #[test]
-fn browsers_get_the_page_and_others_what_was_there() {
+fn only_browsers_get_the_page() {
     without_brokers(config(), |to, _| async move {
-        assert!(whole(to, "").await > 10);
+        assert!(fetch_with_assets(to, "").await > 10);
         let other = Request::new("GET", "/").send(to).await;
         assert_eq!((other.status, &other.json()["path"]), (404, &"/".into()));
         for path in ["/page/other.js", "/page/../page.rs", "/page/"] {
@@ -59,17 +59,17 @@ fn browsers_get_the_page_and_others_what_was_there() {
 }
 
 #[test]
-fn it_is_below_the_base_path() {
+fn the_page_is_served_under_the_base_path() {
     let mut config = config();
     config.rest.base_path = BasePath::try_from("/zeebe".to_owned()).expect("a path");
     without_brokers(config, |to, _| async move {
-        assert!(whole(to, "/zeebe").await > 10);
+        assert!(fetch_with_assets(to, "/zeebe").await > 10);
         assert_eq!(page(to, "/").await.status, 404);
     });
 }
 
 #[test]
-fn exactly_as_8_6_there_is_none() {
+fn exact_compatibility_disables_the_page() {
     let mut config = config();
     config.compatibility.exact = true;
     without_brokers(config, |to, _| async move {
@@ -80,14 +80,14 @@ fn exactly_as_8_6_there_is_none() {
 }
 
 #[test]
-fn without_a_proof_only_the_page_is_open() {
+fn without_credentials_only_the_page_is_public() {
     let mut config = config();
     config.authentication.mode = AuthenticationMode::Basic;
     let password_hash = beegate::auth::hash_password(b"demo").expect("a hash");
     let name = "demo".to_owned();
     config.authentication.users = vec![User { name, password_hash, tenants: Vec::new() }];
     without_brokers(config, |to, _| async move {
-        assert!(whole(to, "").await > 10);
+        assert!(fetch_with_assets(to, "").await > 10);
         assert_eq!(page(to, "/v2/topology").await.status, 401);
     });
 }

@@ -24,28 +24,31 @@ const FILES: &[&str] = &[
 ];
 
 /// Recorded steps whose responses differ on purpose, with the reason. `*` matches any suffix.
-const OTHERWISE: &[(&str, &str)] = &[
-    ("multipart without boundary", "it is the client's fault: 400, where the JVM fails with 500"),
+const DEVIATIONS: &[(&str, &str)] = &[
+    ("multipart without boundary", "a client error: 400, where the JVM fails with 500"),
     ("status (8.8)", "served, as in 8.8"),
     ("authentication/me (8.8)", "served, as in 8.8"),
     ("topology with vendor accept string keys", "keys as strings, as in 8.7"),
     ("vendor content type", "served, as in 8.7"),
-    ("license", "8.8 has a member more"),
+    ("license", "8.8 has an additional field"),
     ("resolve unknown", "a resolution needs no body and so no Content-Type, as in 8.8"),
-    ("query *", "passed on to who can read, or refused with the key that names nobody"),
+    ("query *", "forwarded to an upstream, or rejected if none is configured"),
     ("create user", "the same"),
-    ("get unknown store", "it is the client's fault: 400, where the JVM fails with 500"),
+    ("get unknown store", "a client error: 400, where the JVM fails with 500"),
 ];
 
 /// The steps that still differ when exact 8.6 compatibility is configured.
-const OTHERWISE_EXACTLY: &[(&str, &str)] = &[
+const EXACT_MODE_DEVIATIONS: &[(&str, &str)] = &[
     ("patch authorization bad enum", "refused either way"),
-    ("wrong accept", "browsers get a page of our own"),
+    ("wrong accept", "browsers get beegate's page"),
     ("huge body (5 MB of variables)", "over rest.max_body_size"),
     ("string longer than 20,000,000 characters: rejected by the JSON parser", "the same"),
-    ("link no expiry", "the member is named, where the JVM names a parameter of its code"),
+    ("link no expiry", "names the field, where the JVM names a method parameter"),
     ("create with metadata part without content type", "no other formats are accepted"),
-    ("content of that document", "stored documents can be read, which needs the step before"),
+    (
+        "content of that document",
+        "stored documents can be read, which depends on the previous step",
+    ),
 ];
 
 /// Whether a recorded problem detail is a Java exception message. Ours names the field instead.
@@ -125,13 +128,13 @@ fn check(name: &str, sent: &Request, response: &Response, expected: &Value) {
     }
 }
 
-fn replay(config: beegate::config::Config, otherwise: &'static [&'static [(&str, &str)]]) {
+fn replay(config: beegate::config::Config, deviations: &'static [&'static [(&str, &str)]]) {
     without_brokers(config, move |to, _| async move {
         let mut checked = 0;
         for file in FILES {
             for step in steps("rest", file) {
                 let name = step["name"].as_str().expect("a name");
-                let skipped = otherwise.iter().copied().flatten().any(|(other, _)| {
+                let skipped = deviations.iter().copied().flatten().any(|(other, _)| {
                     let start = other.strip_suffix('*');
                     start.map_or(*other == name, |start| name.starts_with(start))
                 });
@@ -149,15 +152,15 @@ fn replay(config: beegate::config::Config, otherwise: &'static [&'static [(&str,
 }
 
 #[test]
-fn validation_and_routing_are_those_recorded() {
-    replay(config(), &[OTHERWISE, OTHERWISE_EXACTLY]);
+fn validation_and_routing_match_the_recording() {
+    replay(config(), &[DEVIATIONS, EXACT_MODE_DEVIATIONS]);
 }
 
 #[test]
-fn exactly_means_with_the_faults_of_8_6() {
+fn exact_mode_reproduces_the_bugs_of_8_6() {
     let mut config = config();
     config.compatibility.exact = true;
-    replay(config, &[OTHERWISE_EXACTLY]);
+    replay(config, &[EXACT_MODE_DEVIATIONS]);
 }
 
 #[test]
@@ -168,8 +171,8 @@ fn multi_tenancy_without_identity_is_as_recorded() {
         let mut checked = 0;
         for step in steps("rest", "20-multitenancy-without-identity.json") {
             let name = step["name"].as_str().expect("a name");
-            let of_a_database = name.starts_with("query ");
-            if of_a_database || !is_from_the_gateway(&step["expect"]) {
+            let needs_database = name.starts_with("query ");
+            if needs_database || !is_from_the_gateway(&step["expect"]) {
                 continue;
             }
             let sent = request(&step);
@@ -194,9 +197,9 @@ fn without_brokers_commands_fail_as_recorded() {
             if name == "topology" {
                 let mut ours = response.json();
                 ours["gatewayVersion"] = "{{any:string}}".into();
-                let members = ours.as_object_mut().expect("an object");
+                let fields = ours.as_object_mut().expect("an object");
                 for newer in ["clusterId", "lastCompletedChangeId"] {
-                    assert!(members.remove(newer).is_some(), "{newer}");
+                    assert!(fields.remove(newer).is_some(), "{newer}");
                 }
                 assert_eq!(ours, step["expect"]["body_json"]);
                 continue;

@@ -27,16 +27,16 @@ struct Admin {
 impl Admin {
     fn start(config: &Config, gateway: &Gateway) -> Self {
         let (config, gateway) = (config.clone(), gateway.clone());
-        let (tell, told) = std::sync::mpsc::channel();
+        let (sender, receiver) = std::sync::mpsc::channel();
         let thread = std::thread::spawn(move || {
             actix_rt::System::new().block_on(async move {
                 let listening = serve_admin(&config, gateway, Lifecycle::default(), Vec::new());
                 let listening = listening.expect("listens");
-                tell.send((listening.addresses[0], listening.server.handle())).expect("awaited");
+                sender.send((listening.addresses[0], listening.server.handle())).expect("awaited");
                 listening.server.await;
             });
         });
-        let (address, handle) = told.recv().expect("admin starts");
+        let (address, handle) = receiver.recv().expect("admin starts");
         Self { address, handle, thread }
     }
 
@@ -65,7 +65,7 @@ fn number(entry: &Value, name: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn slow_calls_tell_where_their_time_went() {
+async fn slow_calls_report_a_latency_breakdown() {
     let stand = Stand::start(|config| config.slow_log.threshold = Duration::ZERO).await;
     let admin = Admin::start(&stand.config, &stand.gateway);
     stand.deploy(&quick("quick")).await.expect("deployed");
@@ -81,7 +81,7 @@ async fn slow_calls_tell_where_their_time_went() {
     let refused = client.create_process_instance(creation("nobody", "{}")).await;
     assert_eq!(refused.expect_err("no such process").code(), tonic::Code::NotFound);
     // Long polls are expected to wait.
-    let none = stand.client().await.activate_jobs(poll("none", 1, -1)).await.expect("an answer");
+    let none = stand.client().await.activate_jobs(poll("none", 1, -1)).await.expect("a response");
     assert!(none.into_inner().message().await.expect("an end").is_none());
 
     let slow = admin.get("/requests/slow").await;
@@ -165,13 +165,13 @@ impl Tap {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn taps_show_calls_as_they_end_and_payloads_only_on_demand() {
+async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     let stand = Stand::start(|config| config.admin.tap_payloads = true).await;
     let admin = Admin::start(&stand.config, &stand.gateway);
     stand.deploy(&quick("tapped")).await.expect("deployed");
     let mut plain = Tap::open(admin.address, "method=CreateProcessInstance", "*/*").await;
     let query = "status=200&payloads=true&min_ms=0";
-    let mut whole = Tap::open(admin.address, query, "text/event-stream").await;
+    let mut with_payloads = Tap::open(admin.address, query, "text/event-stream").await;
     let variables = r#"{"password":"s3cret"}"#;
     let mut client = stand.client().await;
     client.create_process_instance(creation("nobody", "{}")).await.expect_err("no such process");
@@ -182,27 +182,27 @@ async fn taps_show_calls_as_they_end_and_payloads_only_on_demand() {
     let (first, second) = (plain.call("").await, plain.call("").await);
     assert_eq!((&first["status"], &second["status"]), (&"NOT_FOUND".into(), &"OK".into()));
     assert_eq!((&second["process_id"], &second["payload"]), (&"tapped".into(), &"redacted".into()));
-    let shown = whole.call("data: ").await;
-    assert_eq!(shown["method"], "POST /v2/process-instances");
-    let request = shown["payload"]["request"].as_str().expect("a text");
+    let entry_summary = with_payloads.call("data: ").await;
+    assert_eq!(entry_summary["method"], "POST /v2/process-instances");
+    let request = entry_summary["payload"]["request"].as_str().expect("a string");
     assert!(request.contains(r#""variables":{"password":"s3cret"}"#), "{request}");
-    let reply = shown["payload"]["reply"].as_str().expect("a text");
+    let reply = entry_summary["payload"]["reply"].as_str().expect("a string");
     assert!(reply.contains(r#""bpmnProcessId":"tapped""#), "{reply}");
-    drop((plain, whole));
+    drop((plain, with_payloads));
     admin.stop().await;
     drop(client);
     stand.end().await;
 }
 
 #[test]
-fn levels_of_the_log_change_as_recorded_and_only_where_they_may() {
+fn log_levels_change_as_recorded_and_only_on_the_admin_port() {
     crate::rest::without_brokers(crate::rest::config(), |_, gateway| async move {
         let config = crate::rest::config();
         let admin = serve_admin(&config, gateway.clone(), Lifecycle::default(), Vec::new());
         let admin = admin.expect("admin listens");
         let monitoring = serve_monitoring(&config, gateway, Lifecycle::default());
         let monitoring = monitoring.expect("monitoring listens");
-        let (to, shows) = (admin.addresses[0], monitoring.addresses[0]);
+        let (to, monitoring_address) = (admin.addresses[0], monitoring.addresses[0]);
         let handles = [admin.server.handle(), monitoring.server.handle()];
         actix_rt::spawn(admin.server);
         actix_rt::spawn(monitoring.server);
@@ -229,11 +229,12 @@ fn levels_of_the_log_change_as_recorded_and_only_where_they_may() {
             checked += 1;
         }
         assert!(checked >= 6, "only {checked} steps");
-        let all = Request::new("GET", "/actuator/loggers").send(shows).await.json();
+        let all = Request::new("GET", "/actuator/loggers").send(monitoring_address).await.json();
         assert!(all["loggers"]["ROOT"]["configuredLevel"].is_string(), "{all}");
         let change =
             |method, path: &str| Request::new(method, path).json(r#"{"configuredLevel":"WARN"}"#);
-        let refused = change("POST", "/actuator/loggers/beegate.otlp").send(shows).await;
+        let refused =
+            change("POST", "/actuator/loggers/beegate.otlp").send(monitoring_address).await;
         assert_eq!((refused.status, refused.header("allow")), (405, Some("GET")));
         assert_eq!(change("PUT", "/loggers/beegate.otlp").send(to).await.status, 204);
         let one = Request::new("GET", "/loggers/beegate::otlp").send(to).await;
@@ -268,16 +269,16 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
         request_timeout: 60_000,
         fetch_variables: Vec::new(),
     };
-    let given_up = tokio::time::timeout(
+    let cancelled = tokio::time::timeout(
         Duration::from_millis(300),
         client.create_process_instance_with_result(waits),
     );
-    given_up.await.expect_err("the process waits for a worker");
+    cancelled.await.expect_err("the process waits for a worker");
     let body =
         r#"{"type":"never-ever","timeout":1000,"maxJobsToActivate":1,"requestTimeout":60000}"#;
     let bytes = Request::new("POST", "/v2/jobs/activation").json(body).bytes();
-    let given_up = crate::http::exchange(stand.rest, &bytes);
-    tokio::time::timeout(Duration::from_millis(300), given_up).await.expect_err("no jobs");
+    let cancelled = crate::http::exchange(stand.rest, &bytes);
+    tokio::time::timeout(Duration::from_millis(300), cancelled).await.expect_err("no jobs");
     assert_eq!(stand.post("/v2/nothing-here", b"{}").await.status, 404);
 
     let lines = |file: &str| -> Vec<Value> {
@@ -285,9 +286,9 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
         text.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
     };
     let methods = |file: &str| -> Vec<(String, String)> {
-        let text = |value: &Value| value.as_str().expect("a text").to_owned();
-        let shown = |entry: &Value| (text(&entry["method"]), text(&entry["status"]));
-        lines(file).iter().map(shown).collect()
+        let text = |value: &Value| value.as_str().expect("a string").to_owned();
+        let entry_summary = |entry: &Value| (text(&entry["method"]), text(&entry["status"]));
+        lines(file).iter().map(entry_summary).collect()
     };
     let expected = [
         ("CreateProcessInstanceWithResult", "CANCELLED"),

@@ -41,7 +41,7 @@ pub fn steps(area: &str, file: &str) -> Vec<Value> {
 }
 
 /// Replaces each `{{name}}` placeholder in `text` with a key.
-fn filled(text: &str) -> String {
+fn fill_placeholders(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("{{") {
@@ -55,14 +55,14 @@ fn filled(text: &str) -> String {
 
 fn content(value: &Value) -> Vec<u8> {
     if let Some(text) = value.as_str() {
-        return filled(text).into_bytes();
+        return fill_placeholders(text).into_bytes();
     }
     if let Some(name) = value["$file"].as_str() {
         return fs::read(folder().join("resources").join(name)).expect("a resource");
     }
     if let Some([text, times]) = value["$repeat"].as_array().map(Vec::as_slice) {
         let times = times.as_u64().expect("a number") as usize;
-        return text.as_str().expect("text").repeat(times).into_bytes();
+        return text.as_str().expect("a string").repeat(times).into_bytes();
     }
     for (kind, before) in
         [("json_big", ""), ("json_big_pid", "\"processDefinitionId\":\"cvec-simple\",")]
@@ -83,7 +83,7 @@ fn multipart(parts: &[Value]) -> Vec<u8> {
         let name = part["name"].as_str().expect("a name");
         let mut head = format!("--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"{name}\"");
         if let Some(file) = part["filename"].as_str() {
-            head += &format!("; filename=\"{}\"", filled(file));
+            head += &format!("; filename=\"{}\"", fill_placeholders(file));
         }
         if let Some(kind) = part["content_type"].as_str() {
             head += &format!("\r\nContent-Type: {kind}");
@@ -98,15 +98,15 @@ fn multipart(parts: &[Value]) -> Vec<u8> {
 
 /// The request of a step.
 pub fn request(step: &Value) -> Request {
-    let text = |name: &str| filled(step[name].as_str().expect("text"));
+    let text = |name: &str| fill_placeholders(step[name].as_str().expect("a string"));
     let mut request = Request::new(&text("method"), &text("path"));
     if let Some(headers) = step["headers"].as_object() {
         for (name, value) in headers {
-            request = request.header(name, value.as_str().expect("text"));
+            request = request.header(name, value.as_str().expect("a string"));
         }
     }
     if let Some(json) = step["json_text"].as_str() {
-        request = request.json(&filled(json));
+        request = request.json(&fill_placeholders(json));
     } else if let Some(parts) = step["multipart"].as_array() {
         request.body = Some(multipart(parts));
         let kind = format!("multipart/form-data; boundary={BOUNDARY}");

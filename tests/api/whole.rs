@@ -63,12 +63,18 @@ impl Surfaces {
     }
 
     /// Starts the frontends with an optional authenticator.
-    pub fn guarded(config: &Config, gateway: &Gateway, who: Option<Authenticator>) -> Self {
+    pub fn guarded(
+        config: &Config,
+        gateway: &Gateway,
+        authenticator: Option<Authenticator>,
+    ) -> Self {
         let stop = CancellationToken::new();
-        let served = grpc::serve_guarded(config, gateway.clone(), who.clone(), stop.clone());
+        let served =
+            grpc::serve_guarded(config, gateway.clone(), authenticator.clone(), stop.clone());
         let served = served.expect("gRPC listens");
         let (grpc, grpc_ended) = (served.address(), served.stopped());
-        let listening = http::serve_guarded(config, gateway.clone(), who, Lifecycle::default());
+        let listening =
+            http::serve_guarded(config, gateway.clone(), authenticator, Lifecycle::default());
         let listening = listening.expect("REST listens");
         Self {
             grpc,

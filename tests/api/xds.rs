@@ -32,20 +32,20 @@ fn in_fleet(config: &mut Config) {
 }
 
 /// The client side of a discovery stream.
-struct Talk {
-    say: mpsc::Sender<DiscoveryRequest>,
-    hear: Streaming<DiscoveryResponse>,
+struct XdsStream {
+    requests: mpsc::Sender<DiscoveryRequest>,
+    responses: Streaming<DiscoveryResponse>,
 }
 
-impl Talk {
-    async fn begin(stand: &Stand) -> Result<Self, Status> {
-        let (say, said) = mpsc::channel(16);
+impl XdsStream {
+    async fn open(stand: &Stand) -> Result<Self, Status> {
+        let (requests, outgoing) = mpsc::channel(16);
         let mut client = Client::new(stand.channel().await);
-        let hear = client.stream_aggregated_resources(ReceiverStream::new(said)).await?;
-        Ok(Self { say, hear: hear.into_inner() })
+        let responses = client.stream_aggregated_resources(ReceiverStream::new(outgoing)).await?;
+        Ok(Self { requests, responses: responses.into_inner() })
     }
 
-    async fn say(&self, kind: ResourceType, nonce: &str, error: Option<&str>) {
+    async fn subscribe(&self, kind: ResourceType, nonce: &str, error: Option<&str>) {
         let locality =
             Some(core::Locality { zone: "zone-b".to_owned(), ..core::Locality::default() });
         let node = core::Node { id: "worker".to_owned(), locality, metadata: None };
@@ -57,23 +57,23 @@ impl Talk {
             error_detail: error.map(|text| rpc::Status { code: 3, message: text.to_owned() }),
             ..DiscoveryRequest::default()
         };
-        self.say.send(request).await.expect("the stream is open");
+        self.requests.send(request).await.expect("the stream is open");
     }
 
-    async fn hear(&mut self) -> Result<Option<DiscoveryResponse>, Status> {
-        tokio::time::timeout(PATIENCE, self.hear.message()).await.expect("in time")
+    async fn recv(&mut self) -> Result<Option<DiscoveryResponse>, Status> {
+        tokio::time::timeout(PATIENCE, self.responses.message()).await.expect("in time")
     }
 
-    async fn told(&mut self) -> DiscoveryResponse {
-        self.hear().await.expect("no error").expect("a response")
+    async fn next_response(&mut self) -> DiscoveryResponse {
+        self.recv().await.expect("no error").expect("a response")
     }
 }
 
 /// Priority, zone and ports of each locality.
-fn places(response: &DiscoveryResponse) -> Vec<(u32, String, Vec<u32>)> {
+fn localities(response: &DiscoveryResponse) -> Vec<(u32, String, Vec<u32>)> {
     let [resource] = response.resources.as_slice() else { panic!("{response:?}") };
     let assignment = eds::ClusterLoadAssignment::decode(resource.value.as_slice()).expect("one");
-    let place = |locality: eds::LocalityLbEndpoints| {
+    let summarize = |locality: eds::LocalityLbEndpoints| {
         let ports = locality.lb_endpoints.into_iter().filter_map(|one| {
             let eds::lb_endpoint::HostIdentifier::Endpoint(endpoint) = one.host_identifier?;
             let core::address::Address::SocketAddress(socket) = endpoint.address?.address?;
@@ -83,26 +83,26 @@ fn places(response: &DiscoveryResponse) -> Vec<(u32, String, Vec<u32>)> {
         let ports = ports.collect();
         (locality.priority, locality.locality.unwrap_or_default().zone, ports)
     };
-    assignment.endpoints.into_iter().map(place).collect()
+    assignment.endpoints.into_iter().map(summarize).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_are_told_the_gateways_and_every_change() {
+async fn clients_receive_the_gateways_and_every_change() {
     use ResourceType::{Cluster, Endpoints, Listener, Route};
     let stand = Stand::start(in_fleet).await;
     stand.gateway.fleet().serve(stand.grpc.port(), None);
-    let mut talk = Talk::begin(&stand).await.expect("begins");
+    let mut xds = XdsStream::open(&stand).await.expect("opens");
     for kind in [Listener, Route, Cluster] {
-        talk.say(kind, "", None).await;
-        let told = talk.told().await;
-        assert_eq!((told.type_url, told.resources.len()), (kind.url(), 1));
-        talk.say(kind, &told.nonce, None).await;
+        xds.subscribe(kind, "", None).await;
+        let response = xds.next_response().await;
+        assert_eq!((response.type_url, response.resources.len()), (kind.url(), 1));
+        xds.subscribe(kind, &response.nonce, None).await;
     }
-    talk.say(Endpoints, "", None).await;
-    let alone = talk.told().await;
+    xds.subscribe(Endpoints, "", None).await;
+    let alone = xds.next_response().await;
     let first = u32::from(stand.grpc.port());
-    assert_eq!(places(&alone), [(0, "zone-a".to_owned(), vec![first])]);
-    talk.say(Endpoints, &alone.nonce, Some("not today")).await;
+    assert_eq!(localities(&alone), [(0, "zone-a".to_owned(), vec![first])]);
+    xds.subscribe(Endpoints, &alone.nonce, Some("not today")).await;
 
     let mut config = stand.config.clone();
     in_fleet(&mut config);
@@ -113,12 +113,12 @@ async fn clients_are_told_the_gateways_and_every_change() {
     let started = Gateway::start(config, member, metrics::Registry::default(), fatal).await;
     let (other, other_stop) = started.expect("starts");
     other.fleet().serve(1, None);
-    let two = talk.told().await;
+    let two = xds.next_response().await;
     let expected = [(0, "zone-b".to_owned(), vec![1]), (1, "zone-a".to_owned(), vec![first])];
-    assert_eq!(places(&two), expected);
+    assert_eq!(localities(&two), expected);
     other.fleet().leave();
-    let back = talk.told().await;
-    assert_eq!((places(&back), &back.version_info), (places(&alone), &alone.version_info));
+    let back = xds.next_response().await;
+    assert_eq!((localities(&back), &back.version_info), (localities(&alone), &alone.version_info));
     other_stop.stop(Duration::ZERO).await;
 
     let mut text = metrics::Exposition::default();
@@ -131,42 +131,42 @@ async fn clients_are_told_the_gateways_and_every_change() {
     ] {
         assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");
     }
-    drop(talk);
+    drop(xds);
     stand.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_clients_may_take_is_limited() {
+async fn request_sizes_and_client_counts_are_limited() {
     let stand = Stand::start(|config| {
         in_fleet(config);
         config.fleet.xds_clients = 3;
     })
     .await;
     stand.gateway.fleet().serve(stand.grpc.port(), None);
-    let mut greedy = Talk::begin(&stand).await.expect("begins");
+    let mut greedy = XdsStream::open(&stand).await.expect("opens");
     let request = DiscoveryRequest {
         type_url: ResourceType::Listener.url(),
         resource_names: (0..65).map(|number| number.to_string()).collect(),
         ..DiscoveryRequest::default()
     };
-    greedy.say.send(request).await.expect("open");
-    assert_eq!(greedy.hear().await.expect_err("too many").code(), Code::InvalidArgument);
-    let mut large = Talk::begin(&stand).await.expect("begins");
+    greedy.requests.send(request).await.expect("open");
+    assert_eq!(greedy.recv().await.expect_err("too many").code(), Code::InvalidArgument);
+    let mut large = XdsStream::open(&stand).await.expect("opens");
     let request = DiscoveryRequest { type_url: "x".repeat(40_000), ..DiscoveryRequest::default() };
-    large.say.send(request).await.expect("open");
-    assert_eq!(large.hear().await.expect_err("too large").code(), Code::OutOfRange);
+    large.requests.send(request).await.expect("open");
+    assert_eq!(large.recv().await.expect_err("too large").code(), Code::OutOfRange);
 
-    let mut talks = Vec::new();
+    let mut streams = Vec::new();
     let refused = loop {
-        match Talk::begin(&stand).await {
-            Ok(talk) => talks.push(talk),
+        match XdsStream::open(&stand).await {
+            Ok(xds) => streams.push(xds),
             Err(refused) => break refused,
         }
-        assert!(talks.len() <= 3);
+        assert!(streams.len() <= 3);
     };
     assert_eq!(refused.code(), Code::ResourceExhausted, "{refused:?}");
     assert!(refused.message().contains("fleet.xds_clients"), "{refused:?}");
-    drop((greedy, large, talks));
+    drop((greedy, large, streams));
 
     let none = tokio_stream::empty::<DeltaDiscoveryRequest>();
     let delta = Client::new(stand.channel().await).delta_aggregated_resources(none).await;
@@ -177,14 +177,14 @@ async fn what_clients_may_take_is_limited() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_says_nothing_is_not_waited_for() {
+async fn a_silent_client_times_out() {
     let stand = Stand::start(|config| {
         in_fleet(config);
         config.abuse.body_timeout = Duration::from_millis(200);
     })
     .await;
-    let mut silent = Talk::begin(&stand).await.expect("begins");
-    assert_eq!(silent.hear().await.expect_err("it is late").code(), Code::DeadlineExceeded);
+    let mut silent = XdsStream::open(&stand).await.expect("opens");
+    assert_eq!(silent.recv().await.expect_err("times out").code(), Code::DeadlineExceeded);
     drop(silent);
     stand.end().await;
 }
@@ -193,17 +193,17 @@ async fn who_says_nothing_is_not_waited_for() {
 async fn streams_end_when_the_gateway_stops() {
     let stand = Stand::start(in_fleet).await;
     stand.gateway.fleet().serve(stand.grpc.port(), None);
-    let mut talk = Talk::begin(&stand).await.expect("begins");
-    talk.say(ResourceType::Endpoints, "", None).await;
-    talk.told().await;
-    let ended = tokio::spawn(async move { talk.hear().await });
+    let mut xds = XdsStream::open(&stand).await.expect("opens");
+    xds.subscribe(ResourceType::Endpoints, "", None).await;
+    xds.next_response().await;
+    let ended = tokio::spawn(async move { xds.recv().await });
     stand.stop_under_clients().await;
     let ended = ended.await.expect("no panic");
     assert!(matches!(ended, Ok(None)), "{ended:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_is_served_where_there_is_no_fleet() {
+async fn xds_is_not_served_without_a_fleet() {
     type Change = fn(&mut Config);
     let changes: [Change; 3] = [
         |_| (),
@@ -218,14 +218,14 @@ async fn nothing_is_served_where_there_is_no_fleet() {
     ];
     for change in changes {
         let stand = Stand::start(change).await;
-        let refused = Talk::begin(&stand).await.err().expect("not there");
+        let refused = XdsStream::open(&stand).await.err().expect("not there");
         assert_eq!(refused.code(), Code::Unimplemented, "{refused:?}");
         stand.end().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn callers_have_to_prove_who_they_are_unless_that_is_switched_off() {
+async fn callers_must_authenticate_unless_anonymous_access_is_enabled() {
     for anonymous in [false, true] {
         let stand = Stand::start(|config| {
             in_fleet(config);
@@ -237,13 +237,13 @@ async fn callers_have_to_prove_who_they_are_unless_that_is_switched_off() {
         })
         .await;
         stand.gateway.fleet().serve(stand.grpc.port(), None);
-        let begun = Talk::begin(&stand).await;
-        match begun {
+        let opened = XdsStream::open(&stand).await;
+        match opened {
             Err(refused) => assert_eq!((anonymous, refused.code()), (false, Code::Unauthenticated)),
-            Ok(mut talk) => {
+            Ok(mut xds) => {
                 assert!(anonymous);
-                talk.say(ResourceType::Endpoints, "", None).await;
-                talk.told().await;
+                xds.subscribe(ResourceType::Endpoints, "", None).await;
+                xds.next_response().await;
                 let other = stand.client().await.topology(pb::TopologyRequest {}).await;
                 let refused = other.expect_err("only this is open");
                 assert_eq!(refused.code(), Code::Unauthenticated);

@@ -8,16 +8,16 @@ use std::time::{Duration, Instant};
 pub const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Waits until a condition holds.
-pub async fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
+pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     let mut retry = Retry::default();
-    while !is_so() {
+    while !condition() {
         retry.pause(what).await;
     }
 }
 
 /// Awaits a future with a timeout, so that a test fails instead of hanging.
-pub async fn soon<F: Future>(coming: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, coming).await.expect("it comes in time")
+pub async fn soon<F: Future>(future: F) -> F::Output {
+    tokio::time::timeout(PATIENCE, future).await.expect("timed out")
 }
 
 /// Backoff for a loop that polls until it gets the expected result.

@@ -17,10 +17,10 @@ pub fn free(count: usize) -> std::io::Result<Vec<u16>> {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let size = RANGE.end - RANGE.start;
     // Concurrent processes start at different offsets.
-    let own = u16::try_from(std::process::id() * 97 % u32::from(size)).unwrap_or(0);
+    let start = u16::try_from(std::process::id() * 97 % u32::from(size)).unwrap_or(0);
     let tried = (0..size).map(|_| {
-        let turn = NEXT.fetch_add(1, Ordering::Relaxed) % size;
-        RANGE.start + (own + turn) % size
+        let step = NEXT.fetch_add(1, Ordering::Relaxed) % size;
+        RANGE.start + (start + step) % size
     });
     let ports: Vec<u16> = tried.filter(|&port| is_free(port)).take(count).collect();
     if ports.len() < count {

@@ -22,25 +22,25 @@ const CONNECTIONS: usize = 4;
 const CALLERS: usize = 50;
 
 /// Keeps all CPUs busy, like noisy neighbors on the same machine.
-struct Neighbours(Arc<AtomicBool>);
+struct CpuHogs(Arc<AtomicBool>);
 
-impl Neighbours {
+impl CpuHogs {
     fn start() -> Self {
-        let over = Arc::new(AtomicBool::new(false));
-        let processors = std::thread::available_parallelism().map_or(2, usize::from);
-        for _ in 0..processors {
-            let over = Arc::clone(&over);
+        let stop = Arc::new(AtomicBool::new(false));
+        let cpus = std::thread::available_parallelism().map_or(2, usize::from);
+        for _ in 0..cpus {
+            let stop = Arc::clone(&stop);
             std::thread::spawn(move || {
-                while !over.load(Relaxed) {
+                while !stop.load(Relaxed) {
                     std::hint::spin_loop();
                 }
             });
         }
-        Self(over)
+        Self(stop)
     }
 }
 
-impl Drop for Neighbours {
+impl Drop for CpuHogs {
     fn drop(&mut self) {
         self.0.store(true, Relaxed);
     }
@@ -49,7 +49,7 @@ impl Drop for Neighbours {
 /// Finds the actor threads by their actix name, which the kernel truncates to 15 characters.
 fn actors(process: &Process) -> Vec<String> {
     let folder = format!("/proc/{}/task", process.pid());
-    let threads = std::fs::read_dir(folder).expect("the process lives").flatten();
+    let threads = std::fs::read_dir(folder).expect("the process is running").flatten();
     let name = |thread: &std::fs::DirEntry| std::fs::read_to_string(thread.path().join("comm"));
     let run_actors = threads.filter(|t| name(t).is_ok_and(|name| name.trim() == "actix-rt|system"));
     run_actors.map(|thread| thread.file_name().to_string_lossy().into_owned()).collect()
@@ -75,7 +75,7 @@ fn is_slow(status: &Status) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn queue_time_refuses_what_waited_too_long_but_not_what_ends_work() {
+async fn commands_that_queue_too_long_are_rejected_except_completions() {
     let settings = ["limits.max_queue_time=10ms", "threads.data=1"];
     let process = Arc::new(Process::start(&settings).await);
     process.deploy("late").await;
@@ -89,22 +89,22 @@ async fn queue_time_refuses_what_waited_too_long_but_not_what_ends_work() {
     }
 
     starve_actors(&process);
-    let (neighbours, refused) = (Neighbours::start(), Arc::new(AtomicU64::new(0)));
-    let over = Arc::new(AtomicBool::new(false));
+    let (hogs, refused) = (CpuHogs::start(), Arc::new(AtomicU64::new(0)));
+    let stop = Arc::new(AtomicBool::new(false));
     let mut callers = tokio::task::JoinSet::new();
     for _ in 0..CONNECTIONS {
         let client = process.client().await;
         for _ in 0..CALLERS {
-            let (mut client, refused, over) = (client.clone(), refused.clone(), over.clone());
+            let (mut client, refused, stop) = (client.clone(), refused.clone(), stop.clone());
             callers.spawn(async move {
-                while !over.load(Relaxed) {
+                while !stop.load(Relaxed) {
                     let call = client.create_process_instance(creation("late", String::new()));
                     match call.await {
                         Ok(_) => {}
                         Err(status) if waited_too_long(&status) => {
                             refused.fetch_add(1, Relaxed);
                         }
-                        // So slow is it that its broker's answers come too late for a time.
+                        // The gateway is so slow that some broker responses time out.
                         Err(status) => assert!(is_slow(&status), "{status:?}"),
                     }
                 }
@@ -113,13 +113,13 @@ async fn queue_time_refuses_what_waited_too_long_but_not_what_ends_work() {
     }
     let mut retry = Retry::default();
     for job in jobs {
-        complete(&mut worker, job).await.expect("what ends work is sent, however late");
+        complete(&mut worker, job).await.expect("completions are never shed");
     }
     while refused.load(Relaxed) == 0 {
         retry.pause("nothing is refused").await;
     }
-    over.store(true, Relaxed);
-    drop(neighbours);
+    stop.store(true, Relaxed);
+    drop(hogs);
     while let Some(ended) = callers.join_next().await {
         ended.expect("no other failure");
     }
@@ -128,6 +128,9 @@ async fn queue_time_refuses_what_waited_too_long_but_not_what_ends_work() {
     // The first calls after the overload are still judged by the thread's earlier delay.
     let end = Instant::now();
     while let Err(status) = worker.create_process_instance(creation("late", String::new())).await {
-        assert!(waited_too_long(&status) && end.elapsed() < PATIENCE, "not over: {status:?}");
+        assert!(
+            waited_too_long(&status) && end.elapsed() < PATIENCE,
+            "still overloaded: {status:?}"
+        );
     }
 }

@@ -16,7 +16,7 @@ use crate::raw::{
 };
 
 /// ENHANCE_YOUR_CALM (RFC 9113 §7).
-const CALM: u32 = 11;
+const ENHANCE_YOUR_CALM: u32 = 11;
 
 /// Memory allowed for an attack: the buffers of a few connections, and allocator overhead.
 const MEMORY: usize = 24 * MIB;
@@ -37,7 +37,7 @@ impl Bystander {
             while took.is_empty() || !stopped.load(Relaxed) {
                 let begin = Instant::now();
                 while let Err(status) = client.topology(pb::TopologyRequest {}).await {
-                    assert!(never_sent(&status), "others are served: {status:?}");
+                    assert!(never_sent(&status), "the bystander's call failed: {status:?}");
                 }
                 took.push(begin.elapsed());
                 tokio::time::sleep(Duration::from_millis(2)).await;
@@ -115,11 +115,11 @@ pub async fn attack_on<F: Future<Output = Ended>>(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn floods_of_frames_end_with_the_connection() {
+async fn frame_floods_close_the_connection() {
     let process = Process::start(&["threads.grpc=2", "abuse.window_updates=1000"]).await;
-    let calm = Bystander::start(&process).await;
+    let baseline = Bystander::start(&process).await;
     tokio::time::sleep(Duration::from_millis(500)).await;
-    println!("without an attack: p99 {:?}", calm.p99().await);
+    println!("without an attack: p99 {:?}", baseline.p99().await);
     let kinds: [(&str, Vec<u8>); 5] = [
         ("too_many_pings", frame(PING, 0, 0, &[7; 8])),
         ("too_many_settings", frame(SETTINGS, 0, 0, &[])),
@@ -143,7 +143,7 @@ async fn floods_of_frames_end_with_the_connection() {
 
 /// gateway-behaviour §1: a client that pings every second is disconnected on its third ping.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pings_are_judged_as_by_the_jvm_gateway_where_that_is_wanted() {
+async fn the_strict_ping_policy_matches_the_jvm_gateway() {
     let process = Process::start(&["grpc.ping_policy=strict"]).await;
     let ended = attack(&process, &["too_many_pings"], || async {
         let mut raw = Raw::greeted(&process.grpc).await;
@@ -155,17 +155,17 @@ async fn pings_are_judged_as_by_the_jvm_gateway_where_that_is_wanted() {
     })
     .await;
     for one in ended {
-        assert_eq!(one.goaway, Some((CALM, "too_many_pings".to_owned())), "{one:?}");
-        assert!(one.in_order, "the client can read why");
+        assert_eq!(one.goaway, Some((ENHANCE_YOUR_CALM, "too_many_pings".to_owned())), "{one:?}");
+        assert!(one.in_order, "the client can read the GOAWAY");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rapid_resets_end_with_the_connection() {
+async fn rapid_resets_close_the_connection() {
     let process = Process::start(&["threads.grpc=2"]).await;
     // h2 detects the attack if streams are reset before they are accepted. Otherwise the gateway
     // does.
-    let given_up = || async {
+    let rapid_reset = || async {
         let mut raw = Raw::greeted(&process.grpc).await;
         let call = |n: u32| {
             let stream = 2 * n + 1;
@@ -175,7 +175,7 @@ async fn rapid_resets_end_with_the_connection() {
         };
         raw.flood(call, 200_000).await
     };
-    attack(&process, &["http2_abuse", "too_many_resets"], given_up).await;
+    attack(&process, &["http2_abuse", "too_many_resets"], rapid_reset).await;
     let process = Process::start(&["threads.grpc=2", "abuse.resets=10"]).await;
     attack(&process, &["http2_abuse", "too_many_resets"], || async {
         let mut raw = Raw::greeted(&process.grpc).await;
@@ -194,14 +194,14 @@ async fn rapid_resets_end_with_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn endless_headers_and_empty_data_end_with_the_connection() {
+async fn continuation_and_empty_data_floods_close_the_connection() {
     let process = Process::start(&["threads.grpc=2"]).await;
     // Endless CONTINUATION frames: h2 limits them per header block, the gateway per connection.
-    for most in [50, 100_000] {
+    for max in [50, 100_000] {
         attack(&process, &["http2_abuse", "too_many_continuations"], || async {
             let mut raw = Raw::greeted(&process.grpc).await;
             raw.send(&frame(HEADERS, 0, 1, &headers("Topology"))).await;
-            raw.flood(|_| frame(CONTINUATION, 0, 1, &[]), most).await
+            raw.flood(|_| frame(CONTINUATION, 0, 1, &[]), max).await
         })
         .await;
     }
@@ -228,7 +228,7 @@ async fn endless_headers_and_empty_data_end_with_the_connection() {
 
 /// One long header is added to the HPACK table and referenced repeatedly: 16 KiB expand to 50 MB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn header_bombs_are_not_unpacked() {
+async fn header_bombs_are_not_expanded() {
     let process = Process::start(&["threads.grpc=2"]).await;
     let (memory, mut raw) = (process.peak(), Raw::greeted(&process.grpc).await);
     let bystander = Bystander::start(&process).await;
@@ -244,8 +244,8 @@ async fn header_bombs_are_not_unpacked() {
             break;
         }
     }
-    let answer = raw.read_some().await;
-    assert!(!answer.is_empty(), "the server says something");
+    let response = raw.read_some().await;
+    assert!(!response.is_empty(), "the server responds");
     let p99 = bystander.p99().await;
     let more = process.peak().saturating_sub(memory);
     println!("header bombs: {} KiB, others' p99 {p99:?}", more / 1024);
@@ -253,19 +253,19 @@ async fn header_bombs_are_not_unpacked() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_begun_must_be_finished_in_time() {
+async fn incomplete_requests_time_out() {
     let process = Process::start(&["abuse.header_timeout=500ms", "abuse.body_timeout=1s"]).await;
-    let beginnings: [&[u8]; 4] = [
+    let prefixes: [&[u8]; 4] = [
         b"",
         &PREFACE[..10],
         PREFACE,
         &[PREFACE, &frame(SETTINGS, 0, 0, &[]), &frame(HEADERS, 0, 1, &headers("Topology"))]
             .concat(),
     ];
-    for beginning in beginnings {
+    for prefix in prefixes {
         attack(&process, &["slow_headers"], || async {
             let mut raw = Raw::connect(&process.grpc).await;
-            raw.send(beginning).await;
+            raw.send(prefix).await;
             raw.ended().await
         })
         .await;
@@ -274,10 +274,10 @@ async fn what_is_begun_must_be_finished_in_time() {
     let mut raw = Raw::greeted(&process.grpc).await;
     raw.send(&frame(HEADERS, END_HEADERS, 1, &headers("CreateProcessInstance"))).await;
     let begin = Instant::now();
-    let mut answer = Vec::new();
-    while !frames(&answer).contains(&(HEADERS, 1)) {
-        assert!(begin.elapsed() < PATIENCE, "no answer");
-        answer.extend(raw.read_some().await);
+    let mut response = Vec::new();
+    while !frames(&response).contains(&(HEADERS, 1)) {
+        assert!(begin.elapsed() < PATIENCE, "no response");
+        response.extend(raw.read_some().await);
     }
     assert!(raw.send(&frame(HEADERS, END_HEADERS, 3, &headers("Topology"))).await);
     // REST: incomplete headers, and an incomplete body.
@@ -288,9 +288,9 @@ async fn what_is_begun_must_be_finished_in_time() {
     ] {
         let mut raw = Raw::connect(&process.rest).await;
         raw.send(part.as_bytes()).await;
-        let answer = raw.read_some().await;
-        let answer = String::from_utf8_lossy(&answer);
-        assert!(answer.starts_with("HTTP/1.1 408 "), "{answer}");
+        let response = raw.read_some().await;
+        let response = String::from_utf8_lossy(&response);
+        assert!(response.starts_with("HTTP/1.1 408 "), "{response}");
         assert!(raw.ended().await.goaway.is_none());
     }
 }
@@ -303,10 +303,10 @@ async fn connections_and_calls_have_limits() {
     let mut client = process.client().await;
     let mut held = Vec::new();
     while process.metric(&full).await == 0 {
-        assert!(held.len() < 10, "as many as one likes");
+        assert!(held.len() < 10, "the limit is not enforced");
         held.push(Raw::greeted(&process.grpc).await);
     }
-    client.topology(pb::TopologyRequest {}).await.expect("who is in stays in");
+    client.topology(pb::TopologyRequest {}).await.expect("existing connections stay open");
     drop(held);
     // REST responds with an error.
     let rest = format!("{}/v2/topology", process.rest);
@@ -314,10 +314,10 @@ async fn connections_and_calls_have_limits() {
     let mut clients = Vec::new();
     for _ in 0..6 {
         let client = reqwest::Client::new();
-        let answer = client.get(&rest).send().await.expect("an answer");
-        statuses.push(answer.status().as_u16());
+        let response = client.get(&rest).send().await.expect("a response");
+        statuses.push(response.status().as_u16());
         // Read the body to the end so that the connection is reused.
-        answer.bytes().await.expect("a body");
+        response.bytes().await.expect("a body");
         clients.push(client);
     }
     assert_eq!(statuses, [200, 200, 200, 200, 503, 503]);
@@ -345,21 +345,21 @@ async fn connections_and_calls_have_limits() {
     while polls.join_next().await.is_some() {}
     let begin = Instant::now();
     while client.topology(pb::TopologyRequest {}).await.is_err() {
-        assert!(begin.elapsed() < PATIENCE, "what ended is not free again");
+        assert!(begin.elapsed() < PATIENCE, "the capacity was not released");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_address_has_only_so_many_connections() {
+async fn connections_per_address_are_limited() {
     let process = Process::start(&["limits.connections_per_address=3", "threads.http=1"]).await;
     let full = series("grpc", "limits.connections_per_address");
     let mut client = process.client().await;
     let mut held = Vec::new();
     while process.metric(&full).await == 0 {
-        assert!(held.len() < 10, "as many as one likes");
+        assert!(held.len() < 10, "the limit is not enforced");
         held.push(Raw::greeted(&process.grpc).await);
     }
-    client.topology(pb::TopologyRequest {}).await.expect("who is in stays in");
+    client.topology(pb::TopologyRequest {}).await.expect("existing connections stay open");
     let mut other = Raw::connect_from([127, 0, 0, 2], &process.grpc).await;
     assert!(other.send(&[PREFACE, &frame(SETTINGS, 0, 0, &[])].concat()).await);
     assert_eq!(frames(&other.read_some().await)[0].0, SETTINGS, "another address is served");
@@ -370,8 +370,8 @@ async fn an_address_has_only_so_many_connections() {
     for last in [1, 1, 1, 1, 2] {
         let mut raw = Raw::connect_from([127, 0, 0, last], &process.rest).await;
         assert!(raw.send(request).await);
-        let answer = raw.read_some().await;
-        statuses.push(String::from_utf8_lossy(&answer[9..12]).into_owned());
+        let response = raw.read_some().await;
+        statuses.push(String::from_utf8_lossy(&response[9..12]).into_owned());
         held.push(raw);
     }
     assert_eq!(statuses, ["200", "200", "200", "503", "200"]);
@@ -384,20 +384,20 @@ async fn an_address_has_only_so_many_connections() {
         if raw.read_some().await.starts_with(b"HTTP/1.1 200") {
             break;
         }
-        assert!(begin.elapsed() < PATIENCE, "what ended is not free again");
+        assert!(begin.elapsed() < PATIENCE, "the capacity was not released");
     }
 }
 
 /// A connection reaches its maximum age under load. The client reconnects and no call fails.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn old_and_idle_connections_are_told_to_go() {
+async fn old_and_idle_connections_receive_goaway() {
     let old = ["grpc.max_connection_age=500ms", "grpc.max_connection_age_grace=10s"];
     let process = Process::start(&old).await;
     let aged = series("grpc", "max_connection_age");
     let bystander = Bystander::start(&process).await;
     let mut retry = Retry::default();
     while process.metric(&aged).await < 4 {
-        retry.pause("nothing gets old").await;
+        retry.pause("no connection reaches its maximum age").await;
     }
     println!("aging connections: p99 {:?}", bystander.p99().await);
     let process = Process::start(&["grpc.max_connection_idle=300ms"]).await;

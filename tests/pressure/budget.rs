@@ -18,7 +18,7 @@ const BUDGET: usize = 64 * MIB;
 const ALLOWANCE: usize = 56 * MIB;
 
 /// Memory that may remain in use after all requests have completed.
-const GIVEN_BACK: usize = 32 * MIB;
+const RETAINED_MAX: usize = 32 * MIB;
 
 const CONNECTIONS: usize = 20;
 const CALLS: usize = 200;
@@ -115,10 +115,10 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
             .post(format!("{}/v2/process-instances", process.rest))
             .header("content-type", "application/json")
             .body(body);
-        let answer = post.send().await.expect("an answer");
-        assert_eq!(answer.status(), 503);
-        assert!(answer.headers().contains_key("retry-after"), "{answer:?}");
-        assert!(answer.text().await.expect("a text").contains("limits.request_bytes"));
+        let response = post.send().await.expect("a response");
+        assert_eq!(response.status(), 503);
+        assert!(response.headers().contains_key("retry-after"), "{response:?}");
+        assert!(response.text().await.expect("a string").contains("limits.request_bytes"));
 
         // Workers get through, and their completions finish the calls that hold the memory.
         if let Some(key) = small.get(round) {
@@ -138,15 +138,15 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
     assert!(process.of_request_bytes("beegate_limit_refused_total").await >= 2 * 170);
     // An idle gateway returns free memory to the operating system.
     let begin = Instant::now();
-    while process.resident() > before + GIVEN_BACK {
+    while process.resident() > before + RETAINED_MAX {
         assert!(begin.elapsed() < PATIENCE, "{} are left", process.resident());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    println!("given back after {:?}: {} MiB", begin.elapsed(), process.resident() / MIB);
+    println!("released after {:?}: {} MiB", begin.elapsed(), process.resident() / MIB);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
+async fn rest_bodies_are_charged_when_announced_or_received() {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     let process = Process::start(&["limits.request_bytes=8MB", "rest.max_body_size=4MB"]).await;
     let address = process.rest.trim_start_matches("http://").to_owned();
@@ -166,18 +166,18 @@ async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
     let refused = async |request: Vec<u8>| {
         let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connects");
         stream.write_all(&request).await.expect("sends");
-        let mut answer = vec![0; 4096];
-        let read = tokio::time::timeout(PATIENCE, stream.read(&mut answer)).await;
-        let length = read.expect("in time").expect("an answer");
-        String::from_utf8_lossy(&answer[..length]).into_owned()
+        let mut response = vec![0; 4096];
+        let read = tokio::time::timeout(PATIENCE, stream.read(&mut response)).await;
+        let length = read.expect("in time").expect("a response");
+        String::from_utf8_lossy(&response[..length]).into_owned()
     };
     let mut retry = Retry::default();
     while process.of_request_bytes("beegate_limit_used").await < 7_200_000 {
-        retry.pause("what was announced is not held").await;
+        retry.pause("the announced bytes are not reserved").await;
     }
-    let answer = refused(head("Content-Length: 1000000").into_bytes()).await;
-    assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
-    assert!(answer.to_ascii_lowercase().contains("retry-after: "), "{answer}");
+    let response = refused(head("Content-Length: 1000000").into_bytes()).await;
+    assert!(response.starts_with("HTTP/1.1 503 "), "{response}");
+    assert!(response.to_ascii_lowercase().contains("retry-after: "), "{response}");
     // A body without an announced length is rejected too.
     let mut chunked = head("Transfer-Encoding: chunked").into_bytes();
     let chunk = vec![b' '; 100_000];
@@ -186,14 +186,14 @@ async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
         chunked.extend_from_slice(&chunk);
         chunked.extend_from_slice(b"\r\n");
     }
-    let answer = refused(chunked).await;
-    assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
+    let response = refused(chunked).await;
+    assert!(response.starts_with("HTTP/1.1 503 "), "{response}");
     // A worker's call is admitted: the broker responds that the job does not exist.
     let completion = |key: u64| {
         let path = format!("{}/v2/jobs/{key}/completion", process.rest);
         reqwest::Client::new().post(path).json(&serde_json::json!({"variables": {"a": 1}})).send()
     };
-    assert_eq!(completion(1 << 51).await.expect("an answer").status(), 404);
+    assert_eq!(completion(1 << 51).await.expect("a response").status(), 404);
     // The reservation is released when the client disconnects.
     drop(silent);
     let body = format!(r#"{{"processDefinitionId":"none","variables":{}}}"#, document(MIB));
@@ -203,11 +203,11 @@ async fn rest_bodies_are_paid_for_as_they_are_announced_or_arrive() {
             .post(format!("{}/v2/process-instances", process.rest))
             .header("content-type", "application/json")
             .body(body.clone());
-        let status = post.send().await.expect("an answer").status();
+        let status = post.send().await.expect("a response").status();
         if status == 404 {
             break;
         }
         assert_eq!(status, 503);
-        assert!(begin.elapsed() < PATIENCE, "nothing came back");
+        assert!(begin.elapsed() < PATIENCE, "the reservation was not released");
     }
 }

@@ -14,8 +14,8 @@ use tonic_health::pb::health_client::HealthClient;
 use crate::process::{Process, address, complete, creation, take};
 
 async fn state(process: &Process) -> Option<Value> {
-    let answer = reqwest::get(format!("{}/drain", process.admin)).await.ok()?;
-    answer.json().await.ok()
+    let response = reqwest::get(format!("{}/drain", process.admin)).await.ok()?;
+    response.json().await.ok()
 }
 
 /// Waits until the gateway is in this state.
@@ -40,12 +40,12 @@ fn poll(job_type: &str, wait_ms: i64) -> pb::ActivateJobsRequest {
 async fn health(process: &Process) -> i32 {
     let channel = Channel::from_shared(process.grpc.clone()).expect("an address");
     let mut client = HealthClient::new(channel.connect().await.expect("connects"));
-    let asked = HealthCheckRequest { service: "gateway_protocol.Gateway".to_owned() };
-    client.check(asked).await.expect("an answer").into_inner().status
+    let check = HealthCheckRequest { service: "gateway_protocol.Gateway".to_owned() };
+    client.check(check).await.expect("a response").into_inner().status
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn everything_ends_well() {
+async fn a_drain_completes_every_kind_of_call() {
     let mut leaving = Process::start(&["drain.delay=2s", "drain.timeout=20s"]).await;
     let staying = Process::beside(leaving.broker(), &[]).await;
     leaving.deploy("work").await;
@@ -110,8 +110,8 @@ async fn everything_ends_well() {
     let topology = reqwest::get(format!("{}/v2/topology", leaving.rest)).await.expect("served");
     assert_eq!(topology.headers()["connection"], "close");
     assert!(!parked.is_finished() && !stream.is_finished() && !over_rest.is_finished());
-    let told = state(&leaving).await.expect("a state");
-    assert_eq!((&told["cause"], &told["state"]), (&"SIGTERM".into(), &"announcing".into()));
+    let status = state(&leaving).await.expect("a state");
+    assert_eq!((&status["cause"], &status["state"]), (&"SIGTERM".into(), &"announcing".into()));
     assert_eq!(leaving.metric("beegate_leaving").await, 1);
 
     reaches(&leaving, "draining").await;
@@ -121,9 +121,9 @@ async fn everything_ends_well() {
         matches!(stream.await.expect("not cancelled"), Ok(None)),
         "a stream ends without error"
     );
-    let answer = over_rest.await.expect("not cancelled").expect("an answer");
+    let response = over_rest.await.expect("not cancelled").expect("a response");
     assert_eq!(
-        (answer.status().as_u16(), answer.text().await.expect("a text")),
+        (response.status().as_u16(), response.text().await.expect("a string")),
         (200, r#"{"jobs":[]}"#.into())
     );
     assert!(!with_result.is_finished(), "it waits for its job");
@@ -136,7 +136,7 @@ async fn everything_ends_well() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_second_signal_ends_it_now() {
+async fn a_second_signal_stops_the_gateway_immediately() {
     for signals in [["TERM", "TERM"], ["INT", "TERM"]] {
         let mut process = Process::start(&["drain.delay=300s"]).await;
         process.signal(signals[0]);
@@ -149,25 +149,25 @@ async fn a_second_signal_ends_it_now() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_admin_port_can_ask_for_the_end() {
+async fn the_admin_port_can_start_a_drain() {
     let mut process = Process::start(&["drain.delay=300s"]).await;
-    let ask = async |origin: Option<&str>| {
+    let request_drain = async |origin: Option<&str>| {
         let mut post = reqwest::Client::new().post(format!("{}/drain", process.admin));
         if let Some(origin) = origin {
             post = post.header("origin", origin);
         }
-        post.send().await.expect("an answer").status().as_u16()
+        post.send().await.expect("a response").status().as_u16()
     };
-    assert_eq!(ask(Some("https://elsewhere.example")).await, 403);
+    assert_eq!(request_drain(Some("https://elsewhere.example")).await, 403);
     assert!(process.ready().await);
-    assert_eq!((ask(None).await, ask(None).await), (202, 202));
+    assert_eq!((request_drain(None).await, request_drain(None).await), (202, 202));
     reaches(&process, "announcing").await;
-    let told = state(&process).await.expect("a state");
-    assert!(told["cause"].as_str().is_some_and(|cause| cause.starts_with("asked by 127.0.0.1")));
+    let status = state(&process).await.expect("a state");
+    assert!(status["cause"].as_str().is_some_and(|cause| cause.starts_with("asked by 127.0.0.1")));
     // Kubernetes always sends SIGTERM, which must not count as a second signal here.
     process.signal("TERM");
     for _ in 0..20 {
-        assert_eq!(state(&process).await.expect("it lives")["state"], "announcing");
+        assert_eq!(state(&process).await.expect("still running")["state"], "announcing");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     process.signal("TERM");
@@ -176,7 +176,7 @@ async fn the_admin_port_can_ask_for_the_end() {
 
 /// Calls that outlast the drain timeout are aborted and their jobs are returned.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_end_has_a_time() {
+async fn the_drain_timeout_aborts_remaining_calls() {
     let mut process = Process::start(&["drain.delay=0s", "drain.timeout=1s"]).await;
     process.deploy("stuck").await;
     let mut client = process.client().await;
@@ -189,20 +189,20 @@ async fn the_end_has_a_time() {
         tokio::spawn(async move { client.create_process_instance_with_result(request).await });
     let mut retry = Retry::default();
     while state(&process).await.expect("a state")["commands_in_flight"] != 1 {
-        retry.pause("not under way").await;
+        retry.pause("the command is not in flight").await;
     }
     let begin = Instant::now();
     process.signal("TERM");
     assert_eq!(process.ended().await, Some(0));
     let took = begin.elapsed();
-    println!("cut off after {took:?}");
+    println!("aborted after {took:?}");
     assert!(took >= Duration::from_secs(1) && took < Duration::from_secs(10), "{took:?}");
     assert!(stuck.await.expect("not cancelled").is_err());
 }
 
 /// Returns a draining gateway and a connection that was opened earlier but has sent nothing. A
 /// proxy that opens a connection per call does not retry what it has sent.
-async fn connected_before_the_end(port: fn(&Process) -> &str) -> (Process, TcpStream) {
+async fn connected_before_drain(port: fn(&Process) -> &str) -> (Process, TcpStream) {
     let settings = ["drain.delay=0s", "proxies.trusted=127.0.0.1", "grpc.proxy_protocol=accept"];
     let process = Process::start(&settings).await;
     let connection = TcpStream::connect(address(port(&process))).await.expect("connects");
@@ -212,38 +212,38 @@ async fn connected_before_the_end(port: fn(&Process) -> &str) -> (Process, TcpSt
 }
 
 #[tokio::test]
-async fn grpc_serves_the_first_call_of_a_connection_that_came_in_time() {
-    let (mut process, connection) = connected_before_the_end(|process| &process.grpc).await;
+async fn grpc_serves_the_first_call_of_a_connection_opened_before_the_drain() {
+    let (mut process, connection) = connected_before_drain(|process| &process.grpc).await;
     let (mut calls, driver) = h2::client::handshake(connection).await.expect("HTTP/2");
     let head = http::Request::post(format!("{}/gateway_protocol.Gateway/Topology", process.grpc));
     let head = head.header("content-type", "application/grpc").body(()).expect("a head");
-    let (answer, mut body) = calls.send_request(head, false).expect("a stream");
+    let (response, mut body) = calls.send_request(head, false).expect("a stream");
     body.send_data(vec![0; 5].into(), true).expect("an empty message");
     tokio::spawn(driver);
-    let mut answer = answer.await.expect("an answer").into_body();
-    while answer.data().await.transpose().expect("its message").is_some() {}
-    assert_eq!(answer.trailers().await.expect("its end").expect("trailers")["grpc-status"], "0");
+    let mut response = response.await.expect("a response").into_body();
+    while response.data().await.transpose().expect("its message").is_some() {}
+    assert_eq!(response.trailers().await.expect("its end").expect("trailers")["grpc-status"], "0");
     assert!(TcpStream::connect(address(&process.grpc)).await.is_err(), "the port is closed");
     assert_eq!(process.ended().await, Some(0));
 }
 
 #[tokio::test]
-async fn rest_serves_the_first_request_of_a_connection_that_came_in_time() {
-    let (mut process, mut connection) = connected_before_the_end(|process| &process.rest).await;
+async fn rest_serves_the_first_request_of_a_connection_opened_before_the_drain() {
+    let (mut process, mut connection) = connected_before_drain(|process| &process.rest).await;
     let request = b"GET /v2/topology HTTP/1.1\r\nhost: localhost\r\n\r\n";
     connection.write_all(request).await.expect("sent");
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).await.expect("an answer");
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await.expect("a response");
     assert!(
-        answer.starts_with("HTTP/1.1 200 ") && answer.contains("connection: close"),
-        "{answer}"
+        response.starts_with("HTTP/1.1 200 ") && response.contains("connection: close"),
+        "{response}"
     );
     assert_eq!(process.ended().await, Some(0));
 }
 
 #[tokio::test]
-async fn a_silent_connection_does_not_hold_up_the_end() {
-    let (mut process, _silent) = connected_before_the_end(|process| &process.grpc).await;
+async fn a_silent_connection_does_not_delay_shutdown() {
+    let (mut process, _silent) = connected_before_drain(|process| &process.grpc).await;
     let begin = Instant::now();
     assert_eq!(process.ended().await, Some(0));
     assert!(begin.elapsed() < Duration::from_secs(8), "{:?}", begin.elapsed());

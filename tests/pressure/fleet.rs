@@ -26,14 +26,14 @@ const SETTINGS: &[&str] = &[
 /// Open gRPC connections per gateway, as the fleet reports them.
 async fn connections(process: &Process) -> Vec<u64> {
     let url = format!("{}/cluster/gateways", process.rest);
-    let answer = reqwest::get(url).await.expect("answered").text().await.expect("a text");
-    let answer: Value = serde_json::from_str(&answer).expect("JSON");
-    let gateways = answer["gateways"].as_array().expect("gateways");
+    let response = reqwest::get(url).await.expect("a response").text().await.expect("a string");
+    let response: Value = serde_json::from_str(&response).expect("JSON");
+    let gateways = response["gateways"].as_array().expect("gateways");
     gateways.iter().map(|one| one["load"]["connections"].as_u64().expect("a number")).collect()
 }
 
 /// Waits until `gateways` gateways have the same number of connections, within 20%.
-async fn even(process: &Process, gateways: usize) -> Duration {
+async fn balanced(process: &Process, gateways: usize) -> Duration {
     let begin = Instant::now();
     loop {
         let counts = connections(process).await;
@@ -56,8 +56,8 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
         gateways.push(Process::beside(Arc::clone(&broker), SETTINGS).await);
     }
     let (balancer, address) = Balancer::start().await;
-    *balancer.backends.lock().expect("whole") = gateways.iter().map(Backend::of).collect();
-    balancer.look().await;
+    *balancer.backends.lock().expect("not poisoned") = gateways.iter().map(Backend::of).collect();
+    balancer.probe().await;
     let stop = Arc::new(AtomicBool::new(false));
     let (calls, failed) = (Arc::new(AtomicU64::new(0)), Arc::new(Mutex::new(Vec::new())));
     let clients: Vec<_> = (0..CLIENTS)
@@ -72,30 +72,30 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
                         Ok(_) => drop(calls.fetch_add(1, Relaxed)),
                         // Other gRPC libraries transparently retry calls that were never sent.
                         Err(status) if never_sent(&status) => {}
-                        Err(status) => failed.lock().expect("whole").push(status),
+                        Err(status) => failed.lock().expect("not poisoned").push(status),
                     }
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
             })
         })
         .collect();
-    even(&gateways[0], 2).await;
+    balanced(&gateways[0], 2).await;
     for _ in 0..2 {
         gateways.push(Process::beside(Arc::clone(&broker), SETTINGS).await);
     }
-    *balancer.backends.lock().expect("whole") = gateways.iter().map(Backend::of).collect();
-    even(&gateways[3], 4).await;
+    *balancer.backends.lock().expect("not poisoned") = gateways.iter().map(Backend::of).collect();
+    balanced(&gateways[3], 4).await;
     stop.store(true, Relaxed);
     for client in clients {
         client.await.expect("no panic");
     }
-    let failed = std::mem::take(&mut *failed.lock().expect("whole"));
+    let failed = std::mem::take(&mut *failed.lock().expect("not poisoned"));
     assert!(failed.is_empty(), "{} calls failed: {:?}", failed.len(), failed.first());
     println!("{} calls", calls.load(Relaxed));
     let name = "beegate_grpc_connections_ended_total{reason=\"fleet_balance\"}";
-    let mut told = 0;
+    let mut closed = 0;
     for gateway in &gateways {
-        told += gateway.metric(name).await;
+        closed += gateway.metric(name).await;
     }
-    assert!((16..200).contains(&told), "{told} connections were told to go");
+    assert!((16..200).contains(&closed), "{closed} connections were closed for rebalancing");
 }

@@ -61,17 +61,17 @@ async fn send_compressed(channel: &mut Channel, message: &[u8]) -> (String, Stri
         .body(Body::new(Whole(Some(framed.into()))))
         .expect("a request");
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.expect("ready");
-    let answer = tokio::time::timeout(PATIENCE, channel.call(request)).await;
-    let answer = answer.expect("in time").expect("an answer");
+    let response = tokio::time::timeout(PATIENCE, channel.call(request)).await;
+    let response = response.expect("in time").expect("a response");
     let header = |name: &str| {
-        let value = answer.headers().get(name).map(|value| value.to_str().expect("text"));
+        let value = response.headers().get(name).map(|value| value.to_str().expect("a string"));
         value.unwrap_or_default().replace("%20", " ")
     };
     (header("grpc-status"), header("grpc-message"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_bomb_costs_nothing() {
+async fn a_gzip_bomb_is_rejected_without_being_inflated() {
     let process = Process::start(&["threads.grpc=2"]).await;
     let channel = Channel::from_shared(process.grpc.clone()).expect("an address");
     let mut channel = channel.connect().await.expect("connects");
@@ -89,14 +89,14 @@ async fn a_bomb_costs_nothing() {
     assert!(took < Duration::from_secs(2), "{took:?}");
     assert!(cost < 8 * MIB, "{cost} bytes");
     // Truncated, corrupt and empty streams, and one with trailing bytes.
-    for spoilt in [&bomb[..20], b"gzip", &[]] {
-        assert_eq!(send_compressed(&mut channel, spoilt).await.0, "13");
+    for corrupt in [&bomb[..20], b"gzip", &[]] {
+        assert_eq!(send_compressed(&mut channel, corrupt).await.0, "13");
     }
     assert_eq!(send_compressed(&mut channel, &[&small[..], b"more"].concat()).await.0, "");
 }
 
 /// Inputs that stress a JSON parser, and whether each is a valid document.
-fn hard() -> Vec<(&'static str, String, bool)> {
+fn pathological() -> Vec<(&'static str, String, bool)> {
     let million = 1_000_000;
     vec![
         ("10^6 lists", format!("{{\"a\":{}{}}}", "[".repeat(million), "]".repeat(million)), false),
@@ -104,12 +104,12 @@ fn hard() -> Vec<(&'static str, String, bool)> {
         ("10^5 open objects", "{\"a\":".repeat(100_000), false),
         ("10^6 closed lists", "]".repeat(million), false),
         ("10^6 numbers", format!("{{\"a\":[{}1]}}", "1,".repeat(million)), true),
-        ("10^5 times one name", format!("{{{}\"a\":1}}", "\"a\":1,".repeat(100_000)), true),
+        ("10^5 duplicate keys", format!("{{{}\"a\":1}}", "\"a\":1,".repeat(100_000)), true),
         ("10^6 digits", format!("{{\"a\":{}}}", "1".repeat(million)), false),
-        ("10^6 digits behind the point", format!("{{\"a\":0.{}}}", "1".repeat(million)), true),
+        ("10^6 fractional digits", format!("{{\"a\":0.{}}}", "1".repeat(million)), true),
         ("an endless exponent", format!("{{\"a\":1e{}}}", "9".repeat(million)), true),
         ("10^6 escapes", format!("{{\"a\":\"{}\"}}", "\\u00e4".repeat(500_000)), true),
-        ("no end", format!("{{\"a\":\"{}", "x".repeat(3_000_000)), false),
+        ("an unterminated string", format!("{{\"a\":\"{}", "x".repeat(3_000_000)), false),
         ("NaN", "{\"a\":NaN}".to_owned(), false),
         ("2^53±1", "{\"a\":9007199254740991,\"b\":9007199254740993}".to_owned(), true),
         ("1e400", "{\"a\":1e400,\"b\":-1e400,\"c\":1e-400}".to_owned(), true),
@@ -117,7 +117,7 @@ fn hard() -> Vec<(&'static str, String, bool)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn hard_documents_are_answered_soon_and_cost_no_more_than_their_size() {
+async fn pathological_documents_use_memory_proportional_to_their_size() {
     let process = Process::start(&["threads.grpc=2", "threads.http=2"]).await;
     process.deploy("p").await;
     let mut client = process.client().await;
@@ -125,30 +125,30 @@ async fn hard_documents_are_answered_soon_and_cost_no_more_than_their_size() {
     // Warm up with the largest allowed document, so that one-time allocations are not measured.
     drop(client.create_process_instance(creation("p", document(4_000_000))).await);
     let before = process.peak();
-    for (name, text, is_document) in hard() {
+    for (name, text, is_document) in pathological() {
         let begin = Instant::now();
-        let answered = client.create_process_instance(creation("p", text.clone())).await;
+        let result = client.create_process_instance(creation("p", text.clone())).await;
         // The broker may still reject a valid document as too large.
-        let code = answered.as_ref().map_or_else(tonic::Status::code, |_| Code::Ok);
-        assert_eq!(code == Code::InvalidArgument, !is_document, "{name}: {answered:?}");
+        let code = result.as_ref().map_or_else(tonic::Status::code, |_| Code::Ok);
+        assert_eq!(code == Code::InvalidArgument, !is_document, "{name}: {result:?}");
         let body = format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#);
         let post = rest
             .post(format!("{}/v2/process-instances", process.rest))
             .header("content-type", "application/json")
             .body(body);
-        let answer = tokio::time::timeout(PATIENCE, post.send()).await.expect("in time");
-        let status = answer.expect("an answer").status().as_u16();
+        let response = tokio::time::timeout(PATIENCE, post.send()).await.expect("in time");
+        let status = response.expect("a response").status().as_u16();
         assert_eq!(status == 400, !is_document, "{name}: {status}");
         assert!(begin.elapsed() < SOON, "{name}: {:?}", begin.elapsed());
     }
     // Allow a few copies of the largest input: received, transcoded, and sent to the broker.
     let cost = process.peak().saturating_sub(before);
-    println!("hard documents: {} MiB", cost / MIB);
+    println!("pathological documents: {} MiB", cost / MIB);
     assert!(cost < 32 * MIB, "{cost} bytes");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_string_of_twenty_million_characters_needs_no_more_than_it_is_paid_for() {
+async fn a_string_of_twenty_million_characters_uses_bounded_memory() {
     let large = ["grpc.max_message_size=24MB", "rest.max_body_size=24MB"];
     let process = Process::start(&large).await;
     let text = document(20_000_001);
@@ -157,18 +157,18 @@ async fn a_string_of_twenty_million_characters_needs_no_more_than_it_is_paid_for
     let mut client = process.client().await;
     let refused = client.create_process_instance(creation("p", text.clone())).await;
     println!("20 MB over gRPC: {refused:?} {:?}", begin.elapsed());
-    assert!(refused.is_err(), "no broker takes it");
+    assert!(refused.is_err(), "too large for any broker");
     let post = reqwest::Client::new()
         .post(format!("{}/v2/process-instances", process.rest))
         .header("content-type", "application/json")
         .body(format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#));
-    let status = post.send().await.expect("an answer").status();
+    let status = post.send().await.expect("a response").status();
     assert!(status.as_u16() >= 400, "{status}");
-    assert!(process.cpu() < SOON, "{:?} of processor time", process.cpu());
+    assert!(process.cpu() < SOON, "{:?} of CPU time", process.cpu());
     let cost = process.peak().saturating_sub(before);
     println!("20 MB: {} MiB", cost / MIB);
     // One copy each for received, decoded, transcoded and sent to the broker, all with spare
     // capacity. The allocator may also retain the first request's memory during the second.
     assert!(cost < 9 * text.len(), "{cost} bytes");
-    assert!(client.topology(pb::TopologyRequest {}).await.is_ok(), "it lives");
+    assert!(client.topology(pb::TopologyRequest {}).await.is_ok(), "the gateway still serves");
 }

@@ -27,7 +27,7 @@ async fn flood(process: &Process, reason: &str, bytes: Vec<u8>) -> Vec<Ended> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn floods_of_frames_end_with_the_connection() {
+async fn frame_floods_close_the_connection() {
     let process = Process::start(&["threads.http=1", "abuse.window_updates=1000"]).await;
     let window = frame(WINDOW_UPDATE, 0, 0, &1u32.to_be_bytes());
     for (reason, bytes) in [
@@ -40,13 +40,13 @@ async fn floods_of_frames_end_with_the_connection() {
     }
     attack_on("rest", &process, &["http2_abuse", "too_many_resets"], || async {
         let mut raw = Raw::greeted(&process.rest).await;
-        let given_up = |n: u32| {
+        let rapid_reset = |n: u32| {
             let stream = 2 * n + 1;
             let mut bytes = frame(HEADERS, END_HEADERS | END_STREAM, stream, &get(TOPOLOGY));
             bytes.extend(frame(RST_STREAM, 0, stream, &8u32.to_be_bytes()));
             bytes
         };
-        raw.flood(given_up, 200_000).await
+        raw.flood(rapid_reset, 200_000).await
     })
     .await;
     attack_on("rest", &process, &["http2_abuse", "too_many_continuations"], || async {
@@ -58,21 +58,21 @@ async fn floods_of_frames_end_with_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_begun_must_be_finished_in_time() {
+async fn incomplete_requests_time_out() {
     let settings = ["abuse.header_timeout=500ms", "abuse.body_timeout=1s", "limits.connections=8"];
     let process = Process::start(&settings).await;
     // A silent client occupies a connection slot only until the timeout.
-    let beginnings: [&[u8]; 5] = [
+    let prefixes: [&[u8]; 5] = [
         b"",
         &PREFACE[..10],
         PREFACE,
         &[PREFACE, &frame(SETTINGS, 0, 0, &[]), &frame(HEADERS, 0, 1, &get(TOPOLOGY))].concat(),
         b"GET /v2/topology HT",
     ];
-    for beginning in beginnings {
+    for prefix in prefixes {
         attack_on("rest", &process, &["slow_headers"], || async {
             let mut raw = Raw::connect(&process.rest).await;
-            raw.send(beginning).await;
+            raw.send(prefix).await;
             raw.ended().await
         })
         .await;
@@ -83,8 +83,8 @@ async fn what_is_begun_must_be_finished_in_time() {
     let head = "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\n\
         Content-Type: application/json\r\nContent-Length: 100\r\n\r\n{";
     raw.send(head.as_bytes()).await;
-    let answer = raw.read_some().await;
-    assert!(answer.starts_with(b"HTTP/1.1 408 "), "{}", String::from_utf8_lossy(&answer));
+    let response = raw.read_some().await;
+    assert!(response.starts_with(b"HTTP/1.1 408 "), "{}", String::from_utf8_lossy(&response));
     raw.ended().await;
     assert_eq!(process.metric(&series("rest", "slow_headers")).await, counted);
 }
@@ -99,11 +99,11 @@ async fn requests(
     let mut failed = Vec::new();
     while !stop.load(Relaxed) {
         match client.get(&url).send().await {
-            Ok(answer) if answer.status() == 200 => match answer.bytes().await {
+            Ok(response) if response.status() == 200 => match response.bytes().await {
                 Ok(_) => drop(done.fetch_add(1, Relaxed)),
                 Err(error) => failed.push(format!("{error:?}")),
             },
-            Ok(answer) => failed.push(answer.status().to_string()),
+            Ok(response) => failed.push(response.status().to_string()),
             Err(error) => failed.push(format!("{error:?}")),
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -116,7 +116,7 @@ fn http2() -> reqwest::Client {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn old_connections_are_told_to_go_and_no_request_fails() {
+async fn old_connections_close_without_failing_a_request() {
     let old = ["rest.max_connection_age=300ms", "rest.max_connection_age_grace=20s"];
     let process = Process::start(&old).await;
     let url = format!("{}{TOPOLOGY}", process.rest);
@@ -127,30 +127,30 @@ async fn old_connections_are_told_to_go_and_no_request_fails() {
             tokio::spawn(requests(client, url.clone(), Arc::clone(&stop), Arc::clone(&done)));
         let mut retry = Retry::default();
         while process.metric(&series("rest", "max_connection_age")).await < aged + 4 {
-            retry.pause("nothing gets old").await;
+            retry.pause("no connection reaches its maximum age").await;
         }
         stop.store(true, Relaxed);
         let failed = running.await.expect("not cancelled");
-        assert_eq!(failed, Vec::<String>::new(), "{} went well", done.load(Relaxed));
+        assert_eq!(failed, Vec::<String>::new(), "{} succeeded", done.load(Relaxed));
         assert!(done.load(Relaxed) > 0);
     }
 }
 
 /// RFC 9113 §6.8: an initial GOAWAY with the maximum stream id, then one with the last stream id.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_idle_connection_ends_in_two_steps() {
+async fn an_idle_connection_closes_with_two_goaways() {
     let process = Process::start(&["rest.max_connection_idle=2s"]).await;
     let mut raw = Raw::greeted(&process.rest).await;
     raw.send(&frame(HEADERS, END_HEADERS | END_STREAM, 1, &get(TOPOLOGY))).await;
     let mut bytes = Vec::new();
     let begin = Instant::now();
     while !frames(&bytes).contains(&(GOAWAY, 0)) || !frames(&bytes).ends_with(&[(PING, 0)]) {
-        assert!(begin.elapsed() < PATIENCE, "it is not told: {:?}", frames(&bytes));
+        assert!(begin.elapsed() < PATIENCE, "no GOAWAY: {:?}", frames(&bytes));
         let more = raw.read_some().await;
-        assert!(!more.is_empty(), "it ends without a word: {:?}", frames(&bytes));
+        assert!(!more.is_empty(), "closed without GOAWAY: {:?}", frames(&bytes));
         bytes.extend(more);
     }
-    assert!(frames(&bytes).contains(&(HEADERS, 1)), "its request was answered");
+    assert!(frames(&bytes).contains(&(HEADERS, 1)), "the request got a response");
     // The connection stays open until the client acknowledges. h2 may have sent its own PING in
     // addition to the gateway's.
     let ping = bytes.windows(8).find(|part| part == b"shutdown").expect("the PING");
@@ -162,7 +162,7 @@ async fn an_idle_connection_ends_in_two_steps() {
 
 /// One of two gateways behind a balancer shuts down under HTTP/1.1 and HTTP/2 load.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_gateway_leaves_without_a_failed_request() {
+async fn a_gateway_shuts_down_without_failing_a_request() {
     let settings = ["drain.delay=500ms", "drain.timeout=20s"];
     let mut leaving = Process::start(&settings).await;
     let staying = Process::beside(leaving.broker(), &settings).await;
@@ -171,8 +171,8 @@ async fn a_gateway_leaves_without_a_failed_request() {
         monitoring: process.monitoring.clone(),
     };
     let (balancer, address) = Balancer::start().await;
-    *balancer.backends.lock().expect("whole") = vec![backend(&leaving), backend(&staying)];
-    balancer.look().await;
+    *balancer.backends.lock().expect("not poisoned") = vec![backend(&leaving), backend(&staying)];
+    balancer.probe().await;
     let (stop, done) = (Arc::new(AtomicBool::new(false)), Arc::<AtomicUsize>::default());
     let mut load = JoinSet::new();
     for n in 0..6 {
@@ -197,12 +197,12 @@ async fn a_gateway_leaves_without_a_failed_request() {
     assert_eq!(leaving.ended().await, Some(0));
     println!("ended after {:?}, {} requests", begin.elapsed(), done.load(Relaxed));
     for poll in polls {
-        let answer = poll.await.expect("not cancelled").expect("an answer");
-        assert_eq!(answer.text().await.expect("a text"), r#"{"jobs":[]}"#);
+        let response = poll.await.expect("not cancelled").expect("a response");
+        assert_eq!(response.text().await.expect("a string"), r#"{"jobs":[]}"#);
     }
     let before = done.load(Relaxed);
     while done.load(Relaxed) < before + 50 {
-        assert!(begin.elapsed() < PATIENCE, "nobody serves");
+        assert!(begin.elapsed() < PATIENCE, "no gateway is serving");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     stop.store(true, Relaxed);

@@ -19,7 +19,7 @@ use tonic::transport::Channel;
 use crate::process::{Process, complete, creation, never_sent, take};
 
 /// The interval of the balancer's readiness probes.
-const LOOK: Duration = Duration::from_millis(100);
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A gateway that can receive new connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,8 +35,8 @@ impl Backend {
     }
 
     async fn ready(&self) -> bool {
-        let answer = reqwest::get(format!("{}/ready", self.monitoring)).await;
-        answer.is_ok_and(|answer| answer.status() == 200)
+        let response = reqwest::get(format!("{}/ready", self.monitoring)).await;
+        response.is_ok_and(|response| response.status() == 200)
     }
 }
 
@@ -53,11 +53,11 @@ impl Balancer {
         let balancer = Arc::new(Self::default());
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
-        let looking = Arc::clone(&balancer);
+        let probing = Arc::clone(&balancer);
         tokio::spawn(async move {
             loop {
-                looking.look().await;
-                tokio::time::sleep(LOOK).await;
+                probing.probe().await;
+                tokio::time::sleep(PROBE_INTERVAL).await;
             }
         });
         let accepting = Arc::clone(&balancer);
@@ -69,20 +69,20 @@ impl Balancer {
         (balancer, address)
     }
 
-    pub async fn look(&self) {
-        let backends = self.backends.lock().expect("whole").clone();
+    pub async fn probe(&self) {
+        let backends = self.backends.lock().expect("not poisoned").clone();
         let mut ready = Vec::new();
         for backend in backends {
             if backend.ready().await {
                 ready.push(backend);
             }
         }
-        *self.ready.lock().expect("whole") = ready;
+        *self.ready.lock().expect("not poisoned") = ready;
     }
 
     async fn forward(self: Arc<Self>, mut client: TcpStream) {
         let chosen = {
-            let ready = self.ready.lock().expect("whole");
+            let ready = self.ready.lock().expect("not poisoned");
             let turn = self.next.fetch_add(1, Relaxed);
             (!ready.is_empty()).then(|| ready[turn % ready.len()].address.clone())
         };
@@ -97,7 +97,7 @@ impl Balancer {
     }
 
     fn replace(&self, old: &Backend, new: Backend) {
-        let mut backends = self.backends.lock().expect("whole");
+        let mut backends = self.backends.lock().expect("not poisoned");
         for backend in backends.iter_mut().filter(|backend| *backend == old) {
             *backend = new.clone();
         }
@@ -108,7 +108,7 @@ impl Balancer {
 #[derive(Default)]
 struct Tally {
     /// Set to stop creating instances.
-    enough: AtomicBool,
+    stop_creating: AtomicBool,
     /// Set to stop the workers too.
     stop: AtomicBool,
     /// Number of tasks that are still creating instances.
@@ -128,7 +128,7 @@ struct Tally {
 
 impl Tally {
     fn fail(&self, what: &str, status: &Status) {
-        self.failed.lock().expect("whole").push(format!("{what}: {status:?}"));
+        self.failed.lock().expect("not poisoned").push(format!("{what}: {status:?}"));
     }
 
     fn running(&self) -> bool {
@@ -139,7 +139,7 @@ impl Tally {
 type Client = GatewayClient<Channel>;
 
 async fn creator(mut client: Client, tally: Arc<Tally>) {
-    while !tally.enough.load(Relaxed) {
+    while !tally.stop_creating.load(Relaxed) {
         match client.create_process_instance(creation("work", String::new())).await {
             Ok(_) => drop(tally.created.fetch_add(1, Relaxed)),
             Err(status) if never_sent(&status) => drop(tally.resent.fetch_add(1, Relaxed)),
@@ -165,7 +165,10 @@ async fn finish(client: &mut Client, tally: &Tally, job: i64) {
         outcome = complete(client, job).await;
     }
     match outcome {
-        Ok(()) => assert!(tally.completed.lock().expect("whole").insert(job), "{job} came twice"),
+        Ok(()) => assert!(
+            tally.completed.lock().expect("not poisoned").insert(job),
+            "{job} was delivered twice"
+        ),
         Err(status) => tally.fail("complete", &status),
     }
 }
@@ -188,7 +191,7 @@ async fn polling_worker(mut client: Client, tally: Arc<Tally>) {
                 continue;
             }
             Err(status) => {
-                tally.broken.lock().expect("whole").push(format!("poll: {status:?}"));
+                tally.broken.lock().expect("not poisoned").push(format!("poll: {status:?}"));
                 continue;
             }
         };
@@ -201,7 +204,7 @@ async fn polling_worker(mut client: Client, tally: Arc<Tally>) {
                 }
                 Ok(None) => break,
                 Err(status) => {
-                    tally.broken.lock().expect("whole").push(format!("poll: {status:?}"));
+                    tally.broken.lock().expect("not poisoned").push(format!("poll: {status:?}"));
                     break;
                 }
             }
@@ -225,7 +228,7 @@ async fn streaming_worker(mut client: Client, tally: Arc<Tally>) {
                 continue;
             }
             Err(status) => {
-                tally.broken.lock().expect("whole").push(format!("stream: {status:?}"));
+                tally.broken.lock().expect("not poisoned").push(format!("stream: {status:?}"));
                 continue;
             }
         };
@@ -236,7 +239,7 @@ async fn streaming_worker(mut client: Client, tally: Arc<Tally>) {
                 Ok(Ok(Some(job))) => finish(&mut client, &tally, job.key).await,
                 Ok(Ok(None)) => break,
                 Ok(Err(status)) => {
-                    tally.broken.lock().expect("whole").push(format!("stream: {status:?}"));
+                    tally.broken.lock().expect("not poisoned").push(format!("stream: {status:?}"));
                     break;
                 }
                 Err(_elapsed) => {}
@@ -272,16 +275,16 @@ async fn restart(balancer: &Balancer, mut old: Process) -> Process {
     let begin = Instant::now();
     old.signal("TERM");
     assert_eq!(old.ended().await, Some(0));
-    println!("one ended after {:?}", begin.elapsed());
+    println!("a gateway exited after {:?}", begin.elapsed());
     while !new.ready().await {
-        assert!(begin.elapsed() < PATIENCE, "the new one does not get ready");
+        assert!(begin.elapsed() < PATIENCE, "the new gateway is not ready");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     new
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_rolling_restart_costs_nothing() {
+async fn a_rolling_restart_fails_no_call_and_loses_no_job() {
     let first = Process::start(&SETTINGS).await;
     let mut second = Process::beside(first.broker(), &SETTINGS).await;
     let mut first = first;
@@ -291,33 +294,34 @@ async fn a_rolling_restart_costs_nothing() {
         complete(&mut client, key).await.expect("completes");
     }
     let (balancer, address) = Balancer::start().await;
-    *balancer.backends.lock().expect("whole") = vec![Backend::of(&first), Backend::of(&second)];
-    balancer.look().await;
+    *balancer.backends.lock().expect("not poisoned") =
+        vec![Backend::of(&first), Backend::of(&second)];
+    balancer.probe().await;
     let tally = Arc::new(Tally::default());
-    let everybody = load(&address, &tally);
+    let clients = load(&address, &tally);
     for round in 1..=2 {
         harness::eventually("there is load", || tally.created.load(Relaxed) > 100 * round).await;
         first = restart(&balancer, first).await;
         second = restart(&balancer, second).await;
     }
-    tally.enough.store(true, Relaxed);
+    tally.stop_creating.store(true, Relaxed);
     // Keep the workers running, because jobs streamed to a disconnecting client would stay locked.
     let mut retry = Retry::default();
-    let done = || tally.completed.lock().expect("whole").len();
+    let done = || tally.completed.lock().expect("not poisoned").len();
     let left = || tally.created.load(Relaxed).saturating_sub(done());
     while tally.creators.load(Relaxed) > 0 || left() > 0 {
-        let failed = tally.failed.lock().expect("whole").clone();
+        let failed = tally.failed.lock().expect("not poisoned").clone();
         retry.pause(&format!("{} jobs are lost; failed: {failed:?}", left())).await;
     }
     tally.stop.store(true, Relaxed);
-    everybody.join_all().await;
+    clients.join_all().await;
     let created = tally.created.load(Relaxed);
     let (failed, broken) =
-        (tally.failed.lock().expect("whole"), tally.broken.lock().expect("whole"));
+        (tally.failed.lock().expect("not poisoned"), tally.broken.lock().expect("not poisoned"));
     println!(
         "created={created} other={} completed={} polls={} streams={} resent={} failed={} broken={}",
         tally.other_calls.load(Relaxed),
-        tally.completed.lock().expect("whole").len(),
+        tally.completed.lock().expect("not poisoned").len(),
         tally.polls.load(Relaxed),
         tally.streams.load(Relaxed),
         tally.resent.load(Relaxed),

@@ -10,7 +10,7 @@ use beegate::model::{
 };
 use rand::RngExt as _;
 
-use crate::gossip::world::{Weather, World};
+use crate::gossip::world::{Network, World};
 use crate::setting;
 
 const BROKERS: usize = 3;
@@ -18,13 +18,13 @@ const PARTITIONS: u16 = 12;
 /// The interval at which gateways refresh their announcement and fleet view.
 const STEP: Millis = Millis(250);
 /// Maximum propagation time on a healthy network.
-const PATIENCE: Millis = Millis(120_000);
+const PROPAGATION_MAX: Millis = Millis(120_000);
 
 struct Gateway {
     node: usize,
     fleet: Fleet,
     pace: Pace,
-    told: Option<Announcement>,
+    announced: Option<Announcement>,
     draining: bool,
     connections: u32,
     started: i64,
@@ -33,7 +33,7 @@ struct Gateway {
 impl Gateway {
     fn new(node: usize) -> Self {
         let (fleet, pace) = (Fleet::new("blue"), Pace::new(Millis(5_000)));
-        Self { node, fleet, pace, told: None, draining: false, connections: 0, started: 0 }
+        Self { node, fleet, pace, announced: None, draining: false, connections: 0, started: 0 }
     }
 
     fn name(&self) -> String {
@@ -104,19 +104,19 @@ impl Simulation {
         self.world.run(STEP);
         for at in 0..self.gateways.len() {
             if self.runs(at) {
-                self.look(at);
+                self.refresh(at);
                 self.check(at);
             }
         }
     }
 
-    fn look(&mut self, at: usize) {
+    fn refresh(&mut self, at: usize) {
         let now = self.world.now;
         if self.world.rng.random_bool(0.1) {
             self.gateways[at].connections = self.world.rng.random_range(0..1_000);
         }
         let gateway = &mut self.gateways[at];
-        let we = Announcement {
+        let current = Announcement {
             cluster_id: "blue".to_owned(),
             member_id: gateway.name(),
             rack: (at % 2).to_string(),
@@ -127,9 +127,9 @@ impl Simulation {
             load: Load { connections: gateway.connections, ..Load::default() },
             ..Announcement::default()
         };
-        if let Some(told) = gateway.pace.announce(now, &we) {
-            let text = told.to_property().expect("plain");
-            gateway.told = Some(told);
+        if let Some(announced) = gateway.pace.announce(now, &current) {
+            let text = announced.to_property().expect("plain");
+            gateway.announced = Some(announced);
             self.world.set_property(gateway.node, PROPERTY, text);
         }
         let gateway = &mut self.gateways[at];
@@ -137,7 +137,11 @@ impl Simulation {
         let id = MemberId::new(gateway.node.to_string());
         let peers = swim.members().map(|known| &known.member);
         let peers = peers.map(|one| Peer::new(&one.id, one.state, &one.properties));
-        gateway.fleet.update(now, gateway.told.as_ref().map(|told| (&id, told)), peers);
+        gateway.fleet.update(
+            now,
+            gateway.announced.as_ref().map(|announced| (&id, announced)),
+            peers,
+        );
     }
 
     fn mapping(&self, at: usize, client: &str) -> Vec<fleet::PartitionMapping> {
@@ -150,10 +154,10 @@ impl Simulation {
         let view = self.gateways[at].fleet.view();
         let mapping = self.mapping(at, "client");
         assert_eq!(mapping.len(), usize::from(PARTITIONS), "every partition has a gateway");
-        assert!(view.own().is_some(), "we are one of them");
+        assert!(view.own().is_some(), "the view contains this gateway");
         let usable: Vec<&FleetMember> = view.members.iter().filter(|m| m.is_usable()).collect();
         for one in &mapping {
-            let member = view.member(&one.gateway).expect("it is one of the fleet");
+            let member = view.member(&one.gateway).expect("a fleet member");
             assert!(usable.is_empty() || member.is_usable(), "{one:?}");
             let broker = one.broker.and_then(|id| self.cluster.broker(id)).expect("led");
             let near = |m: &&&FleetMember| rack_of(broker) == Some(m.announcement.rack.as_str());
@@ -185,7 +189,7 @@ impl Simulation {
         let began = self.world.now;
         while !self.agree() {
             self.step();
-            if self.world.now - began > PATIENCE {
+            if self.world.now - began > PROPAGATION_MAX {
                 self.world.fail(&format!("the fleet does not agree after: {what}"));
             }
         }
@@ -209,7 +213,7 @@ struct Times {
     heal: i64,
 }
 
-fn life(seed: u64, gateways: usize, times: &mut Times) {
+fn simulate(seed: u64, gateways: usize, times: &mut Times) {
     let mut simulation = Simulation::new(seed, gateways);
     for at in 0..gateways {
         simulation.start(at);
@@ -231,19 +235,19 @@ fn life(seed: u64, gateways: usize, times: &mut Times) {
         simulation.start(at);
         simulation.settle("a return");
         // On a lossy, partitioned network every gateway still maps every partition.
-        simulation.world.weather = Weather { loss: 0.2, duplicate: 0.2, delay_max: Millis(60) };
+        simulation.world.network = Network { loss: 0.2, duplicate: 0.2, delay_max: Millis(60) };
         for node in &mut simulation.world.nodes {
             node.side = u8::from(node.id.as_str().parse::<usize>().expect("a number") % 2 == 0);
         }
         simulation.run(Millis(20_000));
-        simulation.world.weather = Weather::FAIR;
+        simulation.world.network = Network::HEALTHY;
         simulation.world.nodes.iter_mut().for_each(|node| node.side = 0);
-        times.heal = times.heal.max(simulation.settle("a cut network").0);
+        times.heal = times.heal.max(simulation.settle("a network partition").0);
     }
 }
 
 #[test]
-fn a_fleet_agrees_soon_after_every_change_and_maps_everything_meanwhile() {
+fn a_fleet_converges_after_every_change_and_always_maps_every_partition() {
     let mut times = Times::default();
     let seeds = match setting("SIM_SEED") {
         Some(seed) => seed..seed + 1,
@@ -251,7 +255,7 @@ fn a_fleet_agrees_soon_after_every_change_and_maps_everything_meanwhile() {
     };
     for seed in seeds {
         for gateways in [3, 8] {
-            life(seed, gateways, &mut times);
+            simulate(seed, gateways, &mut times);
         }
     }
     println!("longest until all agree, in ms: {times:?}");

@@ -35,8 +35,8 @@ internal_port = 0
 
 /// A command for the binary, with an empty environment.
 pub fn beegate() -> Command {
-    let named = std::env::var_os("BEEGATE_BINARY");
-    let mut command = Command::new(named.unwrap_or_else(|| env!("CARGO_BIN_EXE_beegate").into()));
+    let binary = std::env::var_os("BEEGATE_BINARY");
+    let mut command = Command::new(binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_beegate").into()));
     command.env_clear();
     command
 }
@@ -44,7 +44,7 @@ pub fn beegate() -> Command {
 /// Runs a command to completion and returns its exit code, stdout and stderr.
 pub fn run(command: &mut Command) -> (i32, String, String) {
     let Output { status, stdout, stderr } = command.output().expect("runs");
-    let text = |bytes| String::from_utf8(bytes).expect("text");
+    let text = |bytes| String::from_utf8(bytes).expect("a string");
     (status.code().expect("an exit code"), text(stdout), text(stderr))
 }
 
@@ -77,7 +77,7 @@ impl Broker {
     }
 
     fn contact(&self) -> String {
-        self.0.as_ref().expect("it runs until it is dropped").internal_address().to_string()
+        self.0.as_ref().expect("the broker runs until it is dropped").internal_address().to_string()
     }
 }
 
@@ -117,12 +117,12 @@ impl Process {
         command.args(settings.iter().flat_map(|setting| ["--set", setting]));
         let mut child = command.stderr(Stdio::piped()).spawn().expect("starts");
         let errors = BufReader::new(child.stderr.take().expect("a pipe"));
-        let (told, log) = mpsc::unbounded_channel();
+        let (sender, log) = mpsc::unbounded_channel();
         // Echo the log, so that it appears in the output of a failed test.
         std::thread::spawn(move || {
             let mut lines =
                 errors.lines().map_while(Result::ok).inspect(|line| eprintln!("{line}"));
-            lines.try_for_each(|line| told.send(line))
+            lines.try_for_each(|line| sender.send(line))
         });
         let (log, (grpc, rest, admin, monitoring)) = (Mutex::new(log), Default::default());
         let mut process = Self { child, broker, folder, log, grpc, rest, admin, monitoring };
@@ -134,7 +134,7 @@ impl Process {
             });
         let mut retry = Retry::default();
         while !process.is_ready().await {
-            retry.pause("the gateway does not get ready").await;
+            retry.pause("the gateway is not ready").await;
         }
         process
     }
@@ -142,9 +142,9 @@ impl Process {
     async fn is_ready(&self) -> bool {
         let endpoint = Channel::from_shared(self.grpc.clone()).expect("an address");
         let Ok(channel) = endpoint.connect().await else { return false };
-        let asked = GatewayClient::new(channel).topology(pb::TopologyRequest {}).await;
-        let leaders = asked.map_or(0, |answer| {
-            let brokers = answer.into_inner().brokers;
+        let topology = GatewayClient::new(channel).topology(pb::TopologyRequest {}).await;
+        let leaders = topology.map_or(0, |topology| {
+            let brokers = topology.into_inner().brokers;
             let roles = brokers.iter().flat_map(|broker| &broker.partitions);
             roles.filter(|partition| partition.role == 0).count()
         });
@@ -157,7 +157,9 @@ impl Process {
     pub async fn logged(&self, text: &str) -> String {
         let mut log = self.log.lock().await;
         loop {
-            let line = soon(log.recv()).await.unwrap_or_else(|| panic!("it ended before {text}"));
+            let line = soon(log.recv())
+                .await
+                .unwrap_or_else(|| panic!("the process exited before logging {text}"));
             if line.contains(text) {
                 return line;
             }
@@ -170,8 +172,8 @@ impl Process {
     }
 
     pub async fn get(&self, url: &str, path: &str) -> String {
-        let answer = reqwest::get(format!("{url}{path}")).await.expect("an answer");
-        answer.text().await.expect("a text")
+        let response = reqwest::get(format!("{url}{path}")).await.expect("a response");
+        response.text().await.expect("a string")
     }
 
     pub async fn config(&self) -> serde_json::Value {
@@ -192,7 +194,7 @@ impl Process {
     /// Reads a memory figure from `/proc/<pid>/status`, in bytes.
     fn memory(&self, name: &str) -> usize {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()));
-        let status = status.expect("the process lives");
+        let status = status.expect("the process is running");
         let line = status.lines().find_map(|line| line.strip_prefix(name)).expect("a number");
         let kib: usize = line.trim_matches([':', ' ', '\t', 'k', 'B']).parse().expect("a number");
         kib * 1024
@@ -201,7 +203,7 @@ impl Process {
     /// User and system CPU time so far, with a resolution of 10 ms.
     pub fn cpu(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid()));
-        let stat = stat.expect("the process lives");
+        let stat = stat.expect("the process is running");
         // The name in parentheses may contain spaces, so count fields after it.
         let fields = stat.rsplit_once(')').expect("a name").1.split_whitespace();
         let ticks: u64 = fields.skip(11).take(2).map(|n| n.parse::<u64>().expect("a number")).sum();
@@ -222,14 +224,14 @@ impl Process {
 
     /// The gateway's broker.
     pub fn broker(&self) -> Arc<Broker> {
-        self.broker.clone().expect("it was started beside one")
+        self.broker.clone().expect("started with a separate broker")
     }
 
     /// Sends a signal: TERM, INT, HUP.
     pub fn signal(&self, name: &str) {
         let pid = self.pid().to_string();
         let sent = Command::new("kill").args([&format!("-{name}"), &pid]).status();
-        assert!(sent.expect("kill is there").success());
+        assert!(sent.expect("kill is installed").success());
     }
 
     /// Waits for the process to exit and returns its exit code, if any.
@@ -239,14 +241,14 @@ impl Process {
             if let Some(status) = self.child.try_wait().expect("a child") {
                 return status.code();
             }
-            retry.pause("it does not end").await;
+            retry.pause("the process has not exited").await;
         }
     }
 
     /// Whether the readiness probe succeeds.
     pub async fn ready(&self) -> bool {
-        let answer = reqwest::get(format!("{}/ready", self.monitoring)).await;
-        answer.is_ok_and(|answer| answer.status() == 200)
+        let response = reqwest::get(format!("{}/ready", self.monitoring)).await;
+        response.is_ok_and(|response| response.status() == 200)
     }
 
     /// Current resident memory in bytes.
@@ -311,9 +313,9 @@ pub fn never_sent(status: &Status) -> bool {
         if error.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_canceled) {
             return true;
         }
-        let in_peace = |e: &h2::Error| e.reason() == Some(h2::Reason::NO_ERROR);
-        let goes = |e: &h2::Error| e.is_go_away() && e.is_remote() && in_peace(e);
-        if error.downcast_ref::<h2::Error>().is_some_and(goes) {
+        let no_error = |e: &h2::Error| e.reason() == Some(h2::Reason::NO_ERROR);
+        let graceful = |e: &h2::Error| e.is_go_away() && e.is_remote() && no_error(e);
+        if error.downcast_ref::<h2::Error>().is_some_and(graceful) {
             return true;
         }
         cause = error.source();

@@ -106,7 +106,7 @@ impl Raw {
     pub async fn greeted(address: &str) -> Self {
         let mut raw = Self::connect(address).await;
         let greeting = [PREFACE, &frame(SETTINGS, 0, 0, &[])].concat();
-        assert!(raw.send(&greeting).await, "the greeting is taken");
+        assert!(raw.send(&greeting).await, "the server accepts the preface");
         raw
     }
 
@@ -117,10 +117,10 @@ impl Raw {
     }
 
     /// Sends frames until the server closes the connection or `max` have been sent.
-    pub async fn flood(&mut self, mut next: impl FnMut(u32) -> Vec<u8>, most: u32) -> Ended {
+    pub async fn flood(&mut self, mut next: impl FnMut(u32) -> Vec<u8>, max: u32) -> Ended {
         const AT_ONCE: u32 = 50;
         let mut sent = 0;
-        while sent < most {
+        while sent < max {
             let bytes: Vec<u8> = (sent..sent + AT_ONCE).flat_map(&mut next).collect();
             sent += AT_ONCE;
             if !self.send(&bytes).await {

@@ -40,7 +40,7 @@ pub fn gateway_name(gateway: usize) -> String {
 }
 
 /// State shared between the hosts and the test.
-pub struct Stage {
+pub struct SharedState {
     pub ledger: RefCell<Ledger>,
     pub broker: RefCell<Option<broker::BrokerHandle>>,
     pub gateways: RefCell<[Option<Gateway>; GATEWAYS]>,
@@ -52,7 +52,7 @@ pub struct Stage {
     pub parked_served: Cell<u64>,
 }
 
-impl Stage {
+impl SharedState {
     pub fn new() -> Rc<Self> {
         Rc::new(Self {
             ledger: RefCell::default(),
@@ -78,16 +78,16 @@ fn config() -> Config {
 }
 
 /// Runs the broker's host.
-pub async fn broker(stage: Rc<Stage>) -> turmoil::Result {
+pub async fn broker(state: Rc<SharedState>) -> turmoil::Result {
     let config = config();
     let handle = broker::start_here(&config.broker, &config.cluster).await?;
-    stage.ledger.borrow_mut().broker_lives += 1;
-    stage.broker.replace(Some(handle));
+    state.ledger.borrow_mut().broker_generation += 1;
+    state.broker.replace(Some(handle));
     std::future::pending().await
 }
 
 /// Runs a gateway's host. The gateway keeps its member id across restarts.
-pub async fn gateway(stage: Rc<Stage>, number: usize) -> turmoil::Result {
+pub async fn gateway(state: Rc<SharedState>, number: usize) -> turmoil::Result {
     let mut config = config();
     config.cluster.member_id = gateway_name(number);
     let member = MemberOptions {
@@ -100,9 +100,9 @@ pub async fn gateway(stage: Rc<Stage>, number: usize) -> turmoil::Result {
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let started = Gateway::start_here(config, member, metrics::Registry::default(), fatal).await;
     let (gateway, _shutdown) = started?;
-    stage.ledger.borrow_mut().gateway_lives += 1;
-    stage.gateways.borrow_mut()[number] = Some(gateway.clone());
-    let clients = |name| Client::new(&stage, &gateway, number, name);
+    state.ledger.borrow_mut().gateway_starts += 1;
+    state.gateways.borrow_mut()[number] = Some(gateway.clone());
+    let clients = |name| Client::new(&state, &gateway, number, name);
     for _ in 0..2 {
         tokio::task::spawn_local(clients("creator").create());
         tokio::task::spawn_local(clients("poller").poll());
@@ -115,16 +115,16 @@ pub async fn gateway(stage: Rc<Stage>, number: usize) -> turmoil::Result {
 /// A client of a gateway.
 #[derive(Clone)]
 struct Client {
-    stage: Rc<Stage>,
+    state: Rc<SharedState>,
     session: SessionHandle,
     gateway: usize,
 }
 
 impl Client {
-    fn new(stage: &Rc<Stage>, gateway: &Gateway, number: usize, name: &str) -> Self {
+    fn new(state: &Rc<SharedState>, gateway: &Gateway, number: usize, name: &str) -> Self {
         let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
         let session = gateway.open_session(info).unwrap_or_else(|error| panic!("{name}: {error}"));
-        Self { stage: Rc::clone(stage), session, gateway: number }
+        Self { state: Rc::clone(state), session, gateway: number }
     }
 
     async fn pause(&self, millis: std::ops::Range<u64>) {
@@ -134,21 +134,22 @@ impl Client {
 
     async fn execute(&self, command: Command) -> Result<Reply, GatewayError> {
         let now = || turmoil::sim_elapsed().expect("in the simulation");
-        let asked = self.stage.ledger.borrow_mut().ask(self.gateway, command.kind, now());
-        let answer = self.session.execute(command).await;
-        self.stage.ledger.borrow_mut().answered(asked, now(), answer.as_ref().err());
-        answer
+        let request_id =
+            self.state.ledger.borrow_mut().requested(self.gateway, command.kind, now());
+        let response = self.session.execute(command).await;
+        self.state.ledger.borrow_mut().responded(request_id, now(), response.as_ref().err());
+        response
     }
 
     /// Creates instances without waiting for earlier creations to complete.
     async fn create(self) {
         loop {
             self.pause(200..1500).await;
-            if self.gateway == 0 && self.stage.wake_parked.take() {
+            if self.gateway == 0 && self.state.wake_parked.take() {
                 let client = self.clone();
                 tokio::task::spawn_local(async move { client.create_one(PARKED).await });
             }
-            if self.stage.creating.get() {
+            if self.state.creating.get() {
                 let client = self.clone();
                 tokio::task::spawn_local(async move { client.create_one(WORK).await });
             }
@@ -156,18 +157,18 @@ impl Client {
     }
 
     async fn create_one(&self, process: &str) {
-        let n = self.stage.ledger.borrow_mut().next_creation();
+        let n = self.state.ledger.borrow_mut().next_creation();
         match self.execute(commands::create(process, n)).await {
             Ok(reply) => {
                 let created = ProcessInstanceCreationRecord::from_bytes(&reply.value);
                 let instance = created.expect("a creation").process_instance_key;
-                self.stage.ledger.borrow_mut().created(n, instance);
+                self.state.ledger.borrow_mut().created(n, instance);
             }
             Err(error) if error.class() == ErrorClass::NotFound => {
                 self.deploy(process).await;
                 // The instance for a parked poll must not be lost, so retry.
                 if process == PARKED {
-                    self.stage.wake_parked.set(true);
+                    self.state.wake_parked.set(true);
                 }
             }
             Err(_) => {}
@@ -176,7 +177,7 @@ impl Client {
 
     async fn deploy(&self, process: &str) {
         let tag = {
-            let mut ledger = self.stage.ledger.borrow_mut();
+            let mut ledger = self.state.ledger.borrow_mut();
             ledger.tags += 1;
             ledger.tags
         };
@@ -208,13 +209,13 @@ impl Client {
             let delivery = match delivery {
                 Ok(delivery) => delivery,
                 Err(error) => {
-                    let asked = self.stage.ledger.borrow_mut().ask(
+                    let request_id = self.state.ledger.borrow_mut().requested(
                         self.gateway,
                         CommandKind::ActivateJobs,
                         turmoil::sim_elapsed().expect("in the simulation"),
                     );
                     let now = turmoil::sim_elapsed().expect("in the simulation");
-                    self.stage.ledger.borrow_mut().answered(asked, now, Some(&error));
+                    self.state.ledger.borrow_mut().responded(request_id, now, Some(&error));
                     return;
                 }
             };
@@ -227,17 +228,17 @@ impl Client {
     }
 
     fn take(&self, delivery: JobDelivery) {
-        let life = self.stage.ledger.borrow().broker_lives;
+        let generation = self.state.ledger.borrow().broker_generation;
         for job in &delivery.jobs {
             let n = commands::number(&job.record);
             let tag = commands::tag(&job.record);
             let execution = (tag, job.record.process_instance_key);
             let deadline = job.record.deadline;
-            self.stage.ledger.borrow_mut().activated(self.gateway, n, execution, deadline);
+            self.state.ledger.borrow_mut().activated(self.gateway, n, execution, deadline);
             let (client, key) = (self.clone(), job.key);
             tokio::task::spawn_local(async move {
                 client.pause(0..300).await;
-                client.finish(life, key).await;
+                client.finish(generation, key).await;
             });
         }
         delivery.delivered();
@@ -245,18 +246,18 @@ impl Client {
 
     /// Completes a job unless the broker has restarted since its activation. After a restart the
     /// key may belong to a different job.
-    async fn finish(&self, life: u64, job: Key) {
+    async fn finish(&self, generation: u64, job: Key) {
         for _ in 0..3 {
-            if self.stage.ledger.borrow().broker_lives != life {
+            if self.state.ledger.borrow().broker_generation != generation {
                 return;
             }
-            let answer = self.execute(commands::complete(job)).await;
-            match answer {
+            let response = self.execute(commands::complete(job)).await;
+            match response {
                 // Not found means that an earlier attempt or another worker completed the job.
                 Err(error) if error.class() != ErrorClass::NotFound => {
                     self.pause(100..1000).await;
                 }
-                _ => return self.stage.ledger.borrow_mut().completed(life),
+                _ => return self.state.ledger.borrow_mut().completed(generation),
             }
         }
     }
@@ -270,11 +271,11 @@ impl Client {
                 match delivery {
                     Ok(delivery) => {
                         self.take(delivery);
-                        self.stage.parked_served.set(self.stage.parked_served.get() + 1);
+                        self.state.parked_served.set(self.state.parked_served.get() + 1);
                     }
                     Err(error) => {
                         let text = format!("a parked poll ended: {error}");
-                        self.stage.ledger.borrow_mut().complaints.push(text);
+                        self.state.ledger.borrow_mut().violations.push(text);
                     }
                 }
             }

@@ -20,9 +20,9 @@ pub type Execution = (u64, i64);
 #[derive(Debug)]
 struct Creation {
     /// The broker generation in which it was requested.
-    asked_in: u64,
+    requested_in: u64,
     /// The instance key and the broker generation of the response.
-    answered: Option<(i64, u64)>,
+    responded: Option<(i64, u64)>,
     /// Executions that were observed through their jobs.
     executions: BTreeSet<Execution>,
 }
@@ -38,19 +38,19 @@ struct Open {
 #[derive(Debug, Default)]
 pub struct Ledger {
     /// The broker generation, incremented on each start. A restart loses all state.
-    pub broker_lives: u64,
-    pub gateway_lives: u64,
+    pub broker_generation: u64,
+    pub gateway_starts: u64,
     pub tags: u64,
     creations: BTreeMap<u64, Creation>,
     open: BTreeMap<u64, Open>,
-    asked: u64,
+    request_id: u64,
     /// Activations that a gateway delivered to a client: gateway, execution and job deadline. If a
     /// push is not acknowledged, the broker offers the job to another gateway, so two may have it.
     activations: BTreeSet<(usize, Execution, i64)>,
     pub errors: BTreeMap<String, u64>,
-    pub answers: u64,
+    pub responses: u64,
     pub jobs: u64,
-    pub complaints: Vec<String>,
+    pub violations: Vec<String>,
     /// A hash of everything that clients observe, including timing.
     pub trace: u64,
     /// Whether errors are expected.
@@ -60,43 +60,45 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    fn note(&mut self, what: impl Hash) {
+    fn record(&mut self, what: impl Hash) {
         let mut hasher = DefaultHasher::new();
         (self.trace, what).hash(&mut hasher);
         self.trace = hasher.finish();
     }
 
-    fn complain(&mut self, text: String) {
-        self.complaints.push(text);
+    fn report_violation(&mut self, text: String) {
+        self.violations.push(text);
     }
 
     /// The number of the next creation.
     pub fn next_creation(&mut self) -> u64 {
         let n = self.creations.len() as u64 + 1;
-        let asked_in = self.broker_lives;
+        let requested_in = self.broker_generation;
         let executions = BTreeSet::new();
-        let creation = Creation { asked_in, answered: None, executions };
+        let creation = Creation { requested_in, responded: None, executions };
         self.creations.insert(n, creation);
         n
     }
 
     /// Records that a client sent a command.
-    pub fn ask(&mut self, gateway: usize, kind: CommandKind, since: Duration) -> u64 {
-        self.asked += 1;
-        self.open.insert(self.asked, Open { gateway, kind, since });
-        self.asked
+    pub fn requested(&mut self, gateway: usize, kind: CommandKind, since: Duration) -> u64 {
+        self.request_id += 1;
+        self.open.insert(self.request_id, Open { gateway, kind, since });
+        self.request_id
     }
 
     /// Records the response to a command.
-    pub fn answered(&mut self, asked: u64, now: Duration, error: Option<&GatewayError>) {
-        let Some(open) = self.open.remove(&asked) else {
-            return self.complain(format!("answered twice, or to a dead client: {asked}"));
+    pub fn responded(&mut self, request_id: u64, now: Duration, error: Option<&GatewayError>) {
+        let Some(open) = self.open.remove(&request_id) else {
+            return self.report_violation(format!(
+                "duplicate response, or response to a dead client: {request_id}"
+            ));
         };
-        self.answers += 1;
-        self.note((asked, now, error.map(ToString::to_string)));
+        self.responses += 1;
+        self.record((request_id, now, error.map(ToString::to_string)));
         let took = now - open.since;
         if took > REQUEST_TIMEOUT + SLACK {
-            self.complain(format!("{:?} took {took:?}: {error:?}", open.kind));
+            self.report_violation(format!("{:?} took {took:?}: {error:?}", open.kind));
         }
         let Some(error) = error else { return };
         let class = error.class();
@@ -113,66 +115,66 @@ impl Ledger {
             _ => false,
         };
         if !allowed {
-            self.complain(format!("{:?} at {now:?}: {class:?}: {error}", open.kind));
+            self.report_violation(format!("{:?} at {now:?}: {class:?}: {error}", open.kind));
         }
     }
 
     /// Drops the pending requests of a gateway that crashed together with its clients.
-    pub fn forget(&mut self, gateway: usize) {
+    pub fn drop_pending(&mut self, gateway: usize) {
         self.open.retain(|_, open| open.gateway != gateway);
     }
 
     /// Reports overdue responses as violations.
-    pub fn look(&mut self, now: Duration) {
+    pub fn check(&mut self, now: Duration) {
         let late: Vec<String> = self
             .open
             .values()
             .filter(|open| now.saturating_sub(open.since) > REQUEST_TIMEOUT + SLACK)
-            .map(|open| format!("no answer at {now:?} to {open:?}"))
+            .map(|open| format!("no response at {now:?} to {open:?}"))
             .collect();
-        self.complaints.extend(late);
+        self.violations.extend(late);
     }
 
     /// Records the instance that a creation returned.
     pub fn created(&mut self, n: u64, instance: i64) {
-        let life = self.broker_lives;
-        let creation = self.creations.get_mut(&n).expect("was asked for");
-        creation.answered = Some((instance, life));
+        let generation = self.broker_generation;
+        let creation = self.creations.get_mut(&n).expect("was requested");
+        creation.responded = Some((instance, generation));
         self.check_executions(n);
     }
 
     /// Records that a job reached a client of this gateway.
     pub fn activated(&mut self, gateway: usize, n: u64, execution: Execution, deadline: i64) {
         self.jobs += 1;
-        self.note((gateway, n, execution, deadline));
+        self.record((gateway, n, execution, deadline));
         if !self.activations.insert((gateway, execution, deadline)) {
-            self.complain(format!("creation {n}: one activation reached two clients"));
+            self.report_violation(format!("creation {n}: one activation reached two clients"));
         }
-        self.creations.get_mut(&n).expect("was asked for").executions.insert(execution);
+        self.creations.get_mut(&n).expect("was requested").executions.insert(execution);
         self.check_executions(n);
     }
 
     fn check_executions(&mut self, n: u64) {
         let creation = &self.creations[&n];
         let instances: BTreeSet<i64> = creation.executions.iter().map(|(_, key)| *key).collect();
-        let other = creation.answered.is_some_and(|(key, _)| instances.iter().any(|i| *i != key));
+        let other = creation.responded.is_some_and(|(key, _)| instances.iter().any(|i| *i != key));
         if creation.executions.len() > 1 || other {
             let text = format!("creation {n} was executed twice: {creation:?}");
-            self.complain(text);
+            self.report_violation(text);
         }
     }
 
     /// Records the completion of a job that was activated in this broker generation.
-    pub fn completed(&mut self, life: u64) {
-        self.strays += usize::from(life != self.broker_lives);
+    pub fn completed(&mut self, generation: u64) {
+        self.strays += usize::from(generation != self.broker_generation);
     }
 
     /// Creations that the current broker has executed but whose job no client received.
     pub fn unseen(&self) -> Vec<String> {
-        let life = self.broker_lives;
+        let generation = self.broker_generation;
         let owed = |creation: &Creation| {
-            creation.asked_in == life
-                && creation.answered.is_some_and(|(_, answered_in)| answered_in == life)
+            creation.requested_in == generation
+                && creation.responded.is_some_and(|(_, responded_in)| responded_in == generation)
                 && creation.executions.is_empty()
         };
         self.creations
@@ -183,7 +185,7 @@ impl Ledger {
     }
 
     pub fn created_count(&self) -> usize {
-        self.creations.values().filter(|creation| creation.answered.is_some()).count()
+        self.creations.values().filter(|creation| creation.responded.is_some()).count()
     }
 
     pub fn is_idle(&self) -> bool {

@@ -15,7 +15,7 @@ use std::time::Duration;
 mod commands;
 mod hosts;
 mod ledger;
-mod life;
+mod scenario;
 
 /// Default number of seeds in addition to the pinned ones (`SIM_SEEDS`).
 const SEEDS: u64 = 1;
@@ -42,7 +42,7 @@ fn seeds() -> Vec<u64> {
 }
 
 #[test]
-fn gateways_and_broker_outlive_partitions_holds_and_crashes() {
+fn gateways_and_broker_survive_partitions_holds_and_crashes() {
     let _logger = env_logger::builder().is_test(true).try_init();
     let faults = setting("SIM_STEPS").unwrap_or(FAULTS);
     let seeds = Mutex::new(seeds().into_iter());
@@ -51,20 +51,20 @@ fn gateways_and_broker_outlive_partitions_holds_and_crashes() {
     // A simulation is bound to its thread, so run one per thread.
     let work = || {
         while let Some(seed) = next() {
-            let outcome = life::live(seed, faults);
+            let outcome = scenario::run(seed, faults);
             println!("seed {seed}: {outcome}");
-            *simulated.lock().expect("no other life failed") += outcome.simulated;
+            *simulated.lock().expect("no other run failed") += outcome.simulated;
         }
     };
     let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().min(4));
     std::thread::scope(|scope| {
         (0..threads).for_each(|_| drop(scope.spawn(work)));
     });
-    println!("simulated {:?}", simulated.lock().expect("no life failed"));
+    println!("simulated {:?}", simulated.lock().expect("no run failed"));
 }
 
 #[test]
-fn the_same_seed_gives_the_same_life() {
+fn the_same_seed_gives_the_same_outcome() {
     let seed = setting("SIM_SEED").unwrap_or(4);
-    assert_eq!(life::live(seed, 2), life::live(seed, 2));
+    assert_eq!(scenario::run(seed, 2), scenario::run(seed, 2));
 }

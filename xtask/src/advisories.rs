@@ -13,8 +13,8 @@ use crate::root;
 
 const LIST: &str = "xtask/advisories.txt";
 const HEAD: &str = "\
-# What the RustSec advisory database (https://github.com/rustsec/advisory-db) knows, a line each:
-# id, crate, kind, versions that are not concerned. Its authors' work, CC0-1.0; some entries come from
+# The RustSec advisory database (https://github.com/rustsec/advisory-db), one advisory per line:
+# id, crate, kind, unaffected versions. Its authors' work, CC0-1.0; some entries come from
 # the GitHub Advisory Database, CC-BY-4.0. Written by `cargo xtask advisories DIRECTORY`.
 ";
 
@@ -36,7 +36,7 @@ impl<'a> Advisory<'a> {
         Ok(Self { id, package, kind, safe: safe.with_context(|| line.to_owned())? })
     }
 
-    fn concerns(&self, version: &Version) -> bool {
+    fn affects(&self, version: &Version) -> bool {
         !self.safe.iter().any(|safe| safe.matches(version))
     }
 }
@@ -65,7 +65,7 @@ pub fn check() -> Result<()> {
     }
     ensure!(open.is_empty(), "{} advisories are open", open.len());
     let stale = accepted.iter().find(|id| !found.iter().any(|(found, _)| found == *id));
-    ensure!(stale.is_none(), "deny.toml accepts {stale:?}, which concerns no dependency");
+    ensure!(stale.is_none(), "deny.toml accepts {stale:?}, which affects no dependency");
     Ok(())
 }
 
@@ -74,7 +74,7 @@ fn accepted(deny: &str) -> Result<Vec<String>> {
     let deny: Table = deny.parse()?;
     let ignored = deny["advisories"]["ignore"].as_array().context("deny.toml: no list `ignore`")?;
     let ids = ignored.iter().map(|one| one["id"].as_str().map(str::to_owned));
-    ids.collect::<Option<_>>().context("deny.toml: an id is no text")
+    ids.collect::<Option<_>>().context("deny.toml: an id is not a string")
 }
 
 fn findings(list: &str, lock: &Lock) -> Result<Vec<(String, String)>> {
@@ -86,7 +86,7 @@ fn findings(list: &str, lock: &Lock) -> Result<Vec<(String, String)>> {
     for line in list.lines().filter(|line| !line.starts_with('#')) {
         let advisory = Advisory::read(line)?;
         let used = versions.get(advisory.package).into_iter().flatten();
-        for version in used.filter(|version| advisory.concerns(version)) {
+        for version in used.filter(|version| advisory.affects(version)) {
             let text = format!("{} {version}: {}", advisory.package, advisory.kind);
             found.push((advisory.id.to_owned(), text));
         }
@@ -147,7 +147,7 @@ unaffected = [\"< 0.5\"]
 ";
 
     #[test]
-    fn an_advisory_finds_the_versions_that_it_concerns() {
+    fn an_advisory_matches_the_affected_versions() {
         let line = summary(FILE).unwrap().unwrap();
         assert_eq!(line, "RUSTSEC-2026-0001 leaky vulnerability >= 1.2.3 | ^0.9.4 | < 0.5\n");
         for (version, expected) in

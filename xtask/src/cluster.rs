@@ -198,7 +198,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if let Err(error) = stop(&self.folder) {
-            eprintln!("xtask: the cluster may still run: {error:#}");
+            eprintln!("xtask: the cluster may still be running: {error:#}");
         }
     }
 }
@@ -230,7 +230,7 @@ pub fn down(words: &[&str]) -> Result<()> {
 
 /// Transfers leadership of a partition in a running cluster: `PARTITION BROKER [--ports N]`.
 pub fn lead(words: &[&str]) -> Result<()> {
-    let [partition, broker, options @ ..] = words else { bail!("which partition, which broker?") };
+    let [partition, broker, options @ ..] = words else { bail!("expected PARTITION and BROKER") };
     let shape = Shape::from_words(options)?;
     control::hand_over(&shape, partition.parse()?, broker.parse()?)
 }

@@ -11,11 +11,11 @@ use crate::gateway::target_folder;
 use crate::{cargo, root, skipped};
 
 /// The baseline file, with one line per count.
-const KNOWN: &str = "benches/counts.txt";
+const BASELINE: &str = "benches/counts.txt";
 /// The baseline is only valid for this CPU architecture.
 const ARCHITECTURE: &str = "x86_64";
 /// The maximum growth of a count, in percent.
-const MOST: f64 = 5.0;
+const GROWTH_MAX: f64 = 5.0;
 
 /// Measures the counts and prints their deviation from the baseline. `--guard` fails if one has
 /// grown too much; `--keep` saves the counts as the new baseline.
@@ -24,14 +24,14 @@ pub fn run(options: &[&str]) -> Result<()> {
         [] => (false, false),
         ["--guard"] => (true, false),
         ["--keep"] => (false, true),
-        other => bail!("`counts` takes --guard or --keep, not {other:?}"),
+        other => bail!("`counts` accepts --guard or --keep, not {other:?}"),
     };
     let valgrind = Command::new("valgrind").arg("--version").output().context("no valgrind");
     if skipped(valgrind)? {
         return Ok(());
     }
     if guard && std::env::consts::ARCH != ARCHITECTURE {
-        println!("skipped: {KNOWN} is for {ARCHITECTURE}");
+        println!("skipped: {BASELINE} is for {ARCHITECTURE}");
         return Ok(());
     }
     // Build together with the gateway, so that both use the same compiled crates.
@@ -41,38 +41,39 @@ pub fn run(options: &[&str]) -> Result<()> {
     let output = bench.current_dir(root()).output().context("cannot run the bench")?;
     ensure!(output.status.success(), "the bench ended with {}", output.status);
     let output = String::from_utf8(output.stdout).context("the bench prints text")?;
-    let path = root().join(KNOWN);
-    let known = std::fs::read_to_string(&path).unwrap_or_default();
-    let known: Vec<_> = known.lines().filter_map(piece).collect();
-    let (mut kept, mut grown) = (String::new(), Vec::new());
-    let mut whole = calls::count()?;
+    let path = root().join(BASELINE);
+    let baseline = std::fs::read_to_string(&path).unwrap_or_default();
+    let baseline: Vec<_> = baseline.lines().filter_map(parse_count).collect();
+    let (mut report, mut grown) = (String::new(), Vec::new());
+    let mut per_call = calls::count()?;
     if !guard {
-        whole.extend(calls::copies()?);
+        per_call.extend(calls::copies()?);
     }
-    let whole = whole.iter().map(|(name, count)| ((name.as_str(), *count), calls::is_steady(name)));
+    let per_call =
+        per_call.iter().map(|(name, count)| ((name.as_str(), *count), calls::is_steady(name)));
     for ((name, count), guarded) in
-        output.lines().filter_map(piece).map(|piece| (piece, true)).chain(whole)
+        output.lines().filter_map(parse_count).map(|row| (row, true)).chain(per_call)
     {
-        writeln!(kept, "{name:<50} {count:>10}")?;
-        let before = known.iter().find(|(known, _)| *known == name);
+        writeln!(report, "{name:<50} {count:>10}")?;
+        let before = baseline.iter().find(|(baseline, _)| *baseline == name);
         let change = before.map(|(_, before)| (count - before) / before.max(1.0) * 100.0);
-        let shown = change.map_or("new".to_owned(), |change| format!("{change:+.1} %"));
-        println!("{name:<50} {count:>10} {shown:>8}");
-        if guarded && change.is_none_or(|change| change > MOST) {
+        let delta = change.map_or("new".to_owned(), |change| format!("{change:+.1} %"));
+        println!("{name:<50} {count:>10} {delta:>8}");
+        if guarded && change.is_none_or(|change| change > GROWTH_MAX) {
             grown.push(name);
         }
     }
-    ensure!(!kept.is_empty(), "the bench counted nothing");
+    ensure!(!report.is_empty(), "the bench counted nothing");
     if keep {
-        return std::fs::write(&path, kept).context("cannot keep them");
+        return std::fs::write(&path, report).context("cannot save the baseline");
     }
     let accept = "if that is worth it, `cargo xtask counts --keep` accepts it";
-    ensure!(!guard || grown.is_empty(), "grown by more than {MOST} %: {grown:?}; {accept}");
+    ensure!(!guard || grown.is_empty(), "grown by more than {GROWTH_MAX} %: {grown:?}; {accept}");
     Ok(())
 }
 
 /// Splits a line into a name and a trailing number.
-fn piece(line: &str) -> Option<(&str, f64)> {
+fn parse_count(line: &str) -> Option<(&str, f64)> {
     let (name, count) = line.trim_end().rsplit_once(' ')?;
     Some((name.trim_end(), count.parse().ok()?))
 }
@@ -82,12 +83,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_with_a_number_at_the_end_are_pieces() {
+    fn lines_ending_in_a_number_are_counts() {
         assert_eq!(
-            piece("JSON to MsgPack, 1 KB, gRPC     26108"),
+            parse_count("JSON to MsgPack, 1 KB, gRPC     26108"),
             Some(("JSON to MsgPack, 1 KB, gRPC", 26108.0))
         );
-        assert_eq!(piece("instructions per repetition, valgrind-3.19.0"), None);
-        assert_eq!(piece(""), None);
+        assert_eq!(parse_count("instructions per repetition, valgrind-3.19.0"), None);
+        assert_eq!(parse_count(""), None);
     }
 }

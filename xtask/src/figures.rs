@@ -3,7 +3,7 @@
 
 mod calls;
 mod idle;
-mod kept;
+mod persistence;
 mod scaling;
 
 use std::sync::Arc;
@@ -34,11 +34,11 @@ pub fn run(part: Option<&str>) -> Result<()> {
     }
     ensure!(
         !cfg!(debug_assertions),
-        "the load must not cost more than what it measures: \
+        "the load generator must be optimized: \
          cargo run --release --package xtask -- figures"
     );
     match part {
-        Some("--kept") => return kept::run(&binary),
+        Some("--kept") => return persistence::run(&binary),
         Some("--calls") => return calls::run(&binary),
         Some("--scaling") => return scaling::run(&binary),
         _ => {}

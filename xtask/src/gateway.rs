@@ -22,8 +22,8 @@ pub fn build() -> Result<PathBuf> {
 
 /// The cargo target directory, shared by all builds.
 pub fn target_folder() -> PathBuf {
-    let named = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
-    named.unwrap_or_else(|| root().join("target"))
+    let configured = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
+    configured.unwrap_or_else(|| root().join("target"))
 }
 
 /// The brokers behind a gateway.
@@ -67,7 +67,7 @@ impl Ports {
     pub fn free() -> Result<Self> {
         let ports = ports::free(6)?;
         let [grpc, rest, monitoring, admin, command, internal] = ports[..] else {
-            bail!("six ports were asked for");
+            bail!("expected six ports");
         };
         Ok(Self { grpc, rest, monitoring, admin, command, internal })
     }
@@ -175,7 +175,7 @@ impl Gateway {
                 return Ok(());
             }
             if let Some(status) = self.child.try_wait()? {
-                bail!("the gateway ended with {status}:\n{}", self.log_text());
+                bail!("the gateway exited with {status}:\n{}", self.log_text());
             }
             std::thread::sleep(Duration::from_millis(1));
         }
@@ -222,7 +222,7 @@ impl Gateway {
                 let took = began.elapsed();
                 let log = self.log_text();
                 if !status.success() {
-                    bail!("the gateway ended with {status} after SIGTERM:\n{log}");
+                    bail!("the gateway exited with {status} after SIGTERM:\n{log}");
                 }
                 if log.contains("panicked") {
                     bail!("something panicked:\n{log}");
@@ -262,15 +262,15 @@ pub fn get(port: u16, path: &str) -> Result<u16> {
 }
 
 /// Sends a request without a body on loopback and returns the response's status and body.
-pub fn ask(method: &str, port: u16, path: &str, patience: Duration) -> Result<(u16, String)> {
+pub fn ask(method: &str, port: u16, path: &str, timeout: Duration) -> Result<(u16, String)> {
     let address = std::net::SocketAddr::from(([127, 0, 0, 1], port));
-    let mut stream = TcpStream::connect_timeout(&address, patience)?;
-    stream.set_read_timeout(Some(patience))?;
+    let mut stream = TcpStream::connect_timeout(&address, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
     // Use HTTP/1.0, whose bodies end with the connection and are never chunked.
     write!(stream, "{method} {path} HTTP/1.0\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n")?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let status = answer.split_whitespace().nth(1).context("no status line")?.parse()?;
-    let body = answer.split_once("\r\n\r\n").map_or("", |(_, body)| body);
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    let status = response.split_whitespace().nth(1).context("no status line")?.parse()?;
+    let body = response.split_once("\r\n\r\n").map_or("", |(_, body)| body);
     Ok((status, body.to_owned()))
 }

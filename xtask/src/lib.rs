@@ -22,18 +22,19 @@ pub fn cache() -> Result<PathBuf> {
         std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache").join("beegate"))
     });
     let cache = base.context("neither BEEGATE_CACHE nor HOME is set")?;
-    std::fs::create_dir_all(&cache).with_context(|| format!("cannot make {}", cache.display()))?;
+    std::fs::create_dir_all(&cache)
+        .with_context(|| format!("cannot create {}", cache.display()))?;
     Ok(cache)
 }
 
 /// Runs a command in the repository root with inherited output.
 pub fn run(command: &mut Command) -> Result<()> {
-    let shown = format!("{command:?}");
-    println!("$ {shown}");
+    let display = format!("{command:?}");
+    println!("$ {display}");
     let status =
-        command.current_dir(root()).status().with_context(|| format!("cannot run {shown}"))?;
+        command.current_dir(root()).status().with_context(|| format!("cannot run {display}"))?;
     if !status.success() {
-        bail!("{shown} ended with {status}");
+        bail!("{display} exited with {status}");
     }
     Ok(())
 }
@@ -70,10 +71,10 @@ pub fn skipped<T>(needed: Result<T>) -> Result<bool> {
 pub fn until(
     what: &str,
     limit: Duration,
-    mut is_so: impl FnMut() -> Result<bool>,
+    mut condition: impl FnMut() -> Result<bool>,
 ) -> Result<Duration> {
     let began = Instant::now();
-    while !is_so()? {
+    while !condition()? {
         ensure!(began.elapsed() < limit, "not within {limit:?}: {what}");
         std::thread::sleep(Duration::from_millis(20));
     }

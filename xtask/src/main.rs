@@ -1,4 +1,4 @@
-//! The project's chores: `cargo xtask <name>`.
+//! Development tasks: `cargo xtask <name>`.
 
 mod advisories;
 mod checks;
@@ -18,51 +18,53 @@ use xtask::{cache, cargo, cluster, gateway, java, ports, root, run, skipped};
 const USAGE: &str = "\
 cargo xtask <command>
 
-  checks                    formatting, clippy, documentation, dependencies
-  advisories DIRECTORY      writes the list of advisories anew from a checkout of RustSec's advisory-db
-  interop --embedded        real clients (pyzeebe, zeebe-rs, curl) against the release binary and its
-                            embedded broker; installs pyzeebe into a virtual environment of its own
-  page                      the admin port's page of the release binary in headless Chromium; leaves
-                            screenshots in BEEGATE_ARTIFACTS; skips without chromium and chromedriver
-  shipping                  what deploy/ ships: the systemd unit under a systemd of its own, the Kubernetes
-                            manifest's pod as a node would run it; needs root, Go and Linux
-  interop --newest          of that, the clients that want keys as strings
-  interop --opensearch      what exporters give a real OpenSearch, which is killed meanwhile; micromamba
-                            installs it, unless BEEGATE_OPENSEARCH names its folder
-  interop --xds             of that, the clients that balance by themselves over a fleet
-  interop --recorded        what was recorded of 8.6.0, replayed against the release binary and its embedded
-                            broker
-  interop --proxies         only the part of it with HAProxy and nginx
+  checks                    check formatting, clippy, documentation and dependencies
+  advisories DIRECTORY      regenerate the advisory list from a checkout of RustSec's advisory-db
+  interop --embedded        test the release binary and its embedded broker with real clients
+                            (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
+  interop --newest          run only the clients that expect keys as strings
+  interop --xds             run only the clients that balance load over a fleet with xDS
+  interop --proxies         run only the tests with HAProxy and nginx
+  interop --opensearch      test exporters against a real OpenSearch that is killed mid-run;
+                            installs it with micromamba unless BEEGATE_OPENSEARCH names its folder
+  interop --recorded        replay the 8.6.0 recordings against the release binary and its
+                            embedded broker
   interop --rolling HOST:PORT[,...]
-                            only the rolling restart, in front of brokers that run
+                            run only the rolling restart, in front of running brokers
   interop --cluster [--brokers 3] [--partitions 3] [--ports 28500]
-                            the same clients in front of three brokers, each a process of its own, while
-                            gateways come and go
+                            run the clients against three broker processes while gateways start
+                            and stop
   interop --fleet [HOST:PORT,...]
-                            only a fleet of three gateways behind HAProxy, of which one is killed and all
-                            are replaced, in front of the embedded broker or of brokers that run
+                            run three gateways behind HAProxy, kill one and replace all, in front
+                            of the embedded broker or of running brokers
+  page                      test the web pages in headless Chromium and save screenshots to
+                            BEEGATE_ARTIFACTS; skipped without chromium and chromedriver
+  shipping                  test deploy/: the systemd unit under a private systemd, and the
+                            Kubernetes pod as a node would run it; needs root, Go and Linux
   peers [--short] [--version 8.8]
-                            gateways in front of members of newer clusters (8.7 to 8.10); needs Java 21 and
-                            Maven
+                            test gateways against members of 8.7 to 8.10 clusters; needs Java 21
+                            and Maven
   cluster up [--brokers 3] [--partitions 3] [--ports 27000]
-                            embedded brokers on loopback, each a process of its own, together one cluster
+                            start a cluster of embedded brokers on loopback, one process each
   cluster lead PARTITION BROKER [--ports 27000]
-                            has another broker lead a partition
+                            transfer leadership of a partition to a broker
   cluster down [--ports 27000]
-                            stops exactly what `up` started
+                            stop the processes that `up` started
   faults [--short] [--only NAME] [--ports 30000]
-                            kills, stops and moves brokers under load, and checks what becomes of requests
-                            and jobs
+                            kill, suspend and move brokers under load, and check requests and jobs
   soak [--minutes 10] [--ports 30000]
-                            mixed load through beegate in front of three brokers: memory and errors
-  figures --kept            what it costs that the embedded broker keeps everything, and its start with
-                            100,000 waiting instances
-  figures [--idle]          (as `cargo run --release --package xtask -- figures`) start-up time, memory, throughput and CPU of the release binary; or only what waiting workers cost
-  figures --calls           the gateway's processor time for each kind of call
-  figures --scaling         how it grows with calls in flight, connections, partitions and payload
-  pgo                       builds the fastest binary, with profile-guided optimisation; needs llvm-profdata
-  counts [--guard | --keep] instructions of codecs and of whole calls beside those in benches/counts.txt;
-                            fails if one has grown by more than 5 %, or keeps them there; needs valgrind";
+                            run mixed load against three brokers, and check memory and errors
+  figures                   measure startup time, memory, throughput and CPU of the release binary;
+                            run it as `cargo run --release --package xtask -- figures`
+  figures --idle            measure only the cost of idle workers
+  figures --kept            measure the cost of persistence in the embedded broker, and its startup
+                            with 100,000 waiting instances
+  figures --calls           measure the gateway's CPU time for each kind of call
+  figures --scaling         measure how CPU time scales with calls in flight, connections,
+                            partitions and payload size
+  pgo                       build with profile-guided optimization; needs llvm-profdata
+  counts [--guard | --keep] compare instruction counts of codecs and calls with benches/counts.txt;
+                            --guard fails on growth above 5%, --keep saves them; needs valgrind";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

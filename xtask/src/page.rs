@@ -1,4 +1,5 @@
-//! The pages in a real Chromium: `page_tour.py` and `processes_tour.py` in `tests/interop/python`.
+//! Tests the web pages in Chromium with `page_tour.py` and `processes_tour.py` from
+//! `tests/interop/python`.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -9,11 +10,12 @@ use crate::gateway::{self, Behind, Gateway};
 use crate::interop::tours::{Target, point, python, script, url};
 use crate::{cache, run, skipped};
 
-/// The token of the gateway that asks for one. A test's own, so no secret.
+/// The admin token of the protected gateway. It is only used in this test and is not a secret.
 const TOKEN: &str = "page-tour-token-0123456789";
 
-/// Starts a gateway that everybody on this machine may look at and one that asks for a token, and
-/// looks at both; then develops a process on the second, whose broker is new. Screenshots go to `BEEGATE_ARTIFACTS`, or beside the logs in the cache.
+/// Tests the admin page of one gateway without a token and one with, then tests the process page on
+/// the second, whose broker is still empty. Screenshots go to `BEEGATE_ARTIFACTS`, or next to the
+/// logs in the cache.
 pub fn run_tour() -> Result<()> {
     if skipped(browser())? {
         return Ok(());

@@ -1,4 +1,5 @@
-//! Builds the binary with profile-guided optimisation: once to count what runs, and again with those counts.
+//! Builds the binary with profile-guided optimization: an instrumented build first, then one that
+//! uses the collected profile.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -24,8 +25,8 @@ pub fn build() -> Result<()> {
 }
 
 fn build_with(step: &str, profile: &Path, folder: &Path) -> Result<PathBuf> {
-    // With a target named, build scripts and macros are left as they are.
-    let host = rustc_says("host-tuple")?;
+    // With an explicit target, build scripts and proc macros are not instrumented.
+    let host = rustc_print("host-tuple")?;
     run(cargo()
         .args(["build", "--profile", "dist", "--bin", "beegate", "--target", &host, "--target-dir"])
         .arg(folder)
@@ -33,7 +34,7 @@ fn build_with(step: &str, profile: &Path, folder: &Path) -> Result<PathBuf> {
     Ok(folder.join(host).join("dist/beegate"))
 }
 
-/// Each kind of call, one at a time and under load.
+/// Runs each kind of call, sequentially and under load.
 fn train(binary: &Path) -> Result<()> {
     let rig = Rig::start(binary, 3, 1024, &["limits.max_queue_time=0s"])?;
     for call in Call::ALL {
@@ -45,15 +46,15 @@ fn train(binary: &Path) -> Result<()> {
     rig.stop()
 }
 
-/// The program of rustup's component `llvm-tools`, or one on the path.
+/// Finds `llvm-profdata` in rustup's `llvm-tools` component or on the `PATH`.
 fn profdata() -> Result<PathBuf> {
-    let own = Path::new(&rustc_says("target-libdir")?).with_file_name("bin/llvm-profdata");
+    let bundled = Path::new(&rustc_print("target-libdir")?).with_file_name("bin/llvm-profdata");
     let runs = |program: &PathBuf| Command::new(program).arg("--version").output().is_ok();
-    let found = [own, "llvm-profdata".into()].into_iter().find(runs);
+    let found = [bundled, "llvm-profdata".into()].into_iter().find(runs);
     found.context("no llvm-profdata: `rustup component add llvm-tools` installs it")
 }
 
-fn rustc_says(what: &str) -> Result<String> {
+fn rustc_print(what: &str) -> Result<String> {
     let output = Command::new("rustc").args(["--print", what]).output().context("no rustc")?;
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }

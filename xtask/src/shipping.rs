@@ -1,4 +1,4 @@
-//! What `deploy/` ships, tried out: `tests/interop/shipping/shipping.py`.
+//! Tests the files in `deploy/` with `tests/interop/shipping/shipping.py`.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::{gateway, run};
 
-/// Has the release binary run as the systemd unit, the Dockerfile and the Kubernetes manifest say.
+/// Runs the release binary as the systemd unit, the Dockerfile and the Kubernetes manifest specify.
 pub fn run_tour() -> Result<()> {
     let binary = gateway::build()?.canonicalize()?;
     let script = "tests/interop/shipping/shipping.py";

@@ -35,11 +35,11 @@ impl Stand {
         for partition in 1..=self.config.broker.partitions {
             let key = Key::new(PartitionId(partition), 7).0;
             loop {
-                let answer = complete(&mut client, key).await.expect_err("no such job");
-                if answer.code() == Code::NotFound {
+                let response = complete(&mut client, key).await.expect_err("no such job");
+                if response.code() == Code::NotFound {
                     break;
                 }
-                assert!(begin.elapsed() < RECOVERY_MAX, "partition {partition}: {answer}");
+                assert!(begin.elapsed() < RECOVERY_MAX, "partition {partition}: {response}");
             }
         }
         begin.elapsed()
@@ -60,7 +60,7 @@ where
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
+async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
     // An ephemeral port could be reused by another test's broker while this one is down.
     let ports = harness::ports::free(2).expect("free ports");
     let mut stand = Stand::start(|config| {
@@ -124,8 +124,8 @@ async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
         assert_eq!(status.code(), Code::Aborted, "{status}");
         assert!(status.message().ends_with("was closed"), "{status}");
     }
-    let answer = tokio::time::timeout(MARGIN, held_rest).await.expect("at once").expect("runs");
-    assert_eq!(answer.status, 502, "{answer:?}");
+    let response = tokio::time::timeout(MARGIN, held_rest).await.expect("at once").expect("runs");
+    assert_eq!(response.status, 502, "{response:?}");
     for call in load {
         let ended = tokio::time::timeout(TIMEOUT + MARGIN, call).await.expect("in time");
         let (status, took) = ended.expect("runs");
@@ -145,12 +145,12 @@ async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
     let key = Key::new(PartitionId(1), 7).0;
     for path in [format!("/v2/jobs/{key}/completion"), "/v2/signals/broadcast".to_owned()] {
         let begin = Instant::now();
-        let answer = stand.post(&path, br#"{"signalName":"s"}"#).await;
-        assert_eq!(answer.status, 503, "{path}: {answer:?}");
+        let response = stand.post(&path, br#"{"signalName":"s"}"#).await;
+        assert_eq!(response.status, 503, "{path}: {response:?}");
         assert!(begin.elapsed() < MARGIN, "{:?}", begin.elapsed());
     }
     let begin = Instant::now();
-    let late = complete(&mut client.clone(), key).await.expect_err("nobody there");
+    let late = complete(&mut client.clone(), key).await.expect_err("no broker is running");
     assert_eq!(late.code(), Code::DeadlineExceeded, "{late}");
     assert!(begin.elapsed() >= TIMEOUT && begin.elapsed() < TIMEOUT + MARGIN);
 
@@ -165,7 +165,7 @@ async fn every_call_ends_in_time_and_the_gateway_recovers_by_itself() {
 
 /// The gateway has declared the broker dead before a new one starts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_broker_that_was_given_up_is_found_again() {
+async fn a_broker_declared_dead_is_rediscovered() {
     let mut stand = Stand::start(|config| {
         config.cluster.request_timeout = TIMEOUT;
         config.cluster.membership.probe_interval = Duration::from_millis(200);
@@ -173,22 +173,22 @@ async fn a_broker_that_was_given_up_is_found_again() {
     })
     .await;
     stand.stop_broker().await;
-    eventually("given up", || stand.gateway.view().brokers.is_empty()).await;
+    eventually("the broker is declared dead", || stand.gateway.view().brokers.is_empty()).await;
     stand.start_broker();
     let took = stand.recovered().await;
-    println!("found again in {took:?}");
+    println!("rediscovered in {took:?}");
     stand.end().await;
 }
 
 /// A worker's poll and stream survive a broker restart and receive the new broker's jobs.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn polls_and_streams_outlive_the_broker() {
+async fn polls_and_streams_survive_a_broker_restart() {
     let mut stand = Stand::start(|config| config.cluster.request_timeout = TIMEOUT).await;
     let mut client = stand.client().await;
     let mut poller = client.clone();
     let polled = tokio::spawn(async move {
-        let answer = poller.activate_jobs(super::stand::poll("polled", 1, 60_000)).await?;
-        answer.into_inner().message().await
+        let response = poller.activate_jobs(super::stand::poll("polled", 1, 60_000)).await?;
+        response.into_inner().message().await
     });
     let open = pb::StreamActivatedJobsRequest {
         r#type: "pushed".into(),

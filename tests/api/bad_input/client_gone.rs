@@ -22,8 +22,8 @@ async fn call(stand: &Stand, number: u64) {
         }
         1 => {
             let polled = client.activate_jobs(poll("t", 5, 60_000)).await;
-            if let Ok(answer) = polled {
-                drop(answer.into_inner().message().await);
+            if let Ok(response) = polled {
+                drop(response.into_inner().message().await);
             }
         }
         2 => {
@@ -33,8 +33,8 @@ async fn call(stand: &Stand, number: u64) {
                 timeout: 60_000,
                 ..Default::default()
             };
-            if let Ok(answer) = client.stream_activated_jobs(open).await {
-                drop(answer.into_inner().message().await);
+            if let Ok(response) = client.stream_activated_jobs(open).await {
+                drop(response.into_inner().message().await);
             }
         }
         3 => {
@@ -62,25 +62,25 @@ async fn call(stand: &Stand, number: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_stays_of_calls_that_were_given_up_and_no_job_is_lost() {
+async fn cancelled_calls_leak_nothing_and_lose_no_jobs() {
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     // A deterministic sequence of delays, from zero to slightly after the response.
-    let (mut moment, mut latest) = (1u64, 30_000);
+    let (mut rng, mut max_delay) = (1u64, 30_000);
     for round in 0..CALLS / 20 {
         let calls = (0..20).map(|index| {
-            moment = moment.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            let patience = Duration::from_micros((moment >> 33) % latest);
+            rng = rng.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            let delay = Duration::from_micros((rng >> 33) % max_delay);
             let stand = &stand;
             async move {
                 // Dropping the future cancels the call.
-                drop(tokio::time::timeout(patience, call(stand, round * 20 + index)).await);
+                drop(tokio::time::timeout(delay, call(stand, round * 20 + index)).await);
             }
         });
         futures::future::join_all(calls).await;
         // Responses take longer on a busy machine.
         if stand.count("process_instances") == 0 {
-            latest *= 2;
+            max_delay *= 2;
         }
     }
     stand.quiet().await;
@@ -92,8 +92,8 @@ async fn nothing_stays_of_calls_that_were_given_up_and_no_job_is_lost() {
         jobs == stand.count("process_instances")
     })
     .await;
-    assert_eq!(stand.count("jobs_failed"), 0, "given back with all their retries");
-    assert!(stand.count("process_instances") > 0, "some calls came through");
+    assert_eq!(stand.count("jobs_failed"), 0, "returned jobs keep their retries");
+    assert!(stand.count("process_instances") > 0, "some calls succeeded");
 
     let mut client = stand.client().await;
     loop {
@@ -105,7 +105,7 @@ async fn nothing_stays_of_calls_that_were_given_up_and_no_job_is_lost() {
             complete(&mut client, job.key).await.expect("completes");
         }
     }
-    eventually("all taken", || stand.count("jobs_activatable") == 0).await;
+    eventually("all jobs are activated", || stand.count("jobs_activatable") == 0).await;
     drop(client);
     stand.end().await;
 }

@@ -33,7 +33,7 @@ fn condition(id: &str, expression: &str) -> String {
     )
 }
 
-fn refusals() -> Vec<(String, &'static [&'static str])> {
+fn invalid_models() -> Vec<(String, &'static [&'static str])> {
     let unexecutable = task_process("x", "t").replace("true", "false");
     let unsupported = process(
         "x",
@@ -57,17 +57,17 @@ fn refusals() -> Vec<(String, &'static [&'static str])> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn models_that_cannot_run_are_refused_and_named() {
+async fn invalid_models_are_rejected_with_the_cause() {
     let stand = Stand::start(|_| ()).await;
-    for (xml, words) in refusals() {
-        let shown: String = xml.chars().take(200).collect();
+    for (xml, fragments) in invalid_models() {
+        let excerpt: String = xml.chars().take(200).collect();
         let (code, message) = refused(stand.deploy(&xml).await);
-        assert_eq!(code, Code::InvalidArgument, "{shown}: {message}");
+        assert_eq!(code, Code::InvalidArgument, "{excerpt}: {message}");
         let start = "Command 'CREATE' rejected with code 'INVALID_ARGUMENT': Expected to deploy \
                      new resources, but encountered the following errors:";
-        assert!(message.starts_with(start), "{shown}: {message}");
-        for part in words {
-            assert!(message.contains(part), "{shown}: {message}");
+        assert!(message.starts_with(start), "{excerpt}: {message}");
+        for part in fragments {
+            assert!(message.contains(part), "{excerpt}: {message}");
         }
         let body = format!(
             "--b\r\nContent-Disposition: form-data; name=\"resources\"; filename=\"p.bpmn\"\r\n\
@@ -76,15 +76,15 @@ async fn models_that_cannot_run_are_refused_and_named() {
         let mut request = Request::new("POST", "/v2/deployments")
             .header("Content-Type", "multipart/form-data; boundary=b");
         request.body = Some(body.into_bytes());
-        let answer = request.send(stand.rest).await;
-        assert_eq!(answer.status, 400, "{shown}: {answer:?}");
+        let response = request.send(stand.rest).await;
+        assert_eq!(response.status, 400, "{excerpt}: {response:?}");
     }
     assert_eq!(stand.count("process_definitions"), 0);
     stand.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_expression_that_fails_waits_as_an_incident_until_it_is_repaired() {
+async fn a_failing_expression_raises_an_incident_that_can_be_resolved() {
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&condition("decides", "=assert(a, a != null) &gt; 1")).await.expect("deploys");
     let mut client = stand.client().await;
@@ -93,7 +93,7 @@ async fn an_expression_that_fails_waits_as_an_incident_until_it_is_repaired() {
     eventually("an incident", || stand.count("incidents") == 1).await;
     let engines = stand.engines();
     let open = engines.iter().find_map(|engine| engine["open_incidents"].get(0));
-    let open = open.expect("shown").clone();
+    let open = open.expect("an open incident").clone();
     assert_eq!(open["element_id"], "choice", "{open}");
     assert_eq!(open["error_type"], "EXTRACT_VALUE_ERROR", "{open}");
     assert_eq!(open["process_instance_key"], instance, "{open}");
@@ -119,16 +119,16 @@ async fn an_expression_that_fails_waits_as_an_incident_until_it_is_repaired() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unknown_processes_and_keys_are_not_found_and_foreign_partitions_unavailable() {
+async fn unknown_processes_and_keys_are_not_found_and_unknown_partitions_are_unavailable() {
     let stand = Stand::start(|_| ()).await;
     let mut client = stand.client().await;
     let text = "Command 'CREATE' rejected with code 'NOT_FOUND': Expected to find process \
                 definition with process ID 'cvec-nope', but none found";
     let unknown = refused(client.create_process_instance(creation("cvec-nope", "{}")).await);
     assert_eq!(unknown, (Code::NotFound, text.to_owned()));
-    let answer =
+    let response =
         stand.post("/v2/process-instances", br#"{"processDefinitionId":"cvec-nope"}"#).await;
-    assert_eq!((answer.status, &answer.json()["detail"]), (404, &text.into()));
+    assert_eq!((response.status, &response.json()["detail"]), (404, &text.into()));
 
     for partition in 1..=3 {
         let key = Key::new(PartitionId(partition), 999_999).0;
@@ -142,8 +142,8 @@ async fn unknown_processes_and_keys_are_not_found_and_foreign_partitions_unavail
         assert_eq!(refused(client.set_variables(set).await).0, Code::NotFound);
         for path in ["jobs/{}/completion", "process-instances/{}/cancellation"] {
             let path = format!("/v2/{}", path.replace("{}", &key.to_string()));
-            let answer = stand.post(&path, b"{}").await;
-            assert_eq!((answer.status, &answer.json()["title"]), (404, &"NOT_FOUND".into()));
+            let response = stand.post(&path, b"{}").await;
+            assert_eq!((response.status, &response.json()["title"]), (404, &"NOT_FOUND".into()));
         }
     }
     // Nonexistent partitions: 0, one past the last, the highest possible and a negative one.
@@ -155,8 +155,8 @@ async fn unknown_processes_and_keys_are_not_found_and_foreign_partitions_unavail
             key >> 51
         );
         assert_eq!((code, message), (Code::Unavailable, expected));
-        let answer = stand.post(&format!("/v2/jobs/{key}/completion"), b"{}").await;
-        assert_eq!(answer.status, 503, "{key}: {answer:?}");
+        let response = stand.post(&format!("/v2/jobs/{key}/completion"), b"{}").await;
+        assert_eq!(response.status, 503, "{key}: {response:?}");
     }
     stand.engines_empty().await;
     drop(client);

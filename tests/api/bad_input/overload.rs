@@ -17,7 +17,7 @@ fn with_result() -> pb::CreateProcessInstanceWithResultRequest {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_over_the_limit_is_refused_at_once() {
+async fn requests_over_the_limit_are_rejected_without_waiting() {
     let stand = Stand::start(|config| config.limits.in_flight = 8).await;
     stand.deploy(&task_process("p", "t")).await.expect("deploys");
     let client = stand.client().await;
@@ -40,8 +40,8 @@ async fn what_is_over_the_limit_is_refused_at_once() {
                         requested, 4 reserved for calls that do not await a result";
         assert_eq!(message, expected);
         let body = br#"{"processDefinitionId":"p","awaitCompletion":true}"#;
-        let answer = stand.post("/v2/process-instances", body).await;
-        assert_eq!((answer.status, answer.header("retry-after")), (503, Some("1")));
+        let response = stand.post("/v2/process-instances", body).await;
+        assert_eq!((response.status, response.header("retry-after")), (503, Some("1")));
     }
     assert!(begin.elapsed() < Duration::from_secs(5), "{:?}", begin.elapsed());
     // Workers still have capacity to complete the jobs that those calls wait for.
@@ -59,7 +59,7 @@ async fn what_is_over_the_limit_is_refused_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bytes_and_sessions_have_limits_too() {
+async fn request_bytes_and_per_session_limits_are_enforced() {
     let stand = Stand::start(|config| {
         config.limits.request_bytes = 10_000;
         config.limits.in_flight_per_session = 1;
@@ -79,8 +79,8 @@ async fn bytes_and_sessions_have_limits_too() {
     eventually("an instance", || stand.count("process_instances") == 1).await;
     let (code, message) = refused(client.create_process_instance(creation("p", "{}")).await);
     assert_eq!(code, Code::ResourceExhausted);
-    let words = "gateway limit `limits.in_flight_per_session` reached";
-    assert!(message.starts_with(words), "{message}");
+    let prefix = "gateway limit `limits.in_flight_per_session` reached";
+    assert!(message.starts_with(prefix), "{message}");
     // Each connection has a separate budget.
     let mut other = stand.client().await;
     for job in take(&mut other, "t", 10).await {

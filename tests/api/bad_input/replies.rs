@@ -79,27 +79,27 @@ fn bad_replies() -> Vec<Bytes> {
 }
 
 /// A broker for partitions 1 to 3 that responds to every request with preset bytes.
-async fn answering(stop: CancellationToken) -> (Address, Arc<Mutex<Bytes>>) {
+async fn scripted_broker(stop: CancellationToken) -> (Address, Arc<Mutex<Bytes>>) {
     let listener = Listener::bind("127.0.0.1", 0).await.expect("listens");
     let address = Address::new("127.0.0.1", listener.local_addr().expect("bound").port());
-    let answer = Arc::new(Mutex::new(Bytes::new()));
+    let response = Arc::new(Mutex::new(Bytes::new()));
     let mut handlers = Handlers::new();
     for partition in 1..=3 {
-        let answer = Arc::clone(&answer);
+        let response = Arc::clone(&response);
         let subject = format!("command-api-{partition}");
         handlers.on(&subject, move |_: Inbound, responder: Responder| {
-            responder.reply(answer.lock().expect("whole").clone());
+            responder.reply(response.lock().expect("not poisoned").clone());
         });
     }
     let own = endpoint(address.clone());
     tokio::spawn(listener.serve(own, Arc::new(handlers), ServeOptions::default(), stop));
-    (address, answer)
+    (address, response)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_unreadable_reply_is_one_internal_error_and_the_connection_goes_on() {
+async fn a_malformed_reply_is_an_internal_error_and_keeps_the_connection_open() {
     let stop = CancellationToken::new();
-    let (address, answer) = answering(stop.clone()).await;
+    let (address, response) = scripted_broker(stop.clone()).await;
     let mut config = crate::rest::config();
     (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
@@ -112,18 +112,18 @@ async fn an_unreadable_reply_is_one_internal_error_and_the_connection_goes_on() 
     let channel = Channel::from_shared(format!("http://{}", server.address())).expect("address");
     let mut client = GatewayClient::new(channel.connect().await.expect("connects"));
     for reply in bad_replies() {
-        *answer.lock().expect("whole") = reply.clone();
-        let shown = reply.slice(..reply.len().min(40));
+        *response.lock().expect("not poisoned") = reply.clone();
+        let excerpt = reply.slice(..reply.len().min(40));
         let (code, message) = refused(client.create_process_instance(creation("p", "{}")).await);
-        assert_eq!(code, Code::Internal, "{shown:?}: {message}");
+        assert_eq!(code, Code::Internal, "{excerpt:?}: {message}");
         let start = "Unexpected error occurred during the request processing: ";
-        let cause = message.strip_prefix(start).unwrap_or_else(|| panic!("{shown:?}: {message}"));
-        assert!(cause.len() > 10, "{shown:?} has no cause: {message}");
+        let cause = message.strip_prefix(start).unwrap_or_else(|| panic!("{excerpt:?}: {message}"));
+        assert!(cause.len() > 10, "{excerpt:?} has no cause: {message}");
         // A poll continues with the next partition (command-api §4.1), so it returns no jobs.
         let jobs = super::stand::take(&mut client, "t", 1).await;
-        assert_eq!(jobs, [], "{shown:?}");
+        assert_eq!(jobs, [], "{excerpt:?}");
     }
-    *answer.lock().expect("whole") = encoded(&created(&[0x80]));
+    *response.lock().expect("not poisoned") = encoded(&created(&[0x80]));
     client.create_process_instance(creation("p", "{}")).await.expect("readable again");
     for actor in gateway.actors() {
         assert_eq!((actor.restarts.panic, actor.restarts.error), (0, 0), "{}", actor.name);
@@ -136,12 +136,16 @@ async fn an_unreadable_reply_is_one_internal_error_and_the_connection_goes_on() 
     assert_eq!(shutdown.stop(Duration::from_secs(5)).await, 0);
 }
 
-async fn ask(messenger: &Messenger, to: &Address, payload: Bytes) -> Result<Bytes, RequestError> {
+async fn send_command(
+    messenger: &Messenger,
+    to: &Address,
+    payload: Bytes,
+) -> Result<Bytes, RequestError> {
     messenger.request(to, "command-api-1", payload, harness::PATIENCE).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_broker_refuses_what_it_cannot_read() {
+async fn the_broker_rejects_malformed_requests() {
     let stand = Stand::start(|_| ()).await;
     let to = stand.broker.as_ref().expect("runs").command_address().clone();
     let messenger =
@@ -168,11 +172,12 @@ async fn the_broker_refuses_what_it_cannot_read() {
             if kind == CommandKind::Deploy && value.ends_with(&[7]) {
                 continue;
             }
-            let answer = ask(&messenger, &to, encoded(&request)).await.expect("an answer");
-            let shown = &value[..value.len().min(20)];
-            let error = ErrorResponse::decode(&answer);
-            let error = error.unwrap_or_else(|e| panic!("{kind:?} {shown:02x?}: {e}"));
-            assert_eq!(error.code, ErrorCode::MalformedRequest, "{kind:?} {shown:02x?}");
+            let response =
+                send_command(&messenger, &to, encoded(&request)).await.expect("a response");
+            let excerpt = &value[..value.len().min(20)];
+            let error = ErrorResponse::decode(&response);
+            let error = error.unwrap_or_else(|e| panic!("{kind:?} {excerpt:02x?}: {e}"));
+            assert_eq!(error.code, ErrorCode::MalformedRequest, "{kind:?} {excerpt:02x?}");
             assert_ne!(error.message, "");
         }
     }
@@ -181,8 +186,9 @@ async fn the_broker_refuses_what_it_cannot_read() {
         (b"x", ErrorCode::MalformedRequest),
         (&[0xff; 4096], ErrorCode::InvalidMessageTemplate),
     ] {
-        let answer = ask(&messenger, &to, Bytes::from_static(garbage)).await.expect("an answer");
-        let error = ErrorResponse::decode(&answer).expect("an error");
+        let response =
+            send_command(&messenger, &to, Bytes::from_static(garbage)).await.expect("a response");
+        let error = ErrorResponse::decode(&response).expect("an error");
         assert_eq!(error.code, code, "{}", error.message);
     }
     let unknown = messenger.request(&to, "command-api-9", Bytes::new(), harness::PATIENCE);

@@ -34,8 +34,8 @@ impl HttpBody for Whole {
 /// Sends a raw body and returns the response's status code and message.
 async fn send(channel: &mut Channel, request: Request<Body>) -> Response<Body> {
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.expect("ready");
-    let answer = tokio::time::timeout(harness::PATIENCE, channel.call(request)).await;
-    answer.expect("answered in time").expect("an answer")
+    let response = tokio::time::timeout(harness::PATIENCE, channel.call(request)).await;
+    response.expect("timed out").expect("a response")
 }
 
 fn post(rpc: &str, body: impl Into<Bytes>) -> Request<Body> {
@@ -48,7 +48,7 @@ fn post(rpc: &str, body: impl Into<Bytes>) -> Request<Body> {
 
 fn status(response: &Response<Body>) -> (i32, String) {
     let text = |name: &str| {
-        let value = response.headers().get(name).map(|value| value.to_str().expect("text"));
+        let value = response.headers().get(name).map(|value| value.to_str().expect("a string"));
         value.unwrap_or_default().replace("%20", " ").replace("%27", "'")
     };
     (text("grpc-status").parse().expect("a status in the headers"), text("grpc-message"))
@@ -83,7 +83,7 @@ const RPCS: [&str; 19] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unreadable_grpc_messages_get_the_recorded_status() {
+async fn malformed_grpc_messages_get_the_recorded_status() {
     let stand = Stand::start(|_| ()).await;
     let mut channel = stand.channel().await;
     let malformed = (2, "Application error processing RPC".to_owned());
@@ -154,7 +154,7 @@ async fn broken_grpc_framing_gets_the_recorded_status() {
 }
 
 /// Variables that both frontends must reject, each with part of the expected gRPC error message.
-fn not_documents() -> Vec<(String, &'static str)> {
+fn invalid_documents() -> Vec<(String, &'static str)> {
     let unreadable = "Invalid JSON value: ";
     let not_object = "Property 'variables' is invalid: Expected document to be a root level object";
     let too_large = "MessagePack cannot serialize BigInteger larger than 2^64-1";
@@ -180,28 +180,28 @@ fn not_documents() -> Vec<(String, &'static str)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn variables_that_are_no_document_are_refused_and_odd_ones_are_kept() {
+async fn invalid_variables_are_rejected_and_unusual_ones_are_accepted() {
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&task_process("p", "odd")).await.expect("deploys");
     let mut client = stand.client().await;
-    for (text, words) in not_documents() {
-        let shown: String = text.chars().take(40).collect();
+    for (text, prefix) in invalid_documents() {
+        let excerpt: String = text.chars().take(40).collect();
         let (code, message) = refused(client.create_process_instance(creation("p", &text)).await);
-        assert_eq!(code, Code::InvalidArgument, "{shown}: {message}");
-        assert!(message.starts_with(words), "{shown}: {message}");
-        assert!(message.len() < 8192, "{shown}: {} bytes", message.len());
+        assert_eq!(code, Code::InvalidArgument, "{excerpt}: {message}");
+        assert!(message.starts_with(prefix), "{excerpt}: {message}");
+        assert!(message.len() < 8192, "{excerpt}: {} bytes", message.len());
         let body = format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#);
-        let answer = stand.post("/v2/process-instances", body.as_bytes()).await;
-        assert_eq!(answer.status, 400, "{shown}: {answer:?}");
-        assert_eq!(answer.header("content-type"), Some("application/problem+json"));
-        assert_eq!(answer.json()["status"], 400);
+        let response = stand.post("/v2/process-instances", body.as_bytes()).await;
+        assert_eq!(response.status, 400, "{excerpt}: {response:?}");
+        assert_eq!(response.header("content-type"), Some("application/problem+json"));
+        assert_eq!(response.json()["status"], 400);
     }
     assert_eq!(stand.count("process_instances"), 0, "nothing was executed");
     let text = r#"{"a":1,"a":2,"max":18446744073709551615,"huge":1e400}"#;
     client.create_process_instance(creation("p", text)).await.expect("created");
     let body = format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#);
-    let answer = stand.post("/v2/process-instances", body.as_bytes()).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
+    let response = stand.post("/v2/process-instances", body.as_bytes()).await;
+    assert_eq!(response.status, 200, "{response:?}");
     let jobs = super::stand::take(&mut client, "odd", 10).await;
     assert_eq!(jobs.len(), 2);
     for job in jobs {
@@ -216,7 +216,7 @@ async fn variables_that_are_no_document_are_refused_and_odd_ones_are_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rest_bodies_that_cannot_be_read_are_refused() {
+async fn malformed_rest_bodies_are_rejected() {
     let stand = Stand::start(|_| ()).await;
     let bodies: [&[u8]; 9] = [
         b"",
@@ -238,23 +238,23 @@ async fn rest_bodies_that_cannot_be_read_are_refused() {
     ];
     for path in paths {
         for body in bodies {
-            let answer = stand.post(path, body).await;
-            let client_error = (400..500).contains(&answer.status);
-            assert!(client_error, "{path} {}: {answer:?}", body.escape_ascii());
-            assert_eq!(answer.json()["status"], answer.status, "{path}");
+            let response = stand.post(path, body).await;
+            let client_error = (400..500).contains(&response.status);
+            assert!(client_error, "{path} {}: {response:?}", body.escape_ascii());
+            assert_eq!(response.json()["status"], response.status, "{path}");
         }
     }
     for key in ["0", "-1", "abc", "99999999999999999999", "1e3", "%00"] {
         let path = format!("/v2/process-instances/{key}/cancellation");
-        let answer = stand.post(&path, b"{}").await;
+        let response = stand.post(&path, b"{}").await;
         let wanted = if matches!(key, "0" | "-1") { 503 } else { 400 };
-        assert_eq!(answer.status, wanted, "{path}: {answer:?}");
+        assert_eq!(response.status, wanted, "{path}: {response:?}");
     }
     stand.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_too_large_is_refused_by_who_knows_it() {
+async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
     let stand = Stand::start(|_| ()).await;
     stand.deploy(&task_process("p", "large")).await.expect("deploys");
     let mut client = stand.client().await;
@@ -266,17 +266,17 @@ async fn what_is_too_large_is_refused_by_who_knows_it() {
     let rest = |bytes: usize| {
         format!(r#"{{"processDefinitionId":"p","variables":{}}}"#, variables(bytes)).into_bytes()
     };
-    let answer = stand.post("/v2/process-instances", &rest(5_000_000)).await;
-    assert_eq!(answer.status, 413, "{answer:?}");
+    let response = stand.post("/v2/process-instances", &rest(5_000_000)).await;
+    assert_eq!(response.status, 413, "{response:?}");
 
     // Within the gateway's limit but too large for the broker's batch, so the broker rejects it.
     let (code, message) =
         refused(client.create_process_instance(creation("p", &variables(3_900_000))).await);
     assert_eq!(code, Code::InvalidArgument, "{message}");
-    let words = "Command 'CREATE' rejected with code 'EXCEEDED_BATCH_RECORD_SIZE': ";
-    assert!(message.starts_with(words), "{message}");
-    let answer = stand.post("/v2/process-instances", &rest(3_900_000)).await;
-    assert_eq!((answer.status, &answer.json()["title"]), (413, &"MESSAGE_TOO_LARGE".into()));
+    let prefix = "Command 'CREATE' rejected with code 'EXCEEDED_BATCH_RECORD_SIZE': ";
+    assert!(message.starts_with(prefix), "{message}");
+    let response = stand.post("/v2/process-instances", &rest(3_900_000)).await;
+    assert_eq!((response.status, &response.json()["title"]), (413, &"MESSAGE_TOO_LARGE".into()));
     assert_eq!(stand.count("process_instances"), 0);
 
     // Commands that modify an instance are rejected in the same way.
@@ -323,14 +323,14 @@ proptest::proptest! {
     /// Any nesting is handled on a stack smaller than that of any gateway thread. Accepted
     /// documents are within the depth limit and survive a round trip.
     #[test]
-    fn nesting_is_followed_to_its_limit_and_no_further(text in nested()) {
+    fn nesting_is_accepted_up_to_the_depth_limit(text in nested()) {
         use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
         let text = format!("{{\"a\":{text}");
         let check = move || {
             for dialect in [JsonDialect::Strict, JsonDialect::Lenient] {
                 let begin = std::time::Instant::now();
                 if let Ok(bytes) = json_to_msgpack(&text, dialect) {
-                    let again = msgpack_to_json(&bytes).expect("what was read can be written");
+                    let again = msgpack_to_json(&bytes).expect("parsed JSON can be printed");
                     assert!(depth_of(&again) <= dialect.max_depth());
                     assert_eq!(json_to_msgpack(&again, dialect).expect("readable"), bytes);
                 }
@@ -338,7 +338,7 @@ proptest::proptest! {
             }
         };
         let thread = std::thread::Builder::new().stack_size(256 * 1024);
-        thread.spawn(check).expect("starts").join().expect("an answer, and no overflow");
+        thread.spawn(check).expect("starts").join().expect("no panic or stack overflow");
     }
 }
 

@@ -3,14 +3,14 @@
 use super::stand::{Stand, complete, creation, take, task_process};
 
 /// Number of concurrent calls.
-const WIDTH: usize = 32;
+const CONCURRENCY: usize = 32;
 
 /// Creates and completes `instances` instances.
 async fn work(stand: &Stand, instances: usize) {
     let client = stand.client().await;
     let mut left = instances;
     while left > 0 {
-        let batch = left.min(WIDTH);
+        let batch = left.min(CONCURRENCY);
         let created = (0..batch).map(|_| {
             let mut client = client.clone();
             async move { client.create_process_instance(creation("p", r#"{"a":[1,"x"]}"#)).await }
@@ -21,7 +21,7 @@ async fn work(stand: &Stand, instances: usize) {
         let mut worker = client.clone();
         let mut completed = 0;
         while completed < batch {
-            let jobs = take(&mut worker, "t", i32::try_from(WIDTH).expect("small")).await;
+            let jobs = take(&mut worker, "t", i32::try_from(CONCURRENCY).expect("small")).await;
             completed += jobs.len();
             let completions = jobs.iter().map(|job| {
                 let mut client = client.clone();

@@ -18,7 +18,7 @@ use crate::http::{Request, Response};
 use crate::whole::{self, Surfaces};
 
 /// Engine counts that never return to zero, because definitions are retained.
-const STAYS: [&str; 1] = ["process_definitions"];
+const RETAINED: [&str; 1] = ["process_definitions"];
 
 pub struct Stand {
     pub config: Config,
@@ -74,7 +74,7 @@ impl Stand {
             pb::DeployResourceRequest { resources: vec![resource], tenant_id: String::new() };
         let known = |engine: &Value| engine["process_definitions"].as_u64();
         self.client().await.deploy_resource(request).await?;
-        eventually("the definition is everywhere", || {
+        eventually("every partition has the definition", || {
             let engines = self.engines();
             engines.iter().all(|e| known(e) > Some(0) && known(e) == known(&engines[0]))
         })
@@ -101,7 +101,7 @@ impl Stand {
             for engine in self.engines() {
                 for (name, value) in engine.as_object().expect("counts") {
                     let nothing = value == 0 || value.as_array().is_some_and(Vec::is_empty);
-                    if !nothing && !STAYS.contains(&name.as_str()) {
+                    if !nothing && !RETAINED.contains(&name.as_str()) {
                         left.push(format!("{name}={value}"));
                     }
                 }
@@ -191,7 +191,7 @@ impl Stand {
         let shutdown = self.shutdown.take().expect("stopped once");
         // Cancelled requests are pruned once a second, so some may remain.
         let left = shutdown.stop(Duration::from_secs(5)).await;
-        assert_eq!(left, 0, "permits are still taken");
+        assert_eq!(left, 0, "permits are still held");
     }
 }
 
@@ -248,8 +248,8 @@ pub async fn take(
     job_type: &str,
     max: i32,
 ) -> Vec<pb::ActivatedJob> {
-    let answer = client.activate_jobs(poll(job_type, max, -1)).await.expect("polls");
-    let mut stream = answer.into_inner();
+    let response = client.activate_jobs(poll(job_type, max, -1)).await.expect("polls");
+    let mut stream = response.into_inner();
     let mut jobs = Vec::new();
     while let Some(message) = stream.message().await.expect("jobs") {
         jobs.extend(message.jobs);

@@ -7,7 +7,7 @@ use beegate::model::Millis;
 use rand::{RngExt as _, SeedableRng as _};
 
 use crate::{pinned_seeds, setting};
-use world::{Weather, World};
+use world::{Network, World};
 
 const SEEDS: u64 = 2;
 const FAULTS: u64 = 6;
@@ -42,13 +42,13 @@ fn restart(world: &mut World, n: usize) {
     world.start(n);
 }
 
-fn bad_day(world: &mut World, day: u64) {
+fn inject_fault(world: &mut World, step: u64) {
     let n = world.rng.random_range(0..world.nodes.len());
     match world.rng.random_range(0..5) {
         0 => {
             let worst = world.rng.random_range(0.0..0.4);
             let delay_max = Millis(world.rng.random_range(10..120));
-            world.weather = Weather { loss: worst, duplicate: 0.2, delay_max };
+            world.network = Network { loss: worst, duplicate: 0.2, delay_max };
         }
         1 => {
             for n in 0..world.nodes.len() {
@@ -57,14 +57,14 @@ fn bad_day(world: &mut World, day: u64) {
         }
         2 => restart(world, n),
         3 => world.nodes.iter_mut().for_each(|node| node.side = 0),
-        _ => world.set_property(n, "p", format!("day {day}")),
+        _ => world.set_property(n, "p", format!("day {step}")),
     }
     let span = seconds(1, 30, world);
     world.run(span);
 }
 
 fn heal(world: &mut World) {
-    world.weather = Weather::FAIR;
+    world.network = Network::HEALTHY;
     world.nodes.iter_mut().for_each(|node| node.side = 0);
     world.run(HEALING);
 }
@@ -77,7 +77,7 @@ fn expect_agreement(world: &mut World) {
     (world.removals, world.suspicions) = (0, 0);
     world.run(QUIET);
     if (world.removals, world.suspicions) != (0, 0) {
-        world.fail("members were suspected or removed in fair weather");
+        world.fail("members were suspected or removed on a healthy network");
     }
     let disagreements = world.disagreements();
     if !disagreements.is_empty() {
@@ -86,7 +86,7 @@ fn expect_agreement(world: &mut World) {
 }
 
 /// Runs one simulation and returns the hash of its trace.
-fn life(seed: u64, deaf: bool) -> u64 {
+fn simulate(seed: u64, deaf: bool) -> u64 {
     let mut sizes = rand::rngs::StdRng::seed_from_u64(seed ^ 0x5eed);
     let size = sizes.random_range(3..=30);
     let mut world = World::new(seed, size);
@@ -95,8 +95,8 @@ fn life(seed: u64, deaf: bool) -> u64 {
         world.nodes[n].deaf = true;
     }
     grow(&mut world);
-    for day in 0..setting("SIM_STEPS").unwrap_or(FAULTS) {
-        bad_day(&mut world, day);
+    for step in 0..setting("SIM_STEPS").unwrap_or(FAULTS) {
+        inject_fault(&mut world, step);
     }
     heal(&mut world);
     expect_agreement(&mut world);
@@ -115,23 +115,23 @@ fn seeds() -> Vec<u64> {
 #[test]
 fn clusters_agree_after_loss_delay_partitions_and_restarts() {
     for seed in seeds() {
-        life(seed, false);
+        simulate(seed, false);
     }
 }
 
 #[test]
-fn a_member_without_datagrams_is_no_worse_off() {
+fn clusters_converge_when_a_member_receives_no_datagrams() {
     for seed in seeds() {
-        life(seed, true);
+        simulate(seed, true);
     }
 }
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
     let seed = setting("SIM_SEED").unwrap_or(2);
-    let trace = life(seed, true);
-    assert_eq!(trace, life(seed, true));
-    assert_ne!(trace, life(seed, false), "another life has another trace");
+    let trace = simulate(seed, true);
+    assert_eq!(trace, simulate(seed, true));
+    assert_ne!(trace, simulate(seed, false), "a different run has a different trace");
 }
 
 #[test]
@@ -140,15 +140,15 @@ fn clusters_form_within_seconds() {
         let mut world = World::new(size as u64, size);
         grow(&mut world);
         world.run(Millis(3_000));
-        let strangers: Vec<_> = world.disagreements();
-        assert!(strangers.is_empty(), "{size} members: {strangers:?}");
+        let disagreements: Vec<_> = world.disagreements();
+        assert!(disagreements.is_empty(), "{size} members: {disagreements:?}");
     }
 }
 
 #[test]
-fn nobody_is_suspected_while_answers_take_less_than_the_timeout() {
+fn no_member_is_suspected_while_latency_is_below_the_timeout() {
     let mut world = World::new(3, 12);
-    world.weather = Weather { delay_max: Millis(49), ..Weather::FAIR };
+    world.network = Network { delay_max: Millis(49), ..Network::HEALTHY };
     grow(&mut world);
     world.run(Millis(300_000));
     assert_eq!((world.removals, world.suspicions), (0, 0));
@@ -156,7 +156,7 @@ fn nobody_is_suspected_while_answers_take_less_than_the_timeout() {
 }
 
 #[test]
-fn the_dead_are_removed_everywhere() {
+fn dead_members_are_removed_everywhere() {
     let mut world = World::new(4, 10);
     grow(&mut world);
     world.run(Millis(10_000));

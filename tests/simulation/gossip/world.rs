@@ -16,7 +16,7 @@ const TRACE_LINES: usize = 40;
 
 /// Network conditions.
 #[derive(Clone, Copy, Debug)]
-pub struct Weather {
+pub struct Network {
     /// Fraction of messages that are dropped.
     pub loss: f64,
     /// Fraction of datagrams that are duplicated.
@@ -25,15 +25,15 @@ pub struct Weather {
     pub delay_max: Millis,
 }
 
-impl Weather {
-    pub const FAIR: Weather = Weather { loss: 0.0, duplicate: 0.0, delay_max: Millis(10) };
+impl Network {
+    pub const HEALTHY: Network = Network { loss: 0.0, duplicate: 0.0, delay_max: Millis(10) };
 }
 
 /// A message in transit.
-enum Parcel {
-    Request { from: usize, life: u32, token: RequestToken, to: Address, request: Request },
-    Response { to: usize, life: u32, token: RequestToken, response: Response },
-    Refused { to: usize, life: u32, token: RequestToken },
+enum Packet {
+    Request { from: usize, generation: u32, token: RequestToken, to: Address, request: Request },
+    Response { to: usize, generation: u32, token: RequestToken, response: Response },
+    Refused { to: usize, generation: u32, token: RequestToken },
     Gossip { from: usize, to: Address, updates: Vec<Member> },
 }
 
@@ -46,23 +46,23 @@ pub struct Node {
     pub deaf: bool,
     /// Its side of the network partition.
     pub side: u8,
-    life: u32,
+    generation: u32,
     properties: Properties,
     /// The start time and highest incarnation that it has seen for each other member.
     seen: BTreeMap<MemberId, (Millis, i64)>,
     /// Requests that it has not responded to yet.
-    owed: BTreeMap<ReplyToken, (usize, u32, RequestToken, Millis)>,
+    pending: BTreeMap<ReplyToken, (usize, u32, RequestToken, Millis)>,
 }
 
 pub struct World {
     pub now: Millis,
     pub nodes: Vec<Node>,
-    pub weather: Weather,
+    pub network: Network,
     pub rng: StdRng,
     seed: u64,
     index: BTreeMap<MemberId, usize>,
     contact_points: Vec<Address>,
-    parcels: BTreeMap<(Millis, u64), Parcel>,
+    packets: BTreeMap<(Millis, u64), Packet>,
     next_number: u64,
     next_port: u16,
     trace: DefaultHasher,
@@ -82,20 +82,20 @@ impl World {
             swim: None,
             deaf: false,
             side: 0,
-            life: 0,
+            generation: 0,
             properties: Properties::new(),
             seen: BTreeMap::new(),
-            owed: BTreeMap::new(),
+            pending: BTreeMap::new(),
         };
         Self {
             now: Millis(1_700_000_000_000),
             nodes: (0..size).map(node).collect(),
-            weather: Weather::FAIR,
+            network: Network::HEALTHY,
             rng: StdRng::seed_from_u64(seed),
             seed,
             index: (0..size).map(|n| (MemberId::new(n.to_string()), n)).collect(),
             contact_points: (0..size.min(3)).map(address).collect(),
-            parcels: BTreeMap::new(),
+            packets: BTreeMap::new(),
             next_number: 0,
             next_port: 5000,
             trace: DefaultHasher::new(),
@@ -121,7 +121,7 @@ impl World {
         );
     }
 
-    fn note(&mut self, line: String) {
+    fn record(&mut self, line: String) {
         line.hash(&mut self.trace);
         if self.recent.len() == TRACE_LINES {
             self.recent.pop_front();
@@ -137,8 +137,8 @@ impl World {
         let (seed, now) = (self.rng.random(), self.now);
         let contact_points = self.contact_points.clone();
         let node = &mut self.nodes[n];
-        assert!(node.swim.is_none(), "it runs already");
-        node.life += 1;
+        assert!(node.swim.is_none(), "already running");
+        node.generation += 1;
         let identity = SwimIdentity {
             id: node.id.clone(),
             address: node.address.clone(),
@@ -147,7 +147,7 @@ impl World {
         };
         let swim = Swim::new(SwimConfig::default(), identity, contact_points, seed, now);
         node.swim = Some(swim);
-        self.note(format!("{} start {n}", now.0));
+        self.record(format!("{} start {n}", now.0));
         self.handle(n, Input::Tick);
     }
 
@@ -155,13 +155,13 @@ impl World {
         let node = &mut self.nodes[n];
         node.swim = None;
         node.seen.clear();
-        node.owed.clear();
-        self.note(format!("{} stop {n}", self.now.0));
+        node.pending.clear();
+        self.record(format!("{} stop {n}", self.now.0));
     }
 
     /// Assigns a new address to a stopped member, as happens to a new container.
     pub fn relocate(&mut self, n: usize) {
-        assert!(self.nodes[n].swim.is_none(), "it runs");
+        assert!(self.nodes[n].swim.is_none(), "still running");
         self.nodes[n].address = Address::new("sim", self.next_port);
         self.next_port += 1;
     }
@@ -177,11 +177,11 @@ impl World {
     pub fn run(&mut self, span: Millis) {
         let end = self.now + span;
         loop {
-            let parcel = self.parcels.keys().next().map(|(at, _)| *at);
+            let packet = self.packets.keys().next().map(|(at, _)| *at);
             let timers = self.nodes.iter().enumerate();
             let timer =
                 timers.filter_map(|(n, node)| Some((node.swim.as_ref()?.poll_timeout(), n))).min();
-            match (parcel, timer) {
+            match (packet, timer) {
                 (Some(at), timer) if at <= end && timer.is_none_or(|(due, _)| at <= due) => {
                     self.now = at;
                     self.deliver();
@@ -197,14 +197,14 @@ impl World {
         self.now = end;
     }
 
-    fn post(&mut self, parcel: Parcel) {
-        let delay = Millis(self.rng.random_range(1..=self.weather.delay_max.0));
+    fn post(&mut self, packet: Packet) {
+        let delay = Millis(self.rng.random_range(1..=self.network.delay_max.0));
         self.next_number += 1;
-        self.parcels.insert((self.now + delay, self.next_number), parcel);
+        self.packets.insert((self.now + delay, self.next_number), packet);
     }
 
     fn lost(&mut self) -> bool {
-        let loss = self.weather.loss;
+        let loss = self.network.loss;
         self.rng.random_bool(loss)
     }
 
@@ -216,29 +216,29 @@ impl World {
     }
 
     fn deliver(&mut self) {
-        let Some((_, parcel)) = self.parcels.pop_first() else { return };
-        match parcel {
-            Parcel::Request { from, life, token, to, request } => {
+        let Some((_, packet)) = self.packets.pop_first() else { return };
+        match packet {
+            Packet::Request { from, generation, token, to, request } => {
                 let Some(receiver) = self.route(from, &to) else {
-                    self.post(Parcel::Refused { to: from, life, token });
+                    self.post(Packet::Refused { to: from, generation, token });
                     return;
                 };
                 self.next_number += 1;
                 let reply = ReplyToken(self.next_number);
-                self.nodes[receiver].owed.insert(reply, (from, life, token, self.now));
+                self.nodes[receiver].pending.insert(reply, (from, generation, token, self.now));
                 self.handle(receiver, Input::Request { token: reply, request });
             }
-            Parcel::Response { to, life, token, response } => {
-                if self.lives(to, life) {
+            Packet::Response { to, generation, token, response } => {
+                if self.is_running(to, generation) {
                     self.handle(to, Input::Response { token, response });
                 }
             }
-            Parcel::Refused { to, life, token } => {
-                if self.lives(to, life) {
+            Packet::Refused { to, generation, token } => {
+                if self.is_running(to, generation) {
                     self.handle(to, Input::RequestFailed { token });
                 }
             }
-            Parcel::Gossip { from, to, updates } => {
+            Packet::Gossip { from, to, updates } => {
                 if let Some(receiver) = self.route(from, &to).filter(|n| !self.nodes[*n].deaf) {
                     self.handle(receiver, Input::Gossip(updates));
                 }
@@ -246,8 +246,8 @@ impl World {
         }
     }
 
-    fn lives(&self, n: usize, life: u32) -> bool {
-        self.nodes[n].life == life && self.nodes[n].swim.is_some()
+    fn is_running(&self, n: usize, generation: u32) -> bool {
+        self.nodes[n].generation == generation && self.nodes[n].swim.is_some()
     }
 
     fn handle(&mut self, n: usize, input: Input) {
@@ -267,31 +267,32 @@ impl World {
     fn act(&mut self, from: usize, output: Output) {
         match output {
             Output::Send { to, token, request, .. } => {
-                self.note(format!("{} {from} asks {to} {:?}", self.now.0, request.kind()));
+                self.record(format!("{} {from} requests {to} {:?}", self.now.0, request.kind()));
                 if !self.lost() {
-                    let life = self.nodes[from].life;
-                    self.post(Parcel::Request { from, life, token, to, request });
+                    let generation = self.nodes[from].generation;
+                    self.post(Packet::Request { from, generation, token, to, request });
                 }
             }
             Output::Reply { token, response } => {
-                let Some((to, life, request, _)) = self.nodes[from].owed.remove(&token) else {
-                    self.fail(&format!("{from} answers {token:?}, which it does not owe"));
+                let Some((to, generation, request, _)) = self.nodes[from].pending.remove(&token)
+                else {
+                    self.fail(&format!("{from} responds to {token:?}, which is not pending"));
                 };
                 let reachable = self.nodes[from].side == self.nodes[to].side;
                 if reachable && !self.lost() {
-                    self.post(Parcel::Response { to, life, token: request, response });
+                    self.post(Packet::Response { to, generation, token: request, response });
                 }
             }
             Output::Datagram { to, updates } => {
                 assert!(!updates.is_empty(), "an empty datagram");
-                self.note(format!("{} {from} tells {to} {}", self.now.0, updates.len()));
+                self.record(format!("{} {from} gossips to {to} {}", self.now.0, updates.len()));
                 if self.lost() {
                     return;
                 }
-                let duplicate = self.weather.duplicate;
+                let duplicate = self.network.duplicate;
                 for _ in 0..1 + u8::from(self.rng.random_bool(duplicate)) {
                     let (to, updates) = (to.clone(), updates.clone());
-                    self.post(Parcel::Gossip { from, to, updates });
+                    self.post(Packet::Gossip { from, to, updates });
                 }
             }
             Output::Event(event) => self.observe(from, &event),
@@ -315,7 +316,7 @@ impl World {
         if what == "removed" {
             self.nodes[n].seen.remove(&member.id);
         }
-        self.note(format!(
+        self.record(format!(
             "{} {n} sees {} {what} {:?} {}",
             self.now.0, member.id, member.state, member.incarnation
         ));
@@ -340,9 +341,10 @@ impl World {
                 problem = Some(format!("{n} holds {} ahead of itself", member.id));
             }
         }
-        let overdue = |owed: &(usize, u32, RequestToken, Millis)| self.now - owed.3 > Millis(500);
-        if self.nodes[n].owed.values().any(overdue) {
-            problem = Some(format!("{n} owes an answer for too long"));
+        let overdue =
+            |pending: &(usize, u32, RequestToken, Millis)| self.now - pending.3 > Millis(500);
+        if self.nodes[n].pending.values().any(overdue) {
+            problem = Some(format!("{n} has not responded in time"));
         }
         self.nodes[n].seen = seen;
         if let Some(problem) = problem {

@@ -202,7 +202,7 @@ fn replay(file: &str) -> Tally {
 }
 
 /// Requests by subject and outcome. Every recorded request has a reply or is one-way.
-fn answered(tally: &Tally) -> Vec<String> {
+fn reply_counts(tally: &Tally) -> Vec<String> {
     let lines = tally.replies.iter();
     lines.map(|((subject, outcome), count)| format!("{subject} {outcome} {count}")).collect()
 }
@@ -217,7 +217,7 @@ fn java_gateway_startup() {
         "cluster-topology-sync ok 1",
         "stream-recreate no handler 1",
     ];
-    assert_eq!(answered(&tally), expected);
+    assert_eq!(reply_counts(&tally), expected);
     assert_eq!(tally.requests["cluster-topology-gossip"], 1);
     assert_eq!(tally.datagrams, 5);
     assert_eq!((tally.identical, tally.different), (61, 0));
@@ -236,7 +236,7 @@ fn java_gateway_jobs() {
         "stream-push ok 1",
         "stream-remove ok 1",
     ];
-    assert_eq!(answered(&tally), expected);
+    assert_eq!(reply_counts(&tally), expected);
     assert_eq!((tally.identical, tally.different), (74, 0));
 }
 
@@ -250,7 +250,7 @@ fn minimal_conversation() {
         "command-api- ok 1",
         "stream-recreate ok 1",
     ];
-    assert_eq!(answered(&tally), expected);
+    assert_eq!(reply_counts(&tally), expected);
     assert_eq!(tally.datagrams, 1);
     // The script splits its chunks differently. The broker's messages encode identically.
     assert_eq!((tally.identical, tally.different), (26, 25));

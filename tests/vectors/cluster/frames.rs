@@ -157,8 +157,8 @@ fn handshakes() {
         let mut input = BytesMut::from(&*vector(file));
         let offered = Handshake::take(&mut input).expect("six bytes");
         assert_eq!(offered.confirm(preamble), Ok(ProtocolVersion::V2));
-        let (answer, version) = offered.accept(preamble).unwrap();
-        assert_bytes(file, &answer.encode());
+        let (response, version) = offered.accept(preamble).unwrap();
+        assert_bytes(file, &response.encode());
         assert_eq!(version, ProtocolVersion::V2);
     }
 }

@@ -167,7 +167,7 @@ fn requests_are_written_and_read() {
 }
 
 #[test]
-fn requests_in_other_bytes_are_read() {
+fn alternative_request_encodings_are_read() {
     for (file, request) in foreign_requests() {
         assert_eq!(request.kind().decode_request(&vector(file)), Ok(request), "{file}");
     }
@@ -228,7 +228,10 @@ fn damaged_payloads_give_errors_or_values() {
         let payload = vector(file);
         damage(&payload, |bytes| {
             let read = request.kind().decode_request(bytes);
-            assert!(bytes.len() == payload.len() || read.is_err(), "{file}: cut but whole");
+            assert!(
+                bytes.len() == payload.len() || read.is_err(),
+                "{file}: a truncated payload was decoded"
+            );
         });
     }
     for (file, kind, _) in responses() {

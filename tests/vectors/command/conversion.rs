@@ -17,11 +17,11 @@ fn cases(file: &str) -> Vec<Value> {
 }
 
 #[test]
-fn json_as_grpc_takes_it() {
+fn grpc_json_converts_as_recorded() {
     let cases = cases("conversion/json-to-msgpack.json");
     assert!(cases.len() > 70);
     for case in cases {
-        let text = case["json"].as_str().expect("text");
+        let text = case["json"].as_str().expect("a string");
         let grpc = &case["grpc"];
         let msgpack = json_to_msgpack(text, JsonDialect::Lenient);
         let document = document_from_json(text, JsonDialect::Lenient);
@@ -45,9 +45,9 @@ fn json_as_grpc_takes_it() {
 }
 
 #[test]
-fn json_as_rest_takes_it() {
+fn rest_json_converts_as_recorded() {
     for case in cases("conversion/json-to-msgpack.json") {
-        let text = case["json"].as_str().expect("text");
+        let text = case["json"].as_str().expect("a string");
         let document = document_from_json(text, JsonDialect::Strict);
         match case["rest"]["msgpack"].as_str() {
             Some(expected) => {
@@ -59,7 +59,7 @@ fn json_as_rest_takes_it() {
 }
 
 #[test]
-fn msgpack_as_clients_see_it() {
+fn msgpack_converts_to_json_as_recorded() {
     let cases = cases("conversion/msgpack-to-json.json");
     assert!(cases.len() > 40);
     for case in cases {

@@ -131,7 +131,7 @@ fn damaged_msgpack_and_json() {
         });
     }
     for case in json("conversion/json-to-msgpack.json").as_array().expect("a list") {
-        damage(case["json"].as_str().expect("text").as_bytes(), |damaged| {
+        damage(case["json"].as_str().expect("a string").as_bytes(), |damaged| {
             let text = String::from_utf8_lossy(damaged);
             for dialect in [JsonDialect::Lenient, JsonDialect::Strict] {
                 bounded("JSON", text.len(), || _ = json_to_msgpack(&text, dialect));
@@ -142,7 +142,7 @@ fn damaged_msgpack_and_json() {
 
 /// An envelope that announces 4 GiB of data is rejected without allocating it.
 #[test]
-fn announced_lengths_are_not_believed() {
+fn announced_lengths_are_not_trusted() {
     for header in [&[0xdd, 0xff, 0xff, 0xff, 0xff][..], &[0xdf, 0xff, 0xff, 0xff, 0xff]] {
         let bytes = Bytes::copy_from_slice(header);
         assert!(bounded("header", 5, || Reader::new(&bytes).skip()).is_err());
@@ -172,7 +172,7 @@ fn small_messages_cannot_become_huge_records() {
 }
 
 #[test]
-fn depth_is_followed_far_and_stops_somewhere() {
+fn deep_nesting_is_accepted_up_to_a_limit() {
     for (open, close, opened) in [("[", "]", 0x91), ("{\"a\":", "}", 0x81)] {
         let deep = |depth: usize| open.repeat(depth) + "1" + &close.repeat(depth);
         let text = deep(3_000);
@@ -215,7 +215,7 @@ fn hostile_json_stays_within_its_bound() {
 
 /// Printing can need more than four times the input: a nil is one byte and `null,` five.
 #[test]
-fn printing_is_bounded_by_what_it_prints() {
+fn printing_memory_is_bounded_by_the_output_size() {
     for element in [0xc0, 0xc2, 0x01] {
         let mut bytes = vec![0xdd, 0, 1, 0, 0];
         bytes.resize(bytes.len() + 0x1_0000, element);

@@ -87,7 +87,7 @@ fn request_envelopes_decode() {
     requests.iter().for_each(assert_request);
 }
 
-/// What gateways send is reproduced byte for byte: record, authorization and envelope.
+/// Gateway requests are reproduced byte for byte: record, authorization and envelope.
 #[test]
 fn requests_of_gateways_encode_identically() {
     let written_by_gateways = |file: &str| !file.starts_with("raw/");
@@ -205,7 +205,7 @@ fn assert_command_response(file: &str, decoded: &Value) {
 
 /// Every reply decodes to the expected values and encodes back to the same bytes.
 #[test]
-fn replies_both_ways() {
+fn replies_round_trip() {
     let mut count = 0;
     for Stated { file, decoded } in responses().into_iter().chain(decoded()) {
         match decoded["message"].as_str() {
@@ -239,7 +239,7 @@ fn replies_both_ways() {
 
 /// Handcrafted query, admin and backup requests.
 #[test]
-fn other_requests_both_ways() {
+fn other_requests_round_trip() {
     let mut count = 0;
     for Stated { file, decoded } in requests().into_iter().chain(decoded()) {
         let bytes = vector(&file);

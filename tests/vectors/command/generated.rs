@@ -9,7 +9,7 @@ use beegate::wire::sbe::backup::{
 use beegate::wire::sbe::{ExecuteCommandRequest, Message, Reply};
 use bytes::Bytes;
 
-use super::{assert_both_ways, vector};
+use super::{assert_round_trip, vector};
 
 #[test]
 fn admin_requests() {
@@ -50,7 +50,7 @@ fn admin_requests() {
         ),
     ];
     for (file, request) in cases {
-        assert_both_ways(file, &request);
+        assert_round_trip(file, &request);
     }
 }
 
@@ -63,7 +63,7 @@ fn backup_requests() {
         ("generated/backup-delete.hex", BackupRequestType::Delete, 2, 8),
     ];
     for (file, kind, partition, backup_id) in cases {
-        assert_both_ways(file, &BackupRequest { partition, kind, backup_id, pattern: false });
+        assert_round_trip(file, &BackupRequest { partition, kind, backup_id, pattern: false });
     }
 }
 
@@ -101,9 +101,9 @@ fn backup_replies() {
         created_at: "2024-01-02T03:04:05Z".to_owned(),
         last_updated: "2024-01-02T03:04:06Z".to_owned(),
     };
-    assert_both_ways("generated/backup-status-response-does-not-exist.hex", &unknown);
-    assert_both_ways("generated/backup-status-response-failed.hex", &failed);
-    assert_both_ways("generated/backup-status-response-completed.hex", &completed);
+    assert_round_trip("generated/backup-status-response-does-not-exist.hex", &unknown);
+    assert_round_trip("generated/backup-status-response-failed.hex", &failed);
+    assert_round_trip("generated/backup-status-response-completed.hex", &completed);
 
     let entry = |backup_id, status, reason: &str, created: &str| BackupListEntry {
         backup_id,
@@ -119,9 +119,9 @@ fn backup_replies() {
             entry(8, BackupStatusCode::Failed, "bad", ""),
         ],
     };
-    assert_both_ways("generated/backup-list-response.hex", &list);
+    assert_round_trip("generated/backup-list-response.hex", &list);
     let empty = BackupListResponse::default();
-    assert_both_ways("generated/backup-list-response-empty.hex", &empty);
+    assert_round_trip("generated/backup-list-response-empty.hex", &empty);
 }
 
 #[test]

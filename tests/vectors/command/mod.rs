@@ -45,7 +45,7 @@ fn assert_encodes(file: &str, message: &impl Message) {
 
 /// Asserts that the message encodes to the vector and the vector decodes to the message.
 #[track_caller]
-fn assert_both_ways<M: Message + PartialEq + std::fmt::Debug>(file: &str, message: &M) {
+fn assert_round_trip<M: Message + PartialEq + std::fmt::Debug>(file: &str, message: &M) {
     assert_encodes(file, message);
     assert_eq!(&M::decode(&vector(file)).expect(file), message, "{file}");
 }

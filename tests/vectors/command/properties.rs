@@ -25,7 +25,7 @@ fn text() -> impl Strategy<Value = String> {
     prop_oneof![".{0,40}", "[a-zü]{250,260}", Just("x".repeat(0x1_0000))]
 }
 
-fn both_ways<M: Message + PartialEq + std::fmt::Debug>(message: &M) {
+fn round_trip<M: Message + PartialEq + std::fmt::Debug>(message: &M) {
     assert_eq!(M::decode(&encoded(message)).as_ref(), Ok(message));
 }
 
@@ -245,11 +245,11 @@ proptest! {
         (value, authorization) in (bytes(), bytes()),
         (code, message) in (any::<u8>(), text()),
     ) {
-        both_ways(&sbe::ExecuteCommandRequest {
+        round_trip(&sbe::ExecuteCommandRequest {
             partition, key, value_type, intent, operation_reference,
             value: value.clone(), authorization,
         });
-        both_ways(&sbe::ExecuteCommandResponse {
+        round_trip(&sbe::ExecuteCommandResponse {
             partition,
             key,
             record_type: RecordType::from_wire(code),
@@ -259,9 +259,9 @@ proptest! {
             value,
             rejection_reason: message.clone(),
         });
-        both_ways(&sbe::ExecuteQueryRequest { partition, key, value_type });
-        both_ways(&sbe::ExecuteQueryResponse { bpmn_process_id: message.clone() });
-        both_ways(&sbe::ErrorResponse { code: ErrorCode::from_wire(code), message });
+        round_trip(&sbe::ExecuteQueryRequest { partition, key, value_type });
+        round_trip(&sbe::ExecuteQueryResponse { bpmn_process_id: message.clone() });
+        round_trip(&sbe::ErrorResponse { code: ErrorCode::from_wire(code), message });
     }
 
     #[test]
@@ -276,10 +276,10 @@ proptest! {
         prop_assume!(broker != Some(u16::MAX) && partitions != Some(u16::MAX));
         prop_assume!(checkpoint_position != Some(i64::MIN));
         let kind = AdminRequestType::from_wire(code);
-        both_ways(&admin::AdminRequest { partition, kind, broker, key, payload: payload.clone() });
-        both_ways(&admin::AdminResponse { payload });
+        round_trip(&admin::AdminRequest { partition, kind, broker, key, payload: payload.clone() });
+        round_trip(&admin::AdminResponse { payload });
         let kind = BackupRequestType::from_wire(code);
-        both_ways(&backup::BackupRequest { partition, kind, backup_id: key, pattern });
+        round_trip(&backup::BackupRequest { partition, kind, backup_id: key, pattern });
         let status = BackupStatusCode::from_wire(code);
         let entry = backup::BackupListEntry {
             backup_id: key,
@@ -289,10 +289,10 @@ proptest! {
             created_at: texts[1].clone(),
             broker_version: texts[2].clone(),
         };
-        both_ways(&backup::BackupListResponse { backups: vec![entry; usize::from(code % 4)] });
+        round_trip(&backup::BackupListResponse { backups: vec![entry; usize::from(code % 4)] });
         let [snapshot_id, failure_reason, broker_version, created_at, last_updated] =
             texts.try_into().expect("five texts");
-        both_ways(&backup::BackupStatusResponse {
+        round_trip(&backup::BackupStatusResponse {
             backup_id: key, status, partition, broker, checkpoint_position, partitions,
             snapshot_id, failure_reason, broker_version, created_at, last_updated,
         });
@@ -306,16 +306,16 @@ proptest! {
         details in vec((any::<u8>(), text()), 0..4),
     ) {
         let id = Uuid::from_u128(id);
-        both_ways(&stream::AddStreamRequest { id, stream_type, metadata: payload.clone() });
-        both_ways(&stream::RemoveStreamRequest { id });
-        both_ways(&stream::PushStreamRequest { id, payload });
+        round_trip(&stream::AddStreamRequest { id, stream_type, metadata: payload.clone() });
+        round_trip(&stream::RemoveStreamRequest { id });
+        round_trip(&stream::PushStreamRequest { id, payload });
         let code = StreamErrorCode::from_wire(code);
         let detail = |(code, message)| stream::StreamErrorDetail {
             code: StreamErrorCode::from_wire(code),
             message,
         };
         let details = details.into_iter().map(detail).collect();
-        both_ways(&stream::StreamError { code, message, details });
+        round_trip(&stream::StreamError { code, message, details });
     }
 
     /// The output of serde_json survives a round trip, and so does the converter's.

@@ -10,7 +10,7 @@ use beegate::wire::sbe::stream::{
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::{assert_both_ways, assert_encodes, encoded, vector};
+use super::{assert_encodes, assert_round_trip, encoded, vector};
 use crate::support::hex;
 
 const ID: Uuid = Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
@@ -42,10 +42,10 @@ fn requests() {
         stream_type: "job-type".into(),
         metadata: metadata().to_bytes(),
     };
-    assert_both_ways("stream/stream-add-request.hex", &add);
-    assert_both_ways("stream/stream-remove-request.hex", &RemoveStreamRequest { id: ID });
+    assert_round_trip("stream/stream-add-request.hex", &add);
+    assert_round_trip("stream/stream-remove-request.hex", &RemoveStreamRequest { id: ID });
     let payload = vector("stream/stream-push-payload.hex");
-    assert_both_ways("stream/stream-push-request.hex", &PushStreamRequest { id: ID, payload });
+    assert_round_trip("stream/stream-push-request.hex", &PushStreamRequest { id: ID, payload });
 }
 
 #[test]
@@ -65,19 +65,19 @@ fn captured_requests() {
 
 #[test]
 fn replies() {
-    assert_both_ways("stream/stream-add-response.hex", &AddStreamResponse);
-    assert_both_ways("stream/stream-remove-response.hex", &RemoveStreamResponse);
-    assert_both_ways("stream/stream-push-response.hex", &PushStreamResponse);
+    assert_round_trip("stream/stream-add-response.hex", &AddStreamResponse);
+    assert_round_trip("stream/stream-remove-response.hex", &RemoveStreamResponse);
+    assert_round_trip("stream/stream-push-response.hex", &PushStreamResponse);
     let mut error = StreamError {
         code: StreamErrorCode::Exhausted,
         message: "top".to_owned(),
         details: Vec::new(),
     };
-    assert_both_ways("stream/stream-error-response-no-details.hex", &error);
+    assert_round_trip("stream/stream-error-response-no-details.hex", &error);
     let detail = |code, message: &str| StreamErrorDetail { code, message: message.to_owned() };
     error.details.push(detail(StreamErrorCode::Blocked, "d1"));
     error.details.push(detail(StreamErrorCode::Internal, "d2x"));
-    assert_both_ways("stream/stream-error-response-details.hex", &error);
+    assert_round_trip("stream/stream-error-response-details.hex", &error);
 }
 
 /// Job stream messages that were recorded together with the cluster protocol.
@@ -91,7 +91,7 @@ mod of_the_cluster_area {
     }
 
     #[track_caller]
-    fn assert_both_ways<M: Message + PartialEq + std::fmt::Debug>(file: &str, message: &M) {
+    fn assert_round_trip<M: Message + PartialEq + std::fmt::Debug>(file: &str, message: &M) {
         assert_eq!(hex(&encoded(message)), hex(&vector(file)), "{file}");
         assert_eq!(&M::decode(&vector(file)).expect(file), message, "{file}");
     }
@@ -113,8 +113,8 @@ mod of_the_cluster_area {
         assert_eq!(hex(&minimal.to_bytes()), hex(&vector("stream-metadata-minimal.hex")));
         let metadata = metadata.to_bytes();
         let add = AddStreamRequest { id: ID, stream_type: "t1".into(), metadata };
-        assert_both_ways("stream-add-request.hex", &add);
-        assert_both_ways("stream-remove-request.hex", &RemoveStreamRequest { id: ID });
+        assert_round_trip("stream-add-request.hex", &add);
+        assert_round_trip("stream-remove-request.hex", &RemoveStreamRequest { id: ID });
 
         let push = JobPush {
             key: 4_503_599_627_370_506,
@@ -123,21 +123,21 @@ mod of_the_cluster_area {
         assert_eq!((push.record.job_type.as_str(), push.record.retries), ("t1", 3));
         assert_eq!((push.record.deadline, &*push.record.element_id), (1_700_000_060_000, "s1"));
         let payload = push.to_bytes();
-        assert_both_ways("stream-push-request.hex", &PushStreamRequest { id: ID, payload });
+        assert_round_trip("stream-push-request.hex", &PushStreamRequest { id: ID, payload });
     }
 
     #[test]
     fn replies() {
-        assert_both_ways("stream-add-response.hex", &AddStreamResponse);
-        assert_both_ways("stream-remove-response.hex", &RemoveStreamResponse);
-        assert_both_ways("stream-push-response.hex", &PushStreamResponse);
+        assert_round_trip("stream-add-response.hex", &AddStreamResponse);
+        assert_round_trip("stream-remove-response.hex", &RemoveStreamResponse);
+        assert_round_trip("stream-push-response.hex", &PushStreamResponse);
         let detail = |code, message: &str| StreamErrorDetail { code, message: message.to_owned() };
         let not_found = StreamError {
             code: StreamErrorCode::NotFound,
             message: "nope".to_owned(),
             details: Vec::new(),
         };
-        assert_both_ways("stream-error-not-found.hex", &not_found);
+        assert_round_trip("stream-error-not-found.hex", &not_found);
         let exhausted = StreamError {
             code: StreamErrorCode::Exhausted,
             message: "all blocked".to_owned(),
@@ -146,6 +146,6 @@ mod of_the_cluster_area {
                 detail(StreamErrorCode::Internal, "i2"),
             ],
         };
-        assert_both_ways("stream-error-exhausted.hex", &exhausted);
+        assert_round_trip("stream-error-exhausted.hex", &exhausted);
     }
 }

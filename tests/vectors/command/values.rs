@@ -57,7 +57,7 @@ fn next(reader: &mut Reader<'_>) -> Value {
             i64::try_from(value).map(Value::from).unwrap_or_else(|_| json!(value as u64))
         }
         Kind::Float => reader.f64().expect("float").into(),
-        Kind::Str => reader.str().expect("text").into(),
+        Kind::Str => reader.str().expect("a string").into(),
         Kind::Bin => json!({ "$bin": support::hex(&reader.bin().expect("bin")) }),
         Kind::Array => {
             let len = reader.array().expect("array");

@@ -12,7 +12,7 @@ use super::{Cluster, Shape, pids, signal_group};
 use crate::gateway::ask;
 
 /// Timeout for a broker's status request, which is not retried.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Cluster {
     /// Process id of a broker.
@@ -66,9 +66,10 @@ impl Cluster {
 
 fn leaders(shape: &Shape) -> BTreeMap<u16, u16> {
     let led = |node| {
-        let (_, body) = ask("GET", shape.broker_ports(node).admin, "/broker", PATIENCE).ok()?;
-        let told: serde_json::Value = serde_json::from_str(&body).ok()?;
-        let partitions = told["partitions"].as_array()?;
+        let (_, body) =
+            ask("GET", shape.broker_ports(node).admin, "/broker", REQUEST_TIMEOUT).ok()?;
+        let status: serde_json::Value = serde_json::from_str(&body).ok()?;
+        let partitions = status["partitions"].as_array()?;
         let led = partitions.iter().filter(|partition| partition["leader"] == true);
         Some(led.filter_map(|one| one["id"].as_u64()?.try_into().ok()).collect::<Vec<u16>>())
     };
@@ -84,26 +85,30 @@ pub(super) fn hand_over(shape: &Shape, partition: u16, to: u16) -> Result<()> {
         return Ok(());
     }
     let address = Address::new("127.0.0.1", shape.broker_ports(*leader).internal);
-    let asked = async {
-        let options = EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: 1 << 20 };
+    let transfer = async {
+        let options =
+            EndpointOptions { connect_timeout: REQUEST_TIMEOUT, frame_bytes_max: 1 << 20 };
         // This endpoint is not a member, so its address is never contacted.
         let endpoint = Endpoint::new("zeebe-cluster", Address::new("127.0.0.1", 1), options);
         let messenger = Messenger::new(endpoint, MessengerOptions::default());
         let payload = format!("{partition} {to}").into();
-        messenger.request(&address, HAND_OVER, payload, PATIENCE * 5).await
+        messenger.request(&address, HAND_OVER, payload, REQUEST_TIMEOUT * 5).await
     };
     // Use a separate thread: the caller may be inside a runtime, where another runtime can neither
     // block nor be dropped.
-    let ask = || -> Result<()> {
+    let run = || -> Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(asked)?;
+        runtime.block_on(transfer)?;
         Ok(())
     };
-    std::thread::scope(|scope| scope.spawn(ask).join())
-        .map_err(|_| anyhow::anyhow!("the thread that asks panicked"))??;
+    std::thread::scope(|scope| scope.spawn(run).join())
+        .map_err(|_| anyhow::anyhow!("the request thread panicked"))??;
     let began = Instant::now();
     while self::leaders(shape).get(&partition) != Some(&to) {
-        ensure!(began.elapsed() < PATIENCE * 20, "broker {to} does not lead partition {partition}");
+        ensure!(
+            began.elapsed() < REQUEST_TIMEOUT * 20,
+            "broker {to} does not lead partition {partition}"
+        );
         std::thread::sleep(Duration::from_millis(20));
     }
     println!("broker {to} leads partition {partition}");

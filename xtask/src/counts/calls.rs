@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result};
 
 use crate::cache;
-use crate::load::valgrind::{tell, under_valgrind};
+use crate::load::valgrind::{monitor_command, under_valgrind};
 use crate::load::{Call, Rig};
 
 /// Number of sequential calls in a window. The lowest count of several windows is used, because
@@ -26,9 +26,9 @@ pub fn count() -> Result<Vec<(String, f64)>> {
     for call in Call::ALL {
         let (mut client, mut lowest) = (rig.clients(call, 1, 1)?, [f64::MAX; COUNTED.len()]);
         for _ in 0..WINDOWS {
-            tell(&rig, "zero")?;
+            monitor_command(&rig, "zero")?;
             rig.run(&mut client, CALLS)?;
-            tell(&rig, "dump")?;
+            monitor_command(&rig, "dump")?;
             dumps += 1;
             let profile = std::fs::read_to_string(folder.join(format!("out.{dumps}")))?;
             for (lowest, all) in lowest.iter_mut().zip(read_profile(&profile)?) {
@@ -63,8 +63,8 @@ pub fn copies() -> Result<Vec<(String, f64)>> {
         rig.stop()?;
         let report: serde_json::Value =
             serde_json::from_slice(&std::fs::read(folder.join("out"))?)?;
-        let places = report["pps"].as_array().context("no places")?;
-        Ok(places.iter().filter_map(|place| place["tb"].as_f64()).sum())
+        let call_sites = report["pps"].as_array().context("no call sites")?;
+        Ok(call_sites.iter().filter_map(|site| site["tb"].as_f64()).sum())
     };
     let with_variables = Call::ALL.into_iter().filter(|call| call.documents() > 0);
     with_variables
@@ -105,7 +105,7 @@ fn read_profile(profile: &str) -> Result<[f64; COUNTED.len()]> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_profile_gives_its_totals_and_the_calls_from_all_places() {
+    fn a_profile_yields_totals_and_calls_from_all_call_sites() {
         let profile = "events: Ir Ge sysCount sysTime\nfn=a\ncfn=mi_malloc_aligned\ncalls=3 0\n0 9\n\
                        cfn=clock_gettime@@GLIBC_2.17\ncalls=1 0\nfn=b\ncfn=mi_realloc_aligned\ncalls=4 0\n\
                        cfn=write\ncalls=2 25\ntotals: 900 50 6 1\n";

@@ -60,7 +60,7 @@ pub fn run(binary: &Path) -> Result<()> {
         r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1200 250" font-family="sans-serif" font-size="12" text-anchor="middle">"#,
         "\n<rect width=\"1200\" height=\"250\" fill=\"white\"/>\n",
     ));
-    for (place, (name, values, shape)) in SERIES.into_iter().enumerate() {
+    for (index, (name, values, shape)) in SERIES.into_iter().enumerate() {
         let mut points = Vec::new();
         for value in values {
             let mut loaded = Loaded::start(binary, shape(value))?;
@@ -72,7 +72,7 @@ pub fn run(binary: &Path) -> Result<()> {
         let cells: Vec<_> =
             points.iter().map(|(value, ratio)| format!("{value}: **{ratio:.1}**")).collect();
         println!("| {name} | {} |", cells.join(" | "));
-        draw(&mut plot, 240 * place + 30, name, &points)?;
+        draw(&mut plot, 240 * index + 30, name, &points)?;
     }
     Ok(std::fs::write(root().join(PLOT), plot + "</svg>\n")?)
 }

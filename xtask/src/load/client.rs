@@ -72,7 +72,7 @@ pub struct Request {
     rpc: &'static str,
     bytes: Bytes,
     /// The minimum response size in bytes.
-    least: usize,
+    min_bytes: usize,
 }
 
 impl Client {
@@ -96,7 +96,7 @@ impl Client {
             if call == Call::Push {
                 tokio::spawn(rpc(sender.clone(), request.clone()));
             }
-            senders.push((sender, request, stub.apart(), job_type));
+            senders.push((sender, request, stub.with_new_connection(), job_type));
         }
         let mut clients = Vec::new();
         for (sender, request, stub, job_type) in senders.into_iter().cycle().take(count) {
@@ -172,7 +172,7 @@ impl Request {
                     max_jobs_to_activate: BATCH as i32,
                     ..Default::default()
                 };
-                Self { least: BATCH * variables.len(), ..Self::grpc("ActivateJobs", &poll) }
+                Self { min_bytes: BATCH * variables.len(), ..Self::grpc("ActivateJobs", &poll) }
             }
             Call::Push => {
                 let stream = pb::StreamActivatedJobsRequest {
@@ -190,14 +190,18 @@ impl Request {
                      Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
                     body.len()
                 );
-                Self { rpc: "", bytes: text.into(), least: 0 }
+                Self { rpc: "", bytes: text.into(), min_bytes: 0 }
             }
         }
     }
 
     fn grpc(rpc: &'static str, message: &impl Message) -> Self {
         let length = (message.encoded_len() as u32).to_be_bytes();
-        Self { rpc, bytes: [&[0], &length[..], &message.encode_to_vec()].concat().into(), least: 1 }
+        Self {
+            rpc,
+            bytes: [&[0], &length[..], &message.encode_to_vec()].concat().into(),
+            min_bytes: 1,
+        }
     }
 }
 
@@ -208,36 +212,36 @@ async fn dial(port: u16) -> Result<TcpStream> {
 }
 
 /// Sends a call with a deadline, as Zeebe's clients do.
-async fn rpc(sender: SendRequest<Bytes>, Request { rpc, bytes, least }: Request) -> Result<()> {
+async fn rpc(sender: SendRequest<Bytes>, Request { rpc, bytes, min_bytes }: Request) -> Result<()> {
     let head = http::Request::post(format!("http://localhost/gateway_protocol.Gateway/{rpc}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .header("grpc-timeout", "10M");
-    let (answer, mut sending) = sender.ready().await?.send_request(head.body(())?, false)?;
+    let (response, mut sending) = sender.ready().await?.send_request(head.body(())?, false)?;
     sending.send_data(bytes, true)?;
-    let ((head, mut body), mut received) = (answer.await?.into_parts(), 0);
+    let ((head, mut body), mut received) = (response.await?.into_parts(), 0);
     while let Some(data) = body.data().await.transpose()? {
         received += data.len();
         body.flow_control().release_capacity(data.len())?;
     }
     let end = body.trailers().await?.unwrap_or(head.headers);
     let is_ok = end.get("grpc-status").is_some_and(|status| status == "0");
-    ensure!(is_ok && received >= least, "{rpc} ended after {received} bytes: {end:?}");
+    ensure!(is_ok && received >= min_bytes, "{rpc} ended after {received} bytes: {end:?}");
     Ok(())
 }
 
 async fn post(stream: &mut TcpStream, request: &Request) -> Result<()> {
     stream.write_all(&request.bytes).await?;
-    let mut answer = Vec::with_capacity(1024);
-    while !complete(&answer)? {
-        ensure!(stream.read_buf(&mut answer).await? > 0, "closed in the middle of an answer");
+    let mut response = Vec::with_capacity(1024);
+    while !complete(&response)? {
+        ensure!(stream.read_buf(&mut response).await? > 0, "closed in the middle of a response");
     }
     Ok(())
 }
 
 /// Whether the response is complete. An unsuccessful response is an error.
-fn complete(answer: &[u8]) -> Result<bool> {
-    let text = std::str::from_utf8(answer)?;
+fn complete(response: &[u8]) -> Result<bool> {
+    let text = std::str::from_utf8(response)?;
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return Ok(false) };
     if !head.starts_with("HTTP/1.1 200") {
         bail!("{text}");

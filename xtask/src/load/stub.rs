@@ -84,7 +84,7 @@ impl Stub {
     }
 
     /// Returns a copy that pushes over a separate connection, as another broker would.
-    pub fn apart(&self) -> Self {
+    pub fn with_new_connection(&self) -> Self {
         let messenger = Messenger::new(self.messenger.endpoint().clone(), Default::default());
         Self { messenger, ..self.clone() }
     }
@@ -94,8 +94,11 @@ impl Stub {
         let known = self.streams.wait_for(|streams| streams.contains_key(job_type.as_bytes()));
         let (gateway, push) =
             tokio::time::timeout(PATIENCE, known).await??[job_type.as_bytes()].clone();
-        let answer = self.messenger.request(&gateway, "stream-push", push, PATIENCE).await?;
-        anyhow::ensure!(answer == encoded(&PushStreamResponse), "a push is refused: {answer:?}");
+        let response = self.messenger.request(&gateway, "stream-push", push, PATIENCE).await?;
+        anyhow::ensure!(
+            response == encoded(&PushStreamResponse),
+            "a push is refused: {response:?}"
+        );
         Ok(())
     }
 }
@@ -103,7 +106,7 @@ impl Stub {
 fn handlers(partitions: u16, job: JobRecord, added: watch::Sender<Streams>) -> Handlers {
     let mut handlers = Handlers::new();
     let (job_keys, jobs) = (vec![KEY.0; BATCH], vec![job.clone(); BATCH]);
-    // Else a gateway that asks for several polls at once would take the partition for empty.
+    // Otherwise a gateway that combines several polls would consider the partition empty.
     let batch = JobBatchRecord { job_keys, jobs, truncated: true, ..Default::default() }.to_bytes();
     for partition in 1..=partitions {
         let batch = batch.clone();
@@ -126,15 +129,15 @@ fn handlers(partitions: u16, job: JobRecord, added: watch::Sender<Streams>) -> H
 }
 
 fn replying(
-    answer: impl Fn(net::Message) -> Result<Bytes, DecodeError> + Send + Sync + 'static,
+    handler: impl Fn(net::Message) -> Result<Bytes, DecodeError> + Send + Sync + 'static,
 ) -> impl net::Handler {
-    move |message, responder: Responder| match answer(message) {
+    move |message, responder: Responder| match handler(message) {
         Ok(payload) => responder.reply(payload),
         Err(error) => responder.error(error.to_string()),
     }
 }
 
-/// A command's own record as its event; for a poll, the `batch`.
+/// Echoes a command's record as its event, or responds with `batch` to a poll.
 fn event(command: &Bytes, batch: &Bytes) -> Result<Bytes, DecodeError> {
     let command = ExecuteCommandRequest::decode(command)?;
     let value_type = ValueType::from_wire(command.value_type);

@@ -1,4 +1,4 @@
-//! The gateway of a [`Rig`] under valgrind.
+//! Runs the gateway of a [`Rig`] under valgrind.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,8 @@ use anyhow::{Result, ensure};
 use super::Rig;
 use crate::{gateway, root};
 
-/// A script that runs the binary with the shipped file. The last of the `options` gets the file `out` in `folder`.
+/// Writes a script that runs the binary under valgrind with the shipped configuration. The last of
+/// the `options` receives the path of the file `out` in `folder` as its value.
 pub fn under_valgrind(folder: &Path, options: &str) -> Result<PathBuf> {
     std::fs::create_dir_all(folder)?;
     let (script, out, binary) =
@@ -25,10 +26,10 @@ pub fn under_valgrind(folder: &Path, options: &str) -> Result<PathBuf> {
     Ok(script)
 }
 
-/// Gives the tool a command, and returns what it prints.
-pub fn tell(rig: &Rig, command: &str) -> Result<String> {
+/// Sends a monitor command to the valgrind tool and returns its output.
+pub fn monitor_command(rig: &Rig, command: &str) -> Result<String> {
     let pid = format!("--pid={}", rig.gateway.pid());
-    let told = Command::new("vgdb").args([&pid, command]).output()?;
-    ensure!(told.status.success(), "vgdb: {}", String::from_utf8_lossy(&told.stderr));
-    Ok(String::from_utf8(told.stdout)?)
+    let output = Command::new("vgdb").args([&pid, command]).output()?;
+    ensure!(output.status.success(), "vgdb: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
 }

@@ -25,42 +25,43 @@ const STARTS: usize = 5;
 pub fn run(binary: &Path) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let folder = cache()?.join("figures-data");
-    let start = |kept: bool| {
+    let start = |persistent: bool| {
         let data = format!("broker.data={}", folder.display());
-        let set: &[&str] = if kept { &[&data] } else { &[] };
-        let log = cache()?.join(if kept { "figures-kept.log" } else { "figures-memory.log" });
+        let set: &[&str] = if persistent { &[&data] } else { &[] };
+        let log = cache()?.join(if persistent { "figures-kept.log" } else { "figures-memory.log" });
         Gateway::start(binary, Behind::Embedded, set, log)
     };
-    let forget = || match std::fs::remove_dir_all(&folder) {
+    let delete_data = || match std::fs::remove_dir_all(&folder) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     };
 
     let mut ready = [Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {
-        for (kept, times) in ready.iter_mut().enumerate() {
-            forget()?;
-            let gateway = start(kept == 1)?;
+        for (persistent, times) in ready.iter_mut().enumerate() {
+            delete_data()?;
+            let gateway = start(persistent == 1)?;
             times.push(gateway.ready_after.as_secs_f64() * 1000.0);
             gateway.stop()?;
         }
     }
-    let [memory, kept] = ready.map(Spread::of);
+    let [memory, persistent] = ready.map(Spread::of);
     println!(
-        "ready after exec, {ROUNDS} starts: {memory} ms in memory, {kept} ms with a new folder"
+        "ready after exec, {ROUNDS} starts: {memory} ms in memory, {persistent} ms with a new folder"
     );
 
-    forget()?;
-    let (memory, kept) = (start(false)?, start(true)?);
+    delete_data()?;
+    let (memory, persistent) = (start(false)?, start(true)?);
     let mut ratios = Vec::new();
     runtime.block_on(async {
-        for gateway in [&memory, &kept] {
+        for gateway in [&memory, &persistent] {
             deploy(&address(gateway)).await?;
             create(gateway, CREATIONS).await?;
         }
         for round in 0..ROUNDS {
             // Alternate the order to avoid bias.
-            let (first, second) = if round % 2 == 0 { (&memory, &kept) } else { (&kept, &memory) };
+            let (first, second) =
+                if round % 2 == 0 { (&memory, &persistent) } else { (&persistent, &memory) };
             let times = (create(first, CREATIONS).await?, create(second, CREATIONS).await?);
             let ratio = times.1.as_secs_f64() / times.0.as_secs_f64();
             ratios.push(if round % 2 == 0 { ratio } else { 1.0 / ratio });
@@ -68,16 +69,16 @@ pub fn run(binary: &Path) -> Result<()> {
         anyhow::Ok(())
     })?;
     println!(
-        "{CREATIONS} creations, 1 KB of variables, {IN_FLIGHT} in flight, {ROUNDS} times by turns: with a \
+        "{CREATIONS} creations, 1 KB of variables, {IN_FLIGHT} in flight, {ROUNDS} alternating rounds: with a \
          folder they take {} times as long as in memory",
         Spread::of(ratios)
     );
     memory.stop()?;
-    kept.stop()?;
+    persistent.stop()?;
 
-    forget()?;
-    let (memory, kept) = (start(false)?, start(true)?);
-    for (gateway, name) in [(&memory, "in memory"), (&kept, "with a folder")] {
+    delete_data()?;
+    let (memory, persistent) = (start(false)?, start(true)?);
+    for (gateway, name) in [(&memory, "in memory"), (&persistent, "with a folder")] {
         runtime.block_on(async {
             deploy(&address(gateway)).await?;
             create(gateway, WAITING).await
@@ -86,7 +87,7 @@ pub fn run(binary: &Path) -> Result<()> {
         println!("RSS with {WAITING} waiting instances of 1 KB, {name}: {size:.0} MB");
     }
     memory.stop()?;
-    let mut running = kept;
+    let mut running = persistent;
     for how in ["stopped", "killed"] {
         let mut times = Vec::new();
         for _ in 0..STARTS {
@@ -105,7 +106,7 @@ pub fn run(binary: &Path) -> Result<()> {
         );
     }
     running.stop()?;
-    Ok(forget()?)
+    Ok(delete_data()?)
 }
 
 fn address(gateway: &Gateway) -> String {
@@ -120,7 +121,7 @@ async fn create(gateway: &Gateway, count: i64) -> Result<Duration> {
     for _ in 0..CONNECTIONS {
         let channel = Channel::from_shared(address(gateway))?.connect().await?;
         for _ in 0..IN_FLIGHT / CONNECTIONS {
-            callers.spawn(one_after_the_other(channel.clone(), Arc::clone(&left)));
+            callers.spawn(create_sequentially(channel.clone(), Arc::clone(&left)));
         }
     }
     while let Some(ended) = callers.join_next().await {
@@ -129,7 +130,7 @@ async fn create(gateway: &Gateway, count: i64) -> Result<Duration> {
     Ok(began.elapsed())
 }
 
-async fn one_after_the_other(channel: Channel, left: Arc<AtomicI64>) -> Result<()> {
+async fn create_sequentially(channel: Channel, left: Arc<AtomicI64>) -> Result<()> {
     let mut client = GatewayClient::new(channel);
     let request: pb::CreateProcessInstanceRequest = create_request();
     while left.fetch_sub(1, Ordering::Relaxed) > 0 {

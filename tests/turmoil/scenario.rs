@@ -12,12 +12,12 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use turmoil::Sim;
 
-use crate::hosts::{self, BROKER, GATEWAYS, PARTITIONS, Stage, gateway_name};
+use crate::hosts::{self, BROKER, GATEWAYS, PARTITIONS, SharedState, gateway_name};
 
 /// The resolution of simulated time.
 const TICK: Duration = Duration::from_millis(10);
 /// Time for the initial discovery.
-const MEETING: Duration = Duration::from_secs(5);
+const DISCOVERY: Duration = Duration::from_secs(5);
 /// Time after the last fault within which every gateway must know all leaders again.
 const LEADERS: Duration = Duration::from_secs(30);
 /// Time for the effects of faults to clear: half-open connections, job locks and pending calls.
@@ -31,11 +31,11 @@ const DRAINING: Duration = Duration::from_secs(40);
 #[derive(Debug, PartialEq)]
 pub struct Outcome {
     pub simulated: Duration,
-    answers: u64,
+    responses: u64,
     jobs: u64,
     created: usize,
-    broker_lives: u64,
-    gateway_lives: u64,
+    broker_generation: u64,
+    gateway_starts: u64,
     /// A hash of everything that clients observed.
     trace: u64,
     healed_in: Duration,
@@ -46,14 +46,14 @@ impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:?}, answers {}, created {}, jobs {}, lives of the broker {}, of \
+            "{:?}, responses {}, created {}, jobs {}, starts of the broker {}, of \
              gateways {}, leaders known again after {:?}, errors {:?}",
             self.simulated,
-            self.answers,
+            self.responses,
             self.created,
             self.jobs,
-            self.broker_lives,
-            self.gateway_lives,
+            self.broker_generation,
+            self.gateway_starts,
             self.healed_in,
             self.errors
         )
@@ -80,33 +80,33 @@ struct World {
     seed: u64,
     rng: StdRng,
     sim: Sim<'static>,
-    stage: Rc<Stage>,
+    state: Rc<SharedState>,
     /// Event log for failure messages.
-    diary: Vec<String>,
+    events: Vec<String>,
     panics: usize,
 }
 
 /// Runs a simulation with `faults` faults.
-pub fn live(seed: u64, faults: u64) -> Outcome {
+pub fn run(seed: u64, faults: u64) -> Outcome {
     count_panics();
     let mut world = World::new(seed);
-    world.until("leaders", MEETING, World::knows_leaders);
-    world.stage.ledger.borrow_mut().faulty = true;
+    world.until("leaders", DISCOVERY, World::knows_leaders);
+    world.state.ledger.borrow_mut().faulty = true;
     for _ in 0..faults {
-        world.bad_day();
+        world.inject_fault();
     }
     let healed_in = world.heal();
     world.run(SETTLING);
-    world.calm();
+    world.run_without_faults();
     world.drain();
-    let ledger = world.stage.ledger.borrow();
+    let ledger = world.state.ledger.borrow();
     Outcome {
         simulated: world.sim.elapsed(),
-        answers: ledger.answers,
+        responses: ledger.responses,
         jobs: ledger.jobs,
         created: ledger.created_count(),
-        broker_lives: ledger.broker_lives,
-        gateway_lives: ledger.gateway_lives,
+        broker_generation: ledger.broker_generation,
+        gateway_starts: ledger.gateway_starts,
         trace: ledger.trace,
         healed_in,
         errors: ledger.errors.clone(),
@@ -128,27 +128,27 @@ impl World {
             .udp_capacity(1024)
             .enable_random_order()
             .build();
-        let stage = Stage::new();
+        let state = SharedState::new();
         // Errors are expected during the cold start, before any broker can respond.
-        stage.ledger.borrow_mut().faulty = true;
-        let shared = Rc::clone(&stage);
+        state.ledger.borrow_mut().faulty = true;
+        let shared = Rc::clone(&state);
         sim.host(BROKER, move || hosts::broker(Rc::clone(&shared)));
         for number in 0..GATEWAYS {
-            let shared = Rc::clone(&stage);
+            let shared = Rc::clone(&state);
             sim.host(gateway_name(number), move || hosts::gateway(Rc::clone(&shared), number));
         }
         let (rng, panics) = (StdRng::seed_from_u64(seed), PANICS.get());
-        Self { seed, rng, sim, stage, diary: Vec::new(), panics }
+        Self { seed, rng, sim, state, events: Vec::new(), panics }
     }
 
     fn fail(&self, text: &str) -> ! {
-        let diary = self.diary.join("\n");
-        panic!("SIM_SEED={} at {:?}: {text}\n{diary}", self.seed, self.sim.elapsed());
+        let events = self.events.join("\n");
+        panic!("SIM_SEED={} at {:?}: {text}\n{events}", self.seed, self.sim.elapsed());
     }
 
-    fn note(&mut self, text: String) {
+    fn record(&mut self, text: String) {
         log::info!("event=fault at={:?} text=\"{text}\"", self.sim.elapsed());
-        self.diary.push(format!("{:?} {text}", self.sim.elapsed()));
+        self.events.push(format!("{:?} {text}", self.sim.elapsed()));
     }
 
     fn step(&mut self) {
@@ -165,16 +165,16 @@ impl World {
         while self.sim.elapsed() < end {
             self.step();
             if self.sim.elapsed().subsec_millis() == 0 {
-                self.look();
+                self.check();
             }
         }
-        self.look();
+        self.check();
     }
 
     /// Runs until the condition holds, for at most `time`, and returns the elapsed time.
-    fn until(&mut self, what: &str, time: Duration, is_so: impl Fn(&Self) -> bool) -> Duration {
+    fn until(&mut self, what: &str, time: Duration, condition: impl Fn(&Self) -> bool) -> Duration {
         let begin = self.sim.elapsed();
-        while !is_so(self) {
+        while !condition(self) {
             if self.sim.elapsed() - begin > time {
                 self.fail(&format!("not within {time:?}: {what}"));
             }
@@ -184,20 +184,20 @@ impl World {
     }
 
     /// Fails if an invariant is violated.
-    fn look(&self) {
-        let mut ledger = self.stage.ledger.borrow_mut();
-        ledger.look(self.sim.elapsed());
-        let mut complaints = ledger.complaints.clone();
+    fn check(&self) {
+        let mut ledger = self.state.ledger.borrow_mut();
+        ledger.check(self.sim.elapsed());
+        let mut violations = ledger.violations.clone();
         drop(ledger);
-        for gateway in self.stage.gateways.borrow().iter().flatten() {
+        for gateway in self.state.gateways.borrow().iter().flatten() {
             for actor in gateway.actors() {
                 if actor.restarts.panic > 0 {
-                    complaints.push(format!("{}: {:?}", actor.name, actor.last_panic));
+                    violations.push(format!("{}: {:?}", actor.name, actor.last_panic));
                 }
             }
         }
-        if !complaints.is_empty() {
-            self.fail(&complaints.join("\n"));
+        if !violations.is_empty() {
+            self.fail(&violations.join("\n"));
         }
     }
 
@@ -206,7 +206,7 @@ impl World {
             let view = gateway.view();
             (1..=PARTITIONS).all(|partition| view.has_leader(PartitionId(partition)))
         };
-        self.stage.gateways.borrow().iter().all(|gateway| gateway.as_ref().is_some_and(leads))
+        self.state.gateways.borrow().iter().all(|gateway| gateway.as_ref().is_some_and(leads))
     }
 
     fn seconds(&mut self, from: u64, to: u64) -> Duration {
@@ -217,38 +217,38 @@ impl World {
         self.rng.random_range(0..GATEWAYS)
     }
 
-    fn bad_day(&mut self) {
+    fn inject_fault(&mut self) {
         let number = self.any_gateway();
         let gateway = gateway_name(number);
         match self.rng.random_range(0..8) {
             0 => {
-                self.note(format!("{gateway} and the broker are cut off from each other"));
+                self.record(format!("{gateway} and the broker are cut off from each other"));
                 self.sim.partition(gateway.as_str(), BROKER);
             }
             1 => {
-                self.note(format!("nothing gets from {gateway} to the broker"));
+                self.record(format!("nothing gets from {gateway} to the broker"));
                 self.sim.partition_oneway(gateway.as_str(), BROKER);
             }
             2 => {
-                self.note(format!("nothing gets from the broker to {gateway}"));
+                self.record(format!("nothing gets from the broker to {gateway}"));
                 self.sim.partition_oneway(BROKER, gateway.as_str());
             }
             3 => {
-                self.note(format!("all between {gateway} and the broker is held"));
+                self.record(format!("all traffic between {gateway} and the broker is held"));
                 self.sim.hold(gateway.as_str(), BROKER);
             }
             4 => {
                 let latency = Duration::from_millis(self.rng.random_range(50..2_000));
-                self.note(format!("{gateway} to the broker takes {latency:?}"));
+                self.record(format!("{gateway} to the broker takes {latency:?}"));
                 self.sim.set_link_latency(gateway.as_str(), BROKER, latency);
             }
             5 => self.crash_broker(),
             6 => self.crash_gateway(number),
             _ => {
-                self.note("everybody is cut off from everybody".to_owned());
-                let everybody = self.everybody();
+                self.record("all hosts are partitioned from each other".to_owned());
+                let all_hosts = self.all_hosts();
                 for (one, other) in [(0, 1), (0, 2), (1, 2)] {
-                    self.sim.partition(everybody[one].as_str(), everybody[other].as_str());
+                    self.sim.partition(all_hosts[one].as_str(), all_hosts[other].as_str());
                 }
             }
         }
@@ -256,17 +256,17 @@ impl World {
         self.run(time);
         // Often leave the network unrepaired, so that faults overlap.
         if self.rng.random_bool(0.6) {
-            self.mend();
+            self.repair();
             let time = self.seconds(0, 20);
             self.run(time);
         }
     }
 
-    fn mend(&mut self) {
-        self.note("the network is mended".to_owned());
-        let everybody = self.everybody();
-        for one in &everybody {
-            for other in &everybody {
+    fn repair(&mut self) {
+        self.record("the network is repaired".to_owned());
+        let all_hosts = self.all_hosts();
+        for one in &all_hosts {
+            for other in &all_hosts {
                 if one != other {
                     self.sim.release(one.as_str(), other.as_str());
                     self.sim.repair(one.as_str(), other.as_str());
@@ -277,41 +277,41 @@ impl World {
         }
     }
 
-    fn everybody(&self) -> Vec<String> {
+    fn all_hosts(&self) -> Vec<String> {
         (0..GATEWAYS).map(gateway_name).chain([BROKER.to_owned()]).collect()
     }
 
     /// Crashes the broker's process or its machine, then restarts it.
     fn crash_broker(&mut self) {
         let down = self.seconds(0, 25);
-        self.note(format!("the broker is down for {down:?} and forgets everything"));
+        self.record(format!("the broker is down for {down:?} and loses its state"));
         self.sim.crash(BROKER);
-        self.stage.broker.replace(None);
+        self.state.broker.replace(None);
         self.run(down);
         self.sim.bounce(BROKER);
     }
 
     fn crash_gateway(&mut self, number: usize) {
         let down = self.seconds(0, 25);
-        self.note(format!("gateway {number} is down for {down:?}"));
+        self.record(format!("gateway {number} is down for {down:?}"));
         self.sim.crash(gateway_name(number));
-        self.stage.gateways.borrow_mut()[number] = None;
-        self.stage.ledger.borrow_mut().forget(number);
+        self.state.gateways.borrow_mut()[number] = None;
+        self.state.ledger.borrow_mut().drop_pending(number);
         self.run(down);
         self.sim.bounce(gateway_name(number));
     }
 
     fn heal(&mut self) -> Duration {
-        self.mend();
+        self.repair();
         self.until("all leaders are known", LEADERS, Self::knows_leaders)
     }
 
     /// Checks that no call fails in the absence of faults.
-    fn calm(&mut self) {
-        self.stage.ledger.borrow_mut().faulty = false;
-        let before = self.stage.ledger.borrow().created_count();
+    fn run_without_faults(&mut self) {
+        self.state.ledger.borrow_mut().faulty = false;
+        let before = self.state.ledger.borrow().created_count();
         self.run(QUIET);
-        let created = self.stage.ledger.borrow().created_count() - before;
+        let created = self.state.ledger.borrow().created_count() - before;
         if created < 8 {
             self.fail(&format!("only {created} creations within {QUIET:?} without faults"));
         }
@@ -322,23 +322,23 @@ impl World {
     }
 
     fn observed<T>(&self, what: impl Fn(&serde_json::Value) -> T) -> T {
-        let broker = self.stage.broker.borrow();
+        let broker = self.state.broker.borrow();
         what(&broker.as_ref().expect("the broker runs").observe())
     }
 
     /// Checks that no created instance is lost and that the parked polls are served.
     fn drain(&mut self) {
-        self.stage.ledger.borrow_mut().faulty = true; // parked: the first creation finds no process
-        self.stage.creating.set(false);
-        let served = self.stage.parked_served.get();
-        self.stage.wake_parked.set(true);
+        self.state.ledger.borrow_mut().faulty = true; // parked: the first creation finds no process
+        self.state.creating.set(false);
+        let served = self.state.parked_served.get();
+        self.state.wake_parked.set(true);
         self.until("a parked poll is served", DRAINING, |world| {
-            world.stage.parked_served.get() > served
+            world.state.parked_served.get() > served
         });
         // The broker's status can be up to 100 ms old.
         self.run(Duration::from_secs(1));
         self.until("all work is done", DRAINING, |world| {
-            world.stage.ledger.borrow().is_idle()
+            world.state.ledger.borrow().is_idle()
                 && world.observed(|broker| {
                     let partitions = broker["partitions"].as_array().expect("partitions");
                     partitions
@@ -346,7 +346,7 @@ impl World {
                         .all(|partition| partition["stats"]["engine"]["process_instances"] == 0)
                 })
         });
-        let ledger = self.stage.ledger.borrow();
+        let ledger = self.state.ledger.borrow();
         let unseen = ledger.unseen();
         if unseen.len() > ledger.strays {
             self.fail(&format!("no client got the jobs of {unseen:#?}"));

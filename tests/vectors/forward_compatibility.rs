@@ -200,7 +200,7 @@ fn records_with_more_properties() {
 }
 
 #[test]
-fn pushes_and_stream_answers_of_a_newer_schema() {
+fn pushes_and_stream_responses_of_a_newer_schema() {
     let push: Bytes = support::bytes("command", "stream/stream-push-request.hex").into();
     let known = PushStreamRequest::decode(&push).expect("readable");
     assert_eq!(PushStreamRequest::decode(&newer(&push)).expect("readable"), known);
@@ -297,9 +297,9 @@ fn a_newer_broker_is_routed_to() {
     member.state = Some(MemberState::Alive);
     member.properties.insert(broker_info::PROPERTY.to_owned(), property);
     member.properties.insert("aNewProperty".to_owned(), "{\"x\":1}".to_owned());
-    let told = decode_gossip(&encode_gossip(&[member])).expect("readable").remove(0);
+    let received = decode_gossip(&encode_gossip(&[member])).expect("readable").remove(0);
     let mut directory = BrokerDirectory::new();
-    directory.apply(Millis(0), &Event::MemberAdded(told)).expect("readable");
+    directory.apply(Millis(0), &Event::MemberAdded(received)).expect("readable");
     let view = directory.view(Millis(0), None, []);
     assert_eq!(view.brokers[0].version, "9.1.0-alpha3");
     assert_eq!(view.partition(1).and_then(|seen| seen.leader), Some(info.node_id));
