@@ -1,22 +1,22 @@
-// Light, dark, or as the system has it.
+// The colour theme: light, dark or the system's.
 
 import { $ } from './dom.js';
 
-const KEPT = 'beegate-theme';
+const STORAGE_KEY = 'beegate-theme';
 
 function apply(name) {
   if (name) document.documentElement.dataset.theme = name;
   else delete document.documentElement.dataset.theme;
 }
 
-/** Makes the select with the id `theme` choose, and remembers the choice. */
+/** Connects the select with the id `theme`, and stores the user's choice. */
 export function theme() {
   const select = $('theme');
-  const kept = localStorage.getItem(KEPT) ?? '';
-  select.value = ['light', 'dark'].includes(kept) ? kept : '';
+  const stored = localStorage.getItem(STORAGE_KEY) ?? '';
+  select.value = ['light', 'dark'].includes(stored) ? stored : '';
   apply(select.value);
   select.addEventListener('change', () => {
-    localStorage.setItem(KEPT, select.value);
+    localStorage.setItem(STORAGE_KEY, select.value);
     apply(select.value);
   });
 }

@@ -74,7 +74,7 @@ def starts(page: Page) -> None:
     press(page, "process", "Start…")
     write(page, "#dialog textarea", "{no")
     press(page, "dialog", "Start")
-    eventually("what is no JSON is not sent", lambda: "no JSON" in page.text("dialog-wrong"))
+    eventually("what is no JSON is not sent", lambda: "not valid JSON" in page.text("dialog-wrong"))
     variables = {"customer": HOSTILE, "amount": 250}
     write(page, "#dialog textarea", json.dumps(variables)[:-1] + ', "big": 12345678901234567890}')
     press(page, "dialog", "Start")
@@ -108,7 +108,7 @@ def completes_a_task(page: Page) -> None:
 def resolves_an_incident(page: Page) -> None:
     press(page, "waits-rows", "Fail…")
     write(page, "#dialog label:last-child input", "the bank is closed")
-    press(page, "dialog", "Let it fail")
+    press(page, "dialog", "Fail the job")
     eventually("a job that failed is an incident", lambda: marked(page, "pay", "incidents"))
     eventually("whose message is shown", lambda: "the bank is closed" in page.text("incidents-rows"))
     page.quiet("after an incident")
@@ -160,7 +160,7 @@ def explains_jobs(page: Page) -> None:
     press(page, "instance-about", "Insurance claim, version 1")
     page.browser.open(f"{REST}/#jobs")
     page.live()
-    eventually("without jobs it says where they come from", lambda: "No job waits" in page.text("jobs-rows"))
+    eventually("without jobs it says where they come from", lambda: "No jobs are waiting" in page.text("jobs-rows"))
 
 
 def main() -> None:

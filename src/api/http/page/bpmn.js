@@ -1,11 +1,11 @@
-// Reads a model: what is in a process, and where its authors drew it.
+// The BPMN reader: extracts the elements of a process and their diagram positions.
 
 import { layout } from './layout.js';
 
 const CONTAINERS = new Set(['process', 'subProcess', 'adHocSubProcess', 'transaction']);
 const child = (element, name) => [...element.children].find((one) => one.localName === name);
 
-/** What a diagram has to know of an element. */
+/** The properties of an element that the diagram needs. */
 function describe(element) {
   const is = (name) => element.getAttribute(name);
   const parts = [...element.children];
@@ -39,7 +39,7 @@ function bounds(element) {
   return { x, y, width, height };
 }
 
-/** A plane of the model's own drawing. */
+/** Reads a plane of the model's diagram interchange data. */
 function drawn(plane) {
   const shapes = [];
   const edges = [];
@@ -56,8 +56,8 @@ function drawn(plane) {
 }
 
 /**
- * A process of a model: all its elements by id, and its drawings, the whole first and collapsed sub-processes after
- * it. A model without drawings gets one.
+ * Reads one process of a model: its elements by id, and its drawings, with the main one first and
+ * collapsed sub-processes after it. A model without a diagram is laid out automatically.
  */
 export function readModel(xml, processId) {
   const elements = new Map();

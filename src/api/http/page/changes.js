@@ -1,63 +1,63 @@
-// What people change of an instance. Each asks for what it needs first.
+// User actions on a process instance. Most open a dialog for their input first.
 
 import { get, send, withJson } from './api.js';
-import { ask, field } from './dialog.js';
+import { openDialog, field } from './dialog.js';
 import { make } from './dom.js';
 import { indented, jsonField } from './json.js';
-import { doing } from './notice.js';
+import { buttonAction } from './notice.js';
 
-const NAMES = 'Variables, as JSON';
+const VARIABLES_LABEL = 'Variables, as JSON';
 
-/** Does the work of a worker. */
+/** Completes a job in place of a worker. */
 export function complete({ jobKey, type }) {
-  const variables = jsonField(NAMES, '{}');
-  ask(`Complete the job “${type}”`, 'Complete', [variables], () => (
+  const variables = jsonField(VARIABLES_LABEL, '{}');
+  openDialog(`Complete the job “${type}”`, 'Complete', [variables], () => (
     send('POST', `jobs/${jobKey}/completion`, withJson({}, 'variables', variables.read()))));
 }
 
-/** Has a job fail, as a worker does. */
+/** Fails a job or throws a BPMN error, in place of a worker. */
 export function fail({ jobKey, type }) {
-  const code = field('Code of a BPMN error; without one the job fails and becomes an incident');
+  const code = field('BPMN error code; leave it empty to fail the job and raise an incident');
   const message = field('Message');
-  ask(`Let the job “${type}” fail`, 'Let it fail', [code, message], () => (code.read()
+  openDialog(`Fail the job “${type}”`, 'Fail the job', [code, message], () => (code.read()
     ? send('POST', `jobs/${jobKey}/error`, { errorCode: code.read(), errorMessage: message.read() })
     : send('POST', `jobs/${jobKey}/failure`, { retries: 0, errorMessage: message.read() })));
 }
 
 export function publish({ messageName: name, correlationKey }) {
-  const variables = jsonField(NAMES, '{}');
-  ask(`Publish the message “${name}”`, 'Publish', [variables], () => (
+  const variables = jsonField(VARIABLES_LABEL, '{}');
+  openDialog(`Publish the message “${name}”`, 'Publish', [variables], () => (
     send('POST', 'messages/publication', withJson({ name, correlationKey }, 'variables', variables.read()))));
 }
 
-/** Resolves an incident; one of a job without retries gets one first. */
-export const resolve = ({ incidentKey, jobKey }) => doing(async () => {
+/** Resolves an incident. If it belongs to a job, that job first gets one retry. */
+export const resolve = ({ incidentKey, jobKey }) => buttonAction(async () => {
   if (jobKey) await send('PATCH', `jobs/${jobKey}`, { changeset: { retries: 1 } });
   await send('POST', `incidents/${incidentKey}/resolution`);
 });
 
 export async function change({ variableKey, name, value, isTruncated, scopeKey }) {
-  const whole = isTruncated ? (await get(`variables/${variableKey}`)).value : value;
-  const input = jsonField('Value, as JSON', indented(whole), false);
-  ask(`Change “${name}”`, 'Change', [input], () => (
+  const fullValue = isTruncated ? (await get(`variables/${variableKey}`)).value : value;
+  const input = jsonField('Value, as JSON', indented(fullValue), false);
+  openDialog(`Change “${name}”`, 'Change', [input], () => (
     send('PUT', `element-instances/${scopeKey}/variables`, `{"variables":${withJson({}, name, input.read())},"local":true}`)));
 }
 
 export function setVariables(instance) {
-  const variables = jsonField(NAMES, '{\n  "name": "value"\n}');
-  ask('Set variables', 'Set', [variables], () => (
+  const variables = jsonField(VARIABLES_LABEL, '{\n  "name": "value"\n}');
+  openDialog('Set variables', 'Set', [variables], () => (
     send('PUT', `element-instances/${instance}/variables`, withJson({}, 'variables', variables.read()))));
 }
 
 const SPANS = [['minutes', 60000], ['hours', 3600000], ['days', 86400000]];
 
-/** Has the brokers see a later time for a moment, in which all timers fire that are due by then. */
-export function passTime({ startDate }) {
-  const amount = field('Time since the element began', { type: 'number', min: 0, step: 'any', value: 1, required: true });
+/** Briefly moves the brokers' clock forward, which fires all timers that are due by then. */
+export function advanceClock({ startDate }) {
+  const amount = field('Time since the element started', { type: 'number', min: 0, step: 'any', value: 1, required: true });
   const unit = make('select', { 'aria-label': 'Unit' }, ...SPANS.map(([name, ms]) => make('option', { value: ms }, name)));
-  const note = make('p', { class: 'muted' }, 'Timers of all instances fire that are due by then. Clusters allow it only where their clock may be changed.');
-  ask('Let time pass', 'Let it pass', [amount, make('p', {}, unit), note], async () => {
-    // A little more, as a timer begins after its element.
+  const note = make('p', { class: 'muted' }, 'All timers that are due by then fire, in every instance. On a cluster, this requires a controllable clock.');
+  openDialog('Advance the clock', 'Advance', [amount, make('p', {}, unit), note], async () => {
+    // Add a second, because a timer starts slightly after its element.
     const timestamp = new Date(startDate).getTime() + Math.ceil(Number(amount.read()) * Number(unit.value)) + 1000;
     await send('PUT', 'clock', { timestamp });
     await send('POST', 'clock/reset');
@@ -65,18 +65,18 @@ export function passTime({ startDate }) {
 }
 
 export function cancel(instance) {
-  const note = make('p', {}, 'All that it is doing ends. It cannot be continued.');
-  ask('Cancel this instance?', 'Cancel the instance', [note], () => send('POST', `process-instances/${instance}/cancellation`));
+  const note = make('p', {}, 'All its active elements are terminated. This cannot be undone.');
+  openDialog('Cancel this instance?', 'Cancel the instance', [note], () => send('POST', `process-instances/${instance}/cancellation`));
 }
 
-/** Ends an element and begins another instead. */
+/** Terminates an element and activates another instead. */
 export function move({ elementInstanceKey, elementId, processInstanceKey }, model) {
   const targets = [...model.elements.values()].filter((one) => (
     model.own(one.id) && one.id !== elementId && /(Task|^task|Event|Gateway|[aA]ctivity|[sS]ubProcess)$/.test(one.kind)
     && !one.host && !one.ofEvent && one.kind !== 'startEvent'));
   const select = make('select', {}, ...targets.map((one) => make('option', { value: one.id }, one.name || one.id)));
   const name = model.elements.get(elementId)?.name || elementId;
-  ask(`Move from “${name}”`, 'Move', [make('label', { class: 'line' }, 'Go on at', select)], () => (
+  openDialog(`Move from “${name}”`, 'Move', [make('label', { class: 'line' }, 'Continue at', select)], () => (
     send('POST', `process-instances/${processInstanceKey}/modification`, {
       activateInstructions: [{ elementId: select.value }], terminateInstructions: [{ elementInstanceKey }],
     })));

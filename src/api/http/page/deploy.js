@@ -1,8 +1,8 @@
-// Deploys files that are chosen or dropped on the page.
+// Deployment of files that are selected or dropped on the page.
 
 import { $ } from './dom.js';
 import { send } from './api.js';
-import { again } from './live.js';
+import { reload } from './live.js';
 import { notice } from './notice.js';
 
 const PARTS = [['processDefinition', 'processDefinitionId', 'processDefinitionVersion'], ['decisionDefinition', 'decisionDefinitionId', 'version'], ['form', 'formId', 'version']];
@@ -19,7 +19,7 @@ async function deploy(files) {
   } catch (error) {
     notice('bad', `Not deployed: ${error.message}`);
   }
-  again();
+  reload();
 }
 
 export function wireDeploy() {

@@ -1,4 +1,4 @@
-// Draws a model, and marks on it where instances stand.
+// The diagram: renders a model and marks the state of its instances.
 
 import { make, text } from './dom.js';
 import { count } from './format.js';
@@ -6,12 +6,12 @@ import { ICONS } from './icons.js';
 
 const SVG = 'http://www.w3.org/2000/svg';
 const MARGIN = 24;
-/** How wide a text beside an event may be. */
-const WORDS = 96;
+/** Width of an external label. */
+const LABEL_WIDTH = 96;
 const SHORT = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
 
-/** What is told of an element, each with its sign. */
-const SIGNS = [['incidents', '!'], ['active', '▶'], ['completed', '✓'], ['canceled', '×']];
+/** The states that are counted per element, each with its badge symbol. */
+const BADGES = [['incidents', '!'], ['active', '▶'], ['completed', '✓'], ['canceled', '×']];
 
 function svg(name, attributes = {}, ...children) {
   const element = document.createElementNS(SVG, name);
@@ -25,8 +25,8 @@ const box = (shape, radius, inset = 0, kind = 'shape') => svg('rect', {
   x: inset, y: inset, width: shape.width - 2 * inset, height: shape.height - 2 * inset, rx: radius, class: kind,
 });
 
-/** Text that breaks its lines itself. */
-const words = (value, x, y, width, height, kind) => svg('foreignObject', { x, y, width, height, class: kind }, make('div', {}, make('span', {}, value)));
+/** A label that wraps automatically. */
+const labelBox = (value, x, y, width, height, kind) => svg('foreignObject', { x, y, width, height, class: kind }, make('div', {}, make('span', {}, value)));
 
 const isContainer = (kind) => kind === 'participant' || kind === 'lane';
 const isEvent = (kind) => kind.endsWith('Event');
@@ -59,21 +59,21 @@ function activity(element, shape) {
   const signs = [element.repeats, element.compensates && 'compensate', element.kind === 'adHocSubProcess' && 'adHoc', element.holds && !open && 'closed'].filter(Boolean);
   signs.forEach((sign, index) => parts.push(path(ICONS[sign], 'icon', width / 2 + (index - (signs.length - 1) / 2) * 20, height - 12)));
   const above = signs.length > 0 ? 20 : 2;
-  parts.push(open ? words(element.name, 8, 4, width - 16, 24, 'words top') : words(element.name, 4, 2, width - 8, height - above - 2, 'words'));
+  parts.push(open ? labelBox(element.name, 8, 4, width - 16, 24, 'words top') : labelBox(element.name, 4, 2, width - 8, height - above - 2, 'words'));
   return parts;
 }
 
 /** Pools, lanes, data, notes and whatever else is drawn. */
 function other(element, shape) {
   const { width, height } = shape;
-  if (element.isEmpty) return [box(shape, 0), words(element.name, 0, 0, width, height, 'words')];
+  if (element.isEmpty) return [box(shape, 0), labelBox(element.name, 0, 0, width, height, 'words')];
   if (isContainer(element.kind)) {
     const title = shape.flat
       ? svg('text', { transform: `translate(19 ${height / 2}) rotate(-90)`, class: 'pool' }, element.name)
       : svg('text', { x: width / 2, y: 19, class: 'pool' }, element.name);
     return [box(shape, 0), title];
   }
-  if (element.kind === 'textAnnotation') return [path(`M12 0H0V${height}H12`, 'line'), words(element.name, 6, 2, width - 6, height, 'words note')];
+  if (element.kind === 'textAnnotation') return [path(`M12 0H0V${height}H12`, 'line'), labelBox(element.name, 6, 2, width - 6, height, 'words note')];
   if (element.kind === 'group') return [box(shape, 10, 0, 'line dashed')];
   if (element.kind.startsWith('dataStore')) {
     const curve = `C0 12 ${width} 12 ${width} 6`;
@@ -89,12 +89,14 @@ function content(element, shape) {
   return isActivity ? activity(element, shape) : other(element, shape);
 }
 
-/** The text beside an event, a gateway or data: where the model has it, else below. */
+/**
+ * The external label of an event, gateway or data object: at the model's position, or else below.
+ */
 function beside(element, shape) {
   if (!element.name || element.holds || /(task|activity|participant|lane|annotation)$/i.test(element.kind)) return null;
   const at = shape.label ?? { x: shape.x + shape.width / 2, y: shape.y + shape.height + 4, width: 0, height: 0 };
-  const width = Math.max(at.width, WORDS);
-  return words(element.name, at.x + at.width / 2 - width / 2, at.y, width, Math.max(at.height, 14), 'words beside');
+  const width = Math.max(at.width, LABEL_WIDTH);
+  return labelBox(element.name, at.x + at.width / 2 - width / 2, at.y, width, Math.max(at.height, 14), 'words beside');
 }
 
 function flow(element, { points, label }) {
@@ -109,13 +111,13 @@ function flow(element, { points, label }) {
     const middle = points[Math.floor((points.length - 1) / 2)];
     const next = points[Math.floor((points.length - 1) / 2) + 1];
     const at = label ?? { x: (middle[0] + next[0]) / 2, y: (middle[1] + next[1]) / 2 - 18, width: 0, height: 14 };
-    const width = Math.max(at.width, WORDS);
-    parts.push(words(element.name, at.x + at.width / 2 - width / 2, at.y, width, at.height, 'words beside'));
+    const width = Math.max(at.width, LABEL_WIDTH);
+    parts.push(labelBox(element.name, at.x + at.width / 2 - width / 2, at.y, width, at.height, 'words beside'));
   }
   return svg('g', { class: `flow ${element.kind}` }, ...parts);
 }
 
-/** What lies below what: pools, then what contains, then flows, then the rest, and last what sits on a border. */
+/** The stacking order: pools, containers, flows, other elements, and finally boundary events. */
 function depth(element) {
   if (isContainer(element.kind)) return 0;
   if (element.holds || element.kind === 'group') return 1;
@@ -130,15 +132,15 @@ function extent(shapes, edges) {
   }
   const side = (index, pick) => corners.reduce((found, corner) => pick(found, corner[index]), corners[0][index]);
   const [x, y] = [side(0, Math.min) - MARGIN, side(1, Math.min) - MARGIN];
-  // Texts below elements have no size of their own.
+  // Leave space for labels below elements, which have no bounds.
   return { x, y, width: side(0, Math.max) - x + MARGIN, height: side(1, Math.max) - y + MARGIN + 16 };
 }
 
-/** One badge after the other, from the right end of the upper border to the left. */
+/** Lays out the badges along the top border, from right to left. */
 function badges(shape, states) {
   const group = svg('g', { class: 'badges' });
   let right = shape.width + 8;
-  for (const [state, sign] of SIGNS) {
+  for (const [state, sign] of BADGES) {
     if (!states[state]) continue;
     const label = `${sign} ${SHORT.format(states[state])}`;
     const width = 10 + label.length * 7;
@@ -150,19 +152,19 @@ function badges(shape, states) {
   return group;
 }
 
-/** Scrolls `place`, and nothing around it, until an element is in its middle, if it cannot be seen. */
-function reveal(place, group) {
-  const [outer, inner] = [place.getBoundingClientRect(), group.getBoundingClientRect()];
+/** Scrolls only `container` to centre an element that is out of view. */
+function reveal(container, group) {
+  const [outer, inner] = [container.getBoundingClientRect(), group.getBoundingClientRect()];
   if (inner.right > outer.right || inner.bottom > outer.bottom) {
-    place.scrollBy(inner.left - outer.left - outer.width / 2, inner.top - outer.top - outer.height / 2);
+    container.scrollBy(inner.left - outer.left - outer.width / 2, inner.top - outer.top - outer.height / 2);
   }
 }
 
 /**
- * Draws a model into `place`. One element can be chosen, with the mouse or with arrows and Enter; `choose` gets its id,
- * or null when it is left.
+ * Renders a model into `container`. The user can select one element with the mouse, or with the
+ * arrow keys and Enter. `choose` receives its id, or null when it is deselected.
  */
-export function draw(place, { elements, drawings, own }, choose) {
+export function draw(container, { elements, drawings, own }, choose) {
   const nodes = new Map();
   const flows = new Map();
   let chosen = null;
@@ -205,16 +207,16 @@ export function draw(place, { elements, drawings, own }, choose) {
     picture.setAttribute('aria-label', inner ? `Inside ${inner.name || inner.id}` : 'Diagram');
     return make('figure', {}, ...(inner ? [make('figcaption', {}, `Inside “${inner.name || inner.id}”`)] : []), picture);
   });
-  place.replaceChildren(...pictures);
+  container.replaceChildren(...pictures);
 
-  // One stop for Tab; arrows go on from there.
+  // The diagram is a single tab stop; the arrow keys move within it.
   const order = [...nodes.values()].sort((a, b) => a.shape.x - b.shape.x || a.shape.y - b.shape.y).map(({ group }) => group);
   order[0]?.setAttribute('tabindex', 0);
-  place.onclick = ({ target }) => {
+  container.onclick = ({ target }) => {
     const id = target.closest('[data-id]')?.dataset.id;
     if (id) pick(id);
   };
-  place.onkeydown = (event) => {
+  container.onkeydown = (event) => {
     const at = order.indexOf(event.target);
     if (at < 0) return;
     const step = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 }[event.key];
@@ -229,26 +231,26 @@ export function draw(place, { elements, drawings, own }, choose) {
   };
 
   return {
-    /** Marks elements with how many of their instances are how, and the flows that were taken. */
+    /** Marks elements with their instance counts by state, and highlights the flows taken. */
     mark(states, taken = []) {
       const known = new Map(states.map((one) => [one.elementId, one]));
       for (const [id, { group, title, shape, element }] of nodes) {
         const own = known.get(id) ?? {};
-        const told = SIGNS.filter(([state]) => own[state]).map(([state]) => `${count(own[state])} ${state === 'incidents' && own[state] === 1 ? 'incident' : state}`);
-        const name = [named(element), ...told].join(', ');
+        const summary = BADGES.filter(([state]) => own[state]).map(([state]) => `${count(own[state])} ${state === 'incidents' && own[state] === 1 ? 'incident' : state}`);
+        const name = [named(element), ...summary].join(', ');
         if (title.textContent === name) continue;
         text(title, name);
-        for (const [state] of SIGNS) group.classList.toggle(state, Boolean(own[state]));
+        for (const [state] of BADGES) group.classList.toggle(state, Boolean(own[state]));
         group.querySelector('.badges')?.remove();
         group.append(badges(shape, own));
       }
       const busy = states.find((one) => (one.incidents || one.active) && nodes.has(one.elementId));
-      if (isNew && busy) reveal(place, nodes.get(busy.elementId).group);
+      if (isNew && busy) reveal(container, nodes.get(busy.elementId).group);
       isNew = false;
-      const gone = new Set(taken);
-      for (const [id, group] of flows) group.classList.toggle('taken', gone.has(id));
+      const takenIds = new Set(taken);
+      for (const [id, group] of flows) group.classList.toggle('taken', takenIds.has(id));
     },
-    /** Chooses nothing. */
+    /** Clears the selection. */
     leave() {
       if (chosen) pick(chosen);
     },

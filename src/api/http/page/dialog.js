@@ -1,20 +1,20 @@
-// Asks for what a change needs.
+// The modal dialog that collects the input of an action.
 
 import { $, make, text } from './dom.js';
-import { again } from './live.js';
+import { reload } from './live.js';
 
-let does = null;
+let onSubmit = null;
 
 /**
- * Opens the dialog: `fields` are what `json.js` and `form.js` make, or elements. `submit` changes something; what it
- * fails with is told, and the dialog stays.
+ * Opens the dialog. `fields` are DOM elements or fields from `json.js` and `form.js`. `submit`
+ * performs the action; if it fails, the dialog stays open and shows the error.
  */
-export function ask(title, action, fields, submit) {
+export function openDialog(title, action, fields, submit) {
   text($('dialog-title'), title);
   text($('dialog-do'), action);
   text($('dialog-wrong'), '');
   $('dialog-fields').replaceChildren(...fields.map((field) => field.element ?? field));
-  does = submit;
+  onSubmit = submit;
   $('dialog').showModal();
 }
 
@@ -31,9 +31,9 @@ export function wireDialog() {
     event.preventDefault();
     $('dialog-do').disabled = true;
     try {
-      await does();
+      await onSubmit();
       dialog.close();
-      again();
+      reload();
     } catch (error) {
       text($('dialog-wrong'), error.message);
     }

@@ -1,5 +1,5 @@
-// The fields of a form that is linked to a task or to the start of a process, from its form-js schema. What has no
-// simple control is asked for as JSON.
+// Renders the linked form of a task or start event from its form-js schema. Components without a
+// simple HTML control are edited as JSON.
 
 import { make } from './dom.js';
 import { jsonField } from './json.js';
@@ -12,20 +12,20 @@ function put(data, path, value) {
   inner[last] = value;
 }
 
-/** What to choose from; null if only the form's own expression says it. */
+/** The options of a component, or null if they come from an expression. */
 function options(part, variables) {
   const given = part.values ?? (part.valuesKey ? variables[part.valuesKey] : null);
   if (!Array.isArray(given)) return null;
   return given.map((one) => (typeof one === 'object' ? one : { label: String(one), value: one }));
 }
 
-/** Parts that hold nothing, or what only the form's own expressions know. */
-const SILENT = new Set(['button', 'expression', 'html', 'iframe', 'image', 'separator', 'spacer', 'table', 'documentPreview']);
+/** Components that hold no value, or only a computed one. */
+const WITHOUT_VALUE = new Set(['button', 'expression', 'html', 'iframe', 'image', 'separator', 'spacer', 'table', 'documentPreview']);
 
 const two = (number) => String(Math.trunc(number)).padStart(2, '0');
 
-/** A time as the form wants it: with the offset of this place, in UTC, or as it was typed. */
-function stamped(value, kind, format) {
+/** Serialises a time in the form's format: with the local offset, in UTC, or as entered. */
+function serializeTime(value, kind, format) {
   if (!value || kind === 'date' || format === 'no_timezone') return value || null;
   const moment = new Date(kind === 'time' ? `${new Date().toLocaleDateString('sv')}T${value}` : value);
   if (format === 'utc_normalized') return `${moment.toISOString().slice(kind === 'time' ? 11 : 0, 16)}Z`;
@@ -33,17 +33,17 @@ function stamped(value, kind, format) {
   return `${value}${offset < 0 ? '-' : '+'}${two(Math.abs(offset) / 60)}:${two(Math.abs(offset) % 60)}`;
 }
 
-/** What a date or time field shows of such a value. */
-function typed(value, kind) {
+/** Converts a serialised time to the value of a date or time input. */
+function inputTime(value, kind) {
   const text = String(value ?? '');
   if (kind === 'date') return text.slice(0, 10);
   if (kind === 'time') return text.slice(0, 5);
   return text.slice(0, 16);
 }
 
-const WORDS = { email: 'email', phone: 'tel' };
+const INPUT_TYPES = { email: 'email', phone: 'tel' };
 
-/** Makes a control for a part: `{ input, read }`; null where there is none for it. */
+/** Creates the control for a component, `{ input, read }`, or null if its type is unsupported. */
 function control(part, value, variables) {
   const { validate: rules = {} } = part;
   const common = {
@@ -57,7 +57,7 @@ function control(part, value, variables) {
   };
   switch (part.type) {
     case 'textfield':
-      return simple('input', { type: WORDS[rules.validationType] ?? 'text' }, (text) => text);
+      return simple('input', { type: INPUT_TYPES[rules.validationType] ?? 'text' }, (text) => text);
     case 'textarea':
       return simple('textarea', { rows: 4 }, (text) => text);
     case 'number':
@@ -67,8 +67,8 @@ function control(part, value, variables) {
       });
     case 'datetime': {
       const kind = part.subtype ?? 'date';
-      value = typed(value, kind);
-      return simple('input', { type: kind === 'datetime' ? 'datetime-local' : kind }, (text) => stamped(text, kind, part.timeSerializingFormat ?? 'utc_offset'));
+      value = inputTime(value, kind);
+      return simple('input', { type: kind === 'datetime' ? 'datetime-local' : kind }, (text) => serializeTime(text, kind, part.timeSerializingFormat ?? 'utc_offset'));
     }
     case 'checkbox': {
       const input = make('input', { type: 'checkbox', disabled: part.disabled, required: common.required });
@@ -98,7 +98,9 @@ function control(part, value, variables) {
   }
 }
 
-/** Fields for all parts of a schema, filled from variables; `read` gives JSON of what they hold. */
+/**
+ * Creates the fields of a schema, prefilled from variables. `read` returns their values as JSON.
+ */
 export function formFields(schema, variables) {
   const readers = [];
   const build = (part, outer) => {
@@ -110,7 +112,7 @@ export function formFields(schema, variables) {
     }
     if (part.type === 'text') return make('p', { class: 'prose' }, part.text ?? '');
     const key = part.key ?? part.path;
-    if (!key || SILENT.has(part.type)) return '';
+    if (!key || WITHOUT_VALUE.has(part.type)) return '';
     const path = [...outer, ...key.split('.')];
     const value = at(variables, path) ?? part.defaultValue;
     const label = part.label || part.dateLabel || part.timeLabel || key;

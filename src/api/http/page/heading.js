@@ -1,9 +1,9 @@
-// What the page is about at the moment.
+// The heading of the current view.
 
 import { $, text } from './dom.js';
 
-/** Makes these words the heading with this id, and the name of the tab. */
-export function heading(id, words) {
-  text($(id), words);
-  document.title = `${words} – beegate`;
+/** Sets the heading with this id, and the title of the tab. */
+export function heading(id, value) {
+  text($(id), value);
+  document.title = `${value} – beegate`;
 }

@@ -1,16 +1,16 @@
-// The elements that an instance came to.
+// The history of an instance: the elements that it has reached.
 
 import { $, num, rows } from './dom.js';
 import { search } from './api.js';
 import { pager } from './pager.js';
-import { standing } from './states.js';
+import { stateCell } from './states.js';
 import { took, when } from './times.js';
 
 const pages = pager($('history-pager'), 25);
 
-export const firstHistory = () => pages.reset();
+export const resetHistory = () => pages.reset();
 
-/** Gives the names of these elements by the keys of their instances. */
+/** Renders the history, and returns the element names by element instance key. */
 export async function drawHistory(instance, element, signal) {
   const filter = { processInstanceKey: instance, ...(element && { elementId: element }) };
   const order = ['startDate', 'elementInstanceKey'].map((field) => ({ field, order: 'DESC' }));
@@ -19,9 +19,9 @@ export async function drawHistory(instance, element, signal) {
   rows($('history-rows'), found.items.map((one) => ({
     key: one.elementInstanceKey,
     cells: [
-      one.elementName || one.elementId, one.type.toLowerCase().replaceAll('_', ' '), standing(one), when(one.startDate),
+      one.elementName || one.elementId, one.type.toLowerCase().replaceAll('_', ' '), stateCell(one), when(one.startDate),
       num(took(one)),
     ],
-  })), 'It has not come here.');
+  })), 'The instance has not reached this element.');
   return new Map(found.items.map((one) => [one.elementInstanceKey, one.elementName || one.elementId]));
 }

@@ -1,4 +1,4 @@
-// Signs in events, tasks and gateways: paths around 0, 0 that reach 8 to each side.
+// Icons of events, tasks and gateways: SVG paths centred on 0, 0 that extend 8 to each side.
 
 const RING = 'M0-8A8 8 0 1 0 0 8A8 8 0 1 0 0-8Z';
 

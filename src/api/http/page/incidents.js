@@ -1,4 +1,4 @@
-// What went wrong in an instance and in those that it called.
+// The incidents of an instance and of the instances that it called.
 
 import { $, buttons, link, num, rows } from './dom.js';
 import { search } from './api.js';
@@ -8,7 +8,7 @@ import { since } from './times.js';
 
 const pages = pager($('incidents-pager'), 10);
 
-export const firstIncidents = () => pages.reset();
+export const resetIncidents = () => pages.reset();
 
 export async function drawIncidents(instance, model, signal) {
   const request = { filter: { state: 'ACTIVE' }, sort: [{ field: 'creationTime', order: 'DESC' }], page: pages.wanted() };

@@ -1,32 +1,32 @@
-// One instance: where it stands, and all that is known of it.
+// The view of one process instance.
 
 import { $, link, make, rows, text, tone } from './dom.js';
 import { get, search } from './api.js';
 import { cancel, setVariables } from './changes.js';
 import { draw } from './diagram.js';
 import { heading } from './heading.js';
-import { drawHistory, firstHistory } from './history.js';
-import { drawIncidents, firstIncidents } from './incidents.js';
-import { again } from './live.js';
+import { drawHistory, resetHistory } from './history.js';
+import { drawIncidents, resetIncidents } from './incidents.js';
+import { reload } from './live.js';
 import { modelOf } from './models.js';
 import { pager } from './pager.js';
-import { mood, standing } from './states.js';
+import { stateTone, stateCell } from './states.js';
 import { when } from './times.js';
-import { drawVariables, firstVariables } from './variables.js';
+import { drawVariables, resetVariables } from './variables.js';
 import { drawWaits } from './waits.js';
 
 const called = pager($('called-pager'), 10);
-let shown = null;
+let currentKey = null;
 let diagram = null;
 let element = null;
 
-/** Shows only the history of one element; null: of all. */
+/** Filters the history by an element; null removes the filter. */
 function narrow(model, id) {
   element = id;
   $('history-element').hidden = id === null;
   if (id) text($('history-element'), `Only ${model.elements.get(id).name || id} ×`);
-  firstHistory();
-  again();
+  resetHistory();
+  reload();
 }
 
 function about(instance) {
@@ -49,7 +49,7 @@ async function drawCalled(key, signal) {
     key: one.processInstanceKey,
     cells: [
       link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'), one.processDefinitionName || one.processDefinitionId,
-      standing(one), when(one.startDate),
+      stateCell(one), when(one.startDate),
     ],
   })));
 }
@@ -58,9 +58,9 @@ async function refresh(key, signal) {
   const instance = await get(`process-instances/${key}`, signal);
   const model = await modelOf(instance, signal);
   const isRunning = !instance.endDate;
-  if (shown !== key) about(instance);
-  shown = key;
-  tone($('instance-state'), ...mood(instance));
+  if (currentKey !== key) about(instance);
+  currentKey = key;
+  tone($('instance-state'), ...stateTone(instance));
   for (const id of ['instance-cancel', 'variables-set']) $(id).hidden = !isRunning;
   diagram ??= draw($('instance-diagram'), model, (id) => narrow(model, id));
   const [statistics, flows, scopes] = await Promise.all([
@@ -72,14 +72,14 @@ async function refresh(key, signal) {
   return isRunning;
 }
 
-$('instance-cancel').addEventListener('click', () => cancel(shown));
-$('variables-set').addEventListener('click', () => setVariables(shown));
+$('instance-cancel').addEventListener('click', () => cancel(currentKey));
+$('variables-set').addEventListener('click', () => setVariables(currentKey));
 $('history-element').addEventListener('click', () => diagram.leave());
 
 export function open(key) {
-  [shown, diagram, element] = [null, null, null];
+  [currentKey, diagram, element] = [null, null, null];
   $('history-element').hidden = true;
   $('instance-diagram').replaceChildren();
-  for (const first of [called.reset, firstHistory, firstIncidents, firstVariables]) first();
+  for (const first of [called.reset, resetHistory, resetIncidents, resetVariables]) first();
   return (signal) => refresh(key, signal);
 }

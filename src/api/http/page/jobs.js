@@ -1,20 +1,22 @@
-// Jobs that wait, by type, and why.
+// The view of waiting jobs by type, with the reason why they wait.
 
 import { $, code, free, link, num, rows } from './dom.js';
 import { search } from './api.js';
 import { heading } from './heading.js';
 import { all } from './pager.js';
 import { since } from './times.js';
-import { OPEN, PEOPLE, isHeld } from './waits.js';
+import { OPEN, USER_TASK_TYPE, isActivated } from './waits.js';
 
-/** Types of which jobs wait. There may be many jobs of each, so the types are looked for one after the other. */
+/**
+ * Job types with waiting jobs. A type may have many jobs, so types are discovered incrementally.
+ */
 const types = new Set();
-/** How many new types are looked for at once. */
+/** Maximum number of searches for new types per refresh. */
 const ROUNDS = 20;
-/** A worker may need so long to ask again, in milliseconds. */
-const PATIENCE = 10000;
-/** One that has completed nothing for so long is not there any more. */
-const GONE = 60000;
+/** How long a worker may take to poll again, in milliseconds. */
+const POLL_GRACE = 10000;
+/** A worker that has completed nothing for this long is considered gone. */
+const WORKER_TIMEOUT = 60000;
 
 const waiting = { state: OPEN, retries: { $gt: 0 } };
 
@@ -27,38 +29,38 @@ async function findTypes(signal) {
   }
 }
 
-async function look(type, signal) {
-  const ask = (filter, field, order) => search('jobs', { filter: { type, ...filter }, sort: [{ field, order }], page: { limit: 1 } }, signal);
-  const [open, done] = await Promise.all([ask(waiting, 'jobKey', 'ASC'), ask({ state: 'COMPLETED' }, 'endTime', 'DESC')]);
+async function inspect(type, signal) {
+  const findFirst = (filter, field, order) => search('jobs', { filter: { type, ...filter }, sort: [{ field, order }], page: { limit: 1 } }, signal);
+  const [open, done] = await Promise.all([findFirst(waiting, 'jobKey', 'ASC'), findFirst({ state: 'COMPLETED' }, 'endTime', 'DESC')]);
   return { type, total: open.page, oldest: open.items[0], last: done.items[0] };
 }
 
-/** Sign and words for why the oldest job of a type waits. */
+/** The tone and message that explain why the oldest job of a type is waiting. */
 function why({ type, oldest, last }) {
-  if (type === PEOPLE) return ['idle', 'They wait for people: these user tasks are made for job workers'];
-  if (isHeld(oldest)) return ['good', 'A worker has the oldest'];
+  if (type === USER_TASK_TYPE) return ['idle', 'These are user tasks implemented by job workers'];
+  if (isActivated(oldest)) return ['good', 'A worker has activated the oldest job'];
   const age = (moment) => Date.now() - new Date(moment ?? 0);
-  if (age(oldest.creationTime) < PATIENCE) return ['good', 'They are new'];
-  if (oldest.errorMessage && age(oldest.lastUpdateTime) < GONE) return ['warn', `The oldest failed and waits for another try: ${oldest.errorMessage}`];
-  if (last?.worker && age(last.endTime) < GONE) return ['warn', 'Workers complete others at the moment'];
-  return ['bad', `Nobody asks for them. Start a worker for “${type}”, or complete one by hand where it waits`];
+  if (age(oldest.creationTime) < POLL_GRACE) return ['good', 'The jobs were just created'];
+  if (oldest.errorMessage && age(oldest.lastUpdateTime) < WORKER_TIMEOUT) return ['warn', `The oldest job failed and is waiting for a retry: ${oldest.errorMessage}`];
+  if (last?.worker && age(last.endTime) < WORKER_TIMEOUT) return ['warn', 'Workers are busy with other jobs of this type'];
+  return ['bad', `No worker is requesting these jobs. Start a worker for “${type}”, or complete a job manually from its instance`];
 }
 
 async function refresh(signal) {
   await findTypes(signal);
-  const found = await Promise.all([...types].map((type) => look(type, signal)));
+  const found = await Promise.all([...types].map((type) => inspect(type, signal)));
   for (const { type, oldest } of found) if (!oldest) types.delete(type);
-  const shown = found.filter((one) => one.oldest).sort((a, b) => b.total.totalItems - a.total.totalItems);
-  rows($('jobs-rows'), shown.map((one) => {
-    const [kind, words] = why(one);
+  const sorted = found.filter((one) => one.oldest).sort((a, b) => b.total.totalItems - a.total.totalItems);
+  rows($('jobs-rows'), sorted.map((one) => {
+    const [kind, message] = why(one);
     return {
       key: one.type,
       cells: [
         code(one.type), num(all(one.total)), num(since(one.oldest.creationTime)), free(one.oldest.worker || one.last?.worker || null),
-        { text: words, tone: kind, class: 'wrap' }, link(`#instances/${one.oldest.processInstanceKey}`, one.oldest.elementId),
+        { text: message, tone: kind, class: 'wrap' }, link(`#instances/${one.oldest.processInstanceKey}`, one.oldest.elementId),
       ],
     };
-  }), 'No job waits. Jobs come from the service tasks of running instances.');
+  }), 'No jobs are waiting. Jobs come from the service tasks of running instances.');
 }
 
 export function open() {

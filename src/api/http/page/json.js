@@ -1,8 +1,10 @@
-// A field for JSON.
+// A JSON input field.
 
 import { make } from './dom.js';
 
-/** A field with a label; `read` gives its text if it is JSON, of an object where `isObject`. */
+/**
+ * A labelled field. `read` returns its content if that is valid JSON, and an object if `isObject`.
+ */
 export function jsonField(label, value, isObject = true) {
   const input = make('textarea', { rows: 8, spellcheck: 'false', autocomplete: 'off' });
   input.value = value;
@@ -13,17 +15,17 @@ export function jsonField(label, value, isObject = true) {
       read = JSON.parse(json);
     } catch (error) {
       input.focus();
-      throw new Error(`This is no JSON: ${error.message}`, { cause: error });
+      throw new Error(`This is not valid JSON: ${error.message}`, { cause: error });
     }
     if (isObject && (typeof read !== 'object' || read === null || Array.isArray(read))) {
-      throw new Error('Variables are an object: {"name": "value"}');
+      throw new Error('Variables must be an object: {"name": "value"}');
     }
     return json;
   };
   return { element: make('label', { class: 'line' }, label, input), read };
 }
 
-/** JSON with a line for each member, where that changes nothing but spaces. */
+/** Pretty-prints JSON, unless that would change anything but whitespace. */
 export function indented(json) {
   try {
     const value = JSON.parse(json);

@@ -1,10 +1,11 @@
-// Draws a process that nobody drew: from left to right, each element in a column after what leads to it.
+// Automatic layout for processes without a diagram: from left to right, with each element in a
+// column after its predecessors.
 
 const GAP = 50;
 const LANE = 40;
 const SMALL = 36;
-/** Room for the text below an event. */
-const WORDS = 90;
+/** Width reserved for the label below an event. */
+const LABEL_WIDTH = 90;
 
 const isRound = (kind) => kind.endsWith('Event');
 const isNode = (kind) => isRound(kind) || kind.endsWith('Gateway') || /(Task|^task|[sS]ubProcess|transaction|callActivity)$/.test(kind);
@@ -14,7 +15,7 @@ function size(element) {
   return element.kind.endsWith('Gateway') ? { width: 50, height: 50 } : { width: 100, height: 80 };
 }
 
-/** Columns: one more than the last element that leads there, without flows that lead back. */
+/** Assigns each element the column after its last predecessor, ignoring backward flows. */
 function columns(nodes, follow) {
   const column = new Map(nodes.map((node) => [node.id, 0]));
   const seen = new Set();
@@ -28,27 +29,28 @@ function columns(nodes, follow) {
   const led = new Set(nodes.flatMap((node) => follow(node.id)));
   for (const node of nodes) if (!led.has(node.id)) visit(node.id);
   for (const node of nodes) visit(node.id);
-  const place = new Map(order.map((id, index) => [id, index]));
+  const positions = new Map(order.map((id, index) => [id, index]));
   for (const id of order) {
     for (const next of follow(id)) {
-      if (place.get(next) > place.get(id)) column.set(next, Math.max(column.get(next), column.get(id) + 1));
+      if (positions.get(next) > positions.get(id)) column.set(next, Math.max(column.get(next), column.get(id) + 1));
     }
   }
   return { column, order };
 }
 
-/** A drawing of what is inside `scope`, from 0, 0. */
+/** Lays out the contents of `scope`, starting at 0, 0. */
 function draw(elements, scope) {
   const inside = [...elements.values()].filter((element) => element.inside === scope);
   const nodes = inside.filter((element) => isNode(element.kind) && !element.host);
-  const guests = inside.filter((element) => element.host);
+  const boundaries = inside.filter((element) => element.host);
   const flows = inside.filter((element) => element.kind === 'sequenceFlow');
   const start = (id) => elements.get(id)?.host ?? id;
   const known = new Set(nodes.map((node) => node.id));
   const follow = (id) => flows.filter((flow) => start(flow.from) === id && known.has(flow.to)).map((flow) => flow.to);
   const { column, order } = columns(nodes, follow);
 
-  // Rows: beside what leads there, or below where that is taken. Flows over several columns keep theirs free.
+  // Each element goes in its predecessor's row, or below if that is taken. Flows that span several
+  // columns reserve their row.
   const taken = new Set();
   const row = new Map();
   const lanes = new Map();
@@ -76,26 +78,26 @@ function draw(elements, scope) {
     const held = inner.get(node.id);
     return held ? { width: held.width + 2 * LANE, height: held.height + 2 * LANE } : size(node);
   };
-  const sums = (place, side, gap, least) => {
+  const sums = (positions, side, gap, minimum) => {
     const largest = [];
     for (const node of nodes) {
-      const at = place.get(node.id);
-      largest[at] = Math.max(largest[at] ?? least, measure(node)[side]);
+      const at = positions.get(node.id);
+      largest[at] = Math.max(largest[at] ?? minimum, measure(node)[side]);
     }
     const ends = [0];
     for (let at = 0; at < largest.length; at += 1) ends.push(ends[at] + (largest[at] ?? 0) + gap);
     return { at: (index) => ends[Math.min(index, ends.length - 1)] + Math.max(0, index - ends.length + 1) * 80, largest, end: ends.at(-1) - gap };
   };
-  const across = sums(column, 'width', GAP, WORDS);
+  const across = sums(column, 'width', GAP, LABEL_WIDTH);
   const down = sums(row, 'height', GAP, 0);
   const middle = (index) => down.at(index) + (down.largest[index] ?? 40) / 2;
 
   const shapes = [];
   const edges = [];
-  const place = new Map();
+  const positions = new Map();
   const add = (id, x, y, box) => {
     const shape = { id, x, y, ...box, label: null, open: true, flat: true };
-    place.set(id, shape);
+    positions.set(id, shape);
     shapes.push(shape);
   };
   for (const node of nodes) {
@@ -108,18 +110,18 @@ function draw(elements, scope) {
     for (const shape of held.shapes) shapes.push({ ...shape, x: shape.x + x + LANE, y: shape.y + y + LANE });
     for (const edge of held.edges) edges.push({ ...edge, points: edge.points.map(([a, b]) => [a + x + LANE, b + y + LANE]) });
   }
-  guests.forEach((guest) => {
-    const host = place.get(guest.host);
+  boundaries.forEach((boundary) => {
+    const host = positions.get(boundary.host);
     if (!host) return;
-    const before = guests.filter((one) => one.host === guest.host).indexOf(guest);
-    add(guest.id, host.x + host.width - SMALL * 1.25 * (before + 1), host.y + host.height - SMALL / 2, size(guest));
+    const before = boundaries.filter((one) => one.host === boundary.host).indexOf(boundary);
+    add(boundary.id, host.x + host.width - SMALL * 1.25 * (before + 1), host.y + host.height - SMALL / 2, size(boundary));
   });
 
   let bottom = Math.max(0, ...shapes.map((shape) => shape.y + shape.height));
   for (const flow of flows) {
-    const [from, to] = [place.get(flow.from), place.get(flow.to)];
+    const [from, to] = [positions.get(flow.from), positions.get(flow.to)];
     if (!from || !to) continue;
-    const guest = Boolean(elements.get(flow.from).host);
+    const boundary = Boolean(elements.get(flow.from).host);
     const y = from.y + from.height / 2;
     const end = to.y + to.height / 2;
     const under = [from.x + from.width / 2, from.y + from.height];
@@ -131,7 +133,7 @@ function draw(elements, scope) {
     const lane = lanes.has(flow.id) ? middle(lanes.get(flow.id)) : end;
     const turn = to.x - GAP / 2;
     const leave = from.x + from.width + GAP / 2;
-    const begin = guest ? [under, [under[0], lane]] : [[from.x + from.width, y], [leave, y], [leave, lane]];
+    const begin = boundary ? [under, [under[0], lane]] : [[from.x + from.width, y], [leave, y], [leave, lane]];
     edges.push({ id: flow.id, label: null, points: [...begin, [turn, lane], [turn, end], [to.x, end]] });
   }
   const width = Math.max(across.end, ...shapes.map((shape) => shape.x + shape.width));

@@ -1,9 +1,9 @@
-// Keeps what is shown true: asks again some seconds after each answer, and only while somebody looks.
+// Live updates: reloads the view a few seconds after each response, while the tab is visible.
 
 import { $, text, tone } from './dom.js';
 import { isDemanded, login } from './token.js';
 
-const PAUSE = 3000;
+const INTERVAL = 3000;
 
 let view = null;
 let running = null;
@@ -11,17 +11,17 @@ let timer = 0;
 let paused = false;
 
 /**
- * Shows another view: a function that asks, with a signal that ends its questions, and draws. It gives false when
- * nothing will change any more.
+ * Switches to a view: a function that fetches and renders, given an abort signal. It returns false
+ * when nothing can change any more.
  */
 export function show(next) {
   view = next;
   tone($('link'), 'idle', 'loading');
-  return again();
+  return reload();
 }
 
-/** Asks at once, as something has changed. */
-export async function again() {
+/** Reloads the view immediately. */
+export async function reload() {
   clearTimeout(timer);
   running?.abort();
   if (!view || document.hidden) return;
@@ -36,37 +36,37 @@ export async function again() {
     problem = error;
   }
   if (signal.aborted) return;
-  tell(problem);
-  // Whoever needs long to answer is asked more rarely.
+  showStatus(problem);
+  // Poll a slow gateway less often.
   const took = performance.now() - began;
-  if (changes && !paused && !isDemanded()) timer = setTimeout(again, Math.max(PAUSE, took * 5));
+  if (changes && !paused && !isDemanded()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
 }
 
-function words({ status, message }) {
-  if (!status) return `The gateway does not answer (${message}).`;
-  return status === 404 ? 'There is no such thing, or not yet: clusters tell of changes a little later.' : `The gateway says: ${message}`;
+function describe({ status, message }) {
+  if (!status) return `The gateway is not responding (${message}).`;
+  return status === 404 ? 'Not found. On a cluster, recent changes can take a moment to appear.' : `The gateway returned an error: ${message}`;
 }
 
-function tell(problem) {
+function showStatus(problem) {
   const lost = problem !== null && !isDemanded();
   document.documentElement.classList.toggle('stale', lost);
   $('lost').hidden = !lost;
-  if (lost) text($('lost'), words(problem));
+  if (lost) text($('lost'), describe(problem));
   if (isDemanded()) tone($('link'), 'warn', 'token needed');
-  else if (lost) tone($('link'), 'bad', problem.status ? 'refused' : 'no answer');
+  else if (lost) tone($('link'), 'bad', problem.status ? 'error' : 'no response');
   else tone($('link'), paused ? 'warn' : 'good', paused ? 'paused' : 'live');
 }
 
-/** Lets people pause it, and pauses for who looks elsewhere. */
+/** Connects the Pause button, and resumes updates when the tab becomes visible. */
 export function start() {
   const button = $('pause');
   button.addEventListener('click', () => {
     paused = !paused;
     button.setAttribute('aria-pressed', String(paused));
-    again();
+    reload();
   });
   document.addEventListener('visibilitychange', () => {
-    if (!document.hidden && !paused) again();
+    if (!document.hidden && !paused) reload();
   });
-  login(again);
+  login(reload);
 }

@@ -1,4 +1,4 @@
-// Puts the page together: which view the address asks for.
+// The entry point: routes the URL fragment to a view.
 
 import { $, text } from './dom.js';
 import { wireDeploy } from './deploy.js';
@@ -13,7 +13,7 @@ import * as task from './task.js';
 import * as tasks from './tasks.js';
 import { theme } from './theme.js';
 
-/** By the first word of the address: the section and the view of a list, and of one. */
+/** By the first segment of the fragment: the section and view for the list, and for one item. */
 const VIEWS = {
   processes: [['processes', processes], ['process', process]],
   instances: [['processes', processes], ['instance', instance]],
@@ -34,7 +34,7 @@ function route() {
     else link.removeAttribute('aria-current');
   }
   if (key) {
-    // What was shown of another one is not true of this one.
+    // Clear the content of the previous item.
     text($(`${id}-h`), '…');
     for (const body of $(id).querySelectorAll('tbody')) body.replaceChildren();
   }

@@ -1,4 +1,4 @@
-// The models of processes. They never change, so each is asked for once.
+// The cache of process models. They are immutable, so each is fetched once.
 
 import { getXml } from './api.js';
 import { readModel } from './bpmn.js';

@@ -1,22 +1,22 @@
-// What became of something that somebody did.
+// The banner that reports the result of an action.
 
 import { $, make, text } from './dom.js';
-import { again } from './live.js';
+import { reload } from './live.js';
 
-/** It stays for the view that it leads to, and no longer. */
+/** A notice survives one change of view. */
 let isNew = false;
 
-/** Says it, with a link to where it leads. */
+/** Shows a notice, optionally with a link. */
 export function notice(kind, message, href, where) {
   isNew = true;
-  const place = $('notice');
-  place.className = `banner ${kind}`;
-  text(place.firstElementChild, message);
+  const banner = $('notice');
+  banner.className = `banner ${kind}`;
+  text(banner.firstElementChild, message);
   $('notice-link').replaceChildren(...(href ? [make('a', { href }, where)] : []));
-  place.hidden = false;
+  banner.hidden = false;
 }
 
-/** Another view is shown. */
+/** Called on each change of view, to hide an old notice. */
 export function age() {
   if (!isNew) $('notice').hidden = true;
   isNew = false;
@@ -28,14 +28,16 @@ export function wireNotice() {
   });
 }
 
-/** Does something for a button: once at a time, failures are told, and what is shown is asked for again. */
-export const doing = (does) => async ({ currentTarget: button }) => {
+/**
+ * Wraps a click handler: disables the button while it runs, reports errors and reloads the view.
+ */
+export const buttonAction = (action) => async ({ currentTarget: button }) => {
   button.disabled = true;
   try {
-    await does();
+    await action();
   } catch (error) {
     notice('bad', error.message);
   }
   button.disabled = false;
-  again();
+  reload();
 };

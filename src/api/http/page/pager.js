@@ -1,53 +1,53 @@
-// Pages of a long list. Only what is shown is asked for; how many there are, the gateway counts.
+// Pagination. Only the current page is fetched, and the gateway provides the total.
 
 import { make, text } from './dom.js';
 import { count } from './format.js';
-import { again } from './live.js';
+import { reload } from './live.js';
 
-/** How many a page of an answer counts; some clusters stop counting at a limit. */
+/** Formats the total of a search response. Some clusters stop counting at a limit. */
 export const all = (page) => count(page.totalItems) + (page.hasMoreTotalItems ? '+' : '');
 
-/** Buttons in `element` that turn pages of `size` items. */
+/** Adds buttons to `element` that page through a list, `size` items at a time. */
 export function pager(element, size) {
-  // Where each page begins that was turned to; the last is shown.
-  let begins = [undefined];
+  // The start cursors of the visited pages; the last is the current one.
+  let cursors = [undefined];
   let end;
-  const place = make('span', { role: 'status' });
-  const turn = (word, does) => {
+  const status = make('span', { role: 'status' });
+  const turn = (word, action) => {
     const button = make('button', { type: 'button' }, word);
     button.addEventListener('click', () => {
-      does();
-      again();
+      action();
+      reload();
     });
     return button;
   };
-  const back = turn('Back', () => begins.pop());
-  const on = turn('More', () => begins.push(end));
+  const back = turn('Previous', () => cursors.pop());
+  const on = turn('Next', () => cursors.push(end));
   element.classList.add('bar', 'pager');
-  element.append(place, back, on);
+  element.append(status, back, on);
   element.hidden = true;
   return {
-    /** What a search asks for. */
-    wanted: () => ({ limit: size, after: begins.at(-1) }),
-    /** Takes what it got. */
+    /** The `page` field of the next search request. */
+    wanted: () => ({ limit: size, after: cursors.at(-1) }),
+    /** Updates the pager from a search response. */
     got({ items, page }) {
-      if (items.length === 0 && begins.length > 1) {
-        // What was here has gone.
-        begins.pop();
-        again();
+      if (items.length === 0 && cursors.length > 1) {
+        // This page has become empty.
+        cursors.pop();
+        reload();
         return;
       }
       end = page.endCursor;
-      const before = (begins.length - 1) * size;
+      const before = (cursors.length - 1) * size;
       const last = before + items.length >= page.totalItems && !page.hasMoreTotalItems;
       element.hidden = last && before === 0;
-      text(place, `${count(before + 1)} to ${count(before + items.length)} of ${all(page)}`);
+      text(status, `${count(before + 1)} to ${count(before + items.length)} of ${all(page)}`);
       back.disabled = before === 0;
       on.disabled = last || items.length < size;
     },
-    /** Goes to the first page, as something else is looked for. */
+    /** Returns to the first page, for when the filter changes. */
     reset() {
-      begins = [undefined];
+      cursors = [undefined];
     },
   };
 }

@@ -1,14 +1,14 @@
-// One version of a process: its diagram with counts, and its instances.
+// The view of one process version: its diagram with counts, and its instances.
 
 import { $, free, link, make, num, rows, text } from './dom.js';
 import { get, query, search } from './api.js';
 import { draw } from './diagram.js';
 import { heading } from './heading.js';
-import { again } from './live.js';
+import { reload } from './live.js';
 import { modelOf } from './models.js';
 import { pager } from './pager.js';
-import { askToStart } from './start.js';
-import { standing } from './states.js';
+import { openStartDialog } from './start.js';
+import { stateCell } from './states.js';
 import { took, when } from './times.js';
 
 const VERSIONS = 100;
@@ -25,14 +25,14 @@ let definition = null;
 let diagram = null;
 let element = null;
 
-/** Shows only instances that are at an element; null: all. */
+/** Filters the instances by their current element; null removes the filter. */
 function narrow(model, id) {
   element = id;
   const button = $('instances-element');
   button.hidden = id === null;
   if (id) text(button, `Only at ${model.elements.get(id).name || id} ×`);
   pages.reset();
-  again();
+  reload();
 }
 
 async function versions(signal) {
@@ -51,11 +51,11 @@ async function instances(signal) {
   const order = ['startDate', 'processInstanceKey'].map((field) => ({ field, order: 'DESC' }));
   const found = await search('process-instances', { filter, sort: order, page: pages.wanted() }, signal);
   pages.got(found);
-  const empty = $('instances-state').value === 'running' && !element ? 'None is running. Start one with the button above.' : 'There is none.';
+  const empty = $('instances-state').value === 'running' && !element ? 'No instances are running. Start one with the button above.' : 'No matching instances.';
   rows($('instances-rows'), found.items.map((one) => ({
     key: one.processInstanceKey,
     cells: [
-      link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'), standing(one), when(one.startDate),
+      link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'), stateCell(one), when(one.startDate),
       num(took(one)), free(one.businessId),
       one.parentProcessInstanceKey ? link(`#instances/${one.parentProcessInstanceKey}`, one.parentProcessInstanceKey, 'code') : '–',
     ],
@@ -74,7 +74,7 @@ async function refresh(key, signal) {
   const [{ items }] = await Promise.all([
     query(`process-definitions/${key}/statistics/element-instances`, {}, signal), versions(signal), instances(signal),
   ]);
-  // Of what has ended only the ends are told: elsewhere it would hide what is going on.
+  // Show completed counts only on end events. Elsewhere they would obscure current activity.
   diagram.mark(items.map(({ elementId, active, incidents, completed }) => (
     { elementId, active, incidents, completed: model.elements.get(elementId)?.kind === 'endEvent' ? completed : 0 })));
 }
@@ -82,13 +82,13 @@ async function refresh(key, signal) {
 $('instances-form').addEventListener('submit', (event) => event.preventDefault());
 $('instances-state').addEventListener('change', () => {
   pages.reset();
-  again();
+  reload();
 });
 $('instances-element').addEventListener('click', () => diagram.leave());
 $('process-version').addEventListener('change', (event) => {
   location.hash = `#processes/${event.target.value}`;
 });
-$('process-start').addEventListener('click', () => askToStart(definition));
+$('process-start').addEventListener('click', () => openStartDialog(definition));
 
 export function open(key) {
   [definition, diagram, element] = [null, null, null];

@@ -1,11 +1,11 @@
-// The processes that are deployed, and how many instances they have.
+// The view of the deployed processes and their instance counts.
 
 import { $, buttons, code, free, link, num, rows } from './dom.js';
 import { heading } from './heading.js';
-import { again } from './live.js';
+import { reload } from './live.js';
 import { search, total } from './api.js';
 import { all, pager } from './pager.js';
-import { askToStart } from './start.js';
+import { openStartDialog } from './start.js';
 
 const pages = pager($('processes-pager'), 20);
 /** The last counts of each process, shown until there are newer ones. */
@@ -30,7 +30,7 @@ function draw(items, empty) {
       cells: [
         link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId), code(one.processDefinitionId), num(one.version), num(running),
         /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
-        free(one.resourceName), buttons(['Start…', () => askToStart(one)]),
+        free(one.resourceName), buttons(['Start…', () => openStartDialog(one)]),
       ],
     };
   }), empty);
@@ -42,7 +42,7 @@ async function refresh(signal) {
   const request = { filter, sort: [{ field: 'processDefinitionId' }], page: pages.wanted() };
   const [found, incidents] = await Promise.all([search('process-definitions', request, signal), total('incidents', { state: 'ACTIVE' }, signal)]);
   const items = found.items.filter((one) => one.state !== 'DELETED');
-  const empty = wanted ? 'No process has such an id.' : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
+  const empty = wanted ? 'No process matches this id.' : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
   pages.got(found);
   draw(items, empty);
   await Promise.all(items.map((one) => recount(one, incidents.totalItems > 0, signal)));
@@ -52,7 +52,7 @@ async function refresh(signal) {
 $('processes-form').addEventListener('submit', (event) => event.preventDefault());
 $('processes-find').addEventListener('input', () => {
   pages.reset();
-  again();
+  reload();
 });
 
 export function open() {

@@ -1,12 +1,12 @@
-// How states of instances and elements are told.
+// Labels for the states of instances and elements.
 
 import { state } from './dom.js';
 
-const WORDS = { ACTIVE: ['going', 'running'], COMPLETED: ['good', 'completed'], TERMINATED: ['idle', 'canceled'], SUSPENDED: ['warn', 'suspended'] };
+const STATES = { ACTIVE: ['going', 'running'], COMPLETED: ['good', 'completed'], TERMINATED: ['idle', 'canceled'], SUSPENDED: ['warn', 'suspended'] };
 
-/** Sign and word for the state of something that may have incidents. */
-export function mood({ state: name, hasIncident }) {
-  return hasIncident ? ['bad', 'incident'] : WORDS[name] ?? ['idle', String(name).toLowerCase()];
+/** The tone and label for a state. An incident takes precedence. */
+export function stateTone({ state: name, hasIncident }) {
+  return hasIncident ? ['bad', 'incident'] : STATES[name] ?? ['idle', String(name).toLowerCase()];
 }
 
-export const standing = (one) => state(...mood(one));
+export const stateCell = (one) => state(...stateTone(one));

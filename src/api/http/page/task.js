@@ -1,11 +1,11 @@
-// One user task, with its form.
+// The view of one user task and its form.
 
 import { $, make, text, tone } from './dom.js';
 import { get, search, send, withJson } from './api.js';
 import { formFields } from './form.js';
 import { heading } from './heading.js';
 import { jsonField } from './json.js';
-import { doing, notice } from './notice.js';
+import { buttonAction, notice } from './notice.js';
 import { formAt } from './start.js';
 import { me } from './tasks.js';
 import { when } from './times.js';
@@ -14,26 +14,26 @@ const VARIABLES = 1000;
 let task = null;
 let fields = null;
 
-/** What the task sees, by name. Values that are too long to be shown stay away. */
+/** The variables visible to the task, by name. Truncated values are omitted. */
 async function visible(key, signal) {
   const { items } = await search(`user-tasks/${key}/variables`, { page: { limit: VARIABLES } }, signal);
   return Object.fromEntries(items.filter((one) => !one.isTruncated).map((one) => [one.name, JSON.parse(one.value)]));
 }
 
-/** Draws the form once: what somebody typed must stay. */
+/** Renders the form only once, to preserve the user's input. */
 async function form(signal) {
   const key = task.userTaskKey;
   const [schema, variables] = await Promise.all([formAt(`user-tasks/${key}/form`, signal), visible(key, signal)]);
-  fields = schema ? formFields(schema, variables) : jsonField('Variables that the task gives back, as JSON', '{}');
-  const seen = make('details', {}, make('summary', {}, 'Variables that it sees'), make('pre', { class: 'code pre' }, JSON.stringify(variables, null, 2)));
+  fields = schema ? formFields(schema, variables) : jsonField('Output variables, as JSON', '{}');
+  const seen = make('details', {}, make('summary', {}, 'Variables in scope'), make('pre', { class: 'code pre' }, JSON.stringify(variables, null, 2)));
   $('task-fields').replaceChildren(fields.element, seen);
 }
 
 function about() {
   heading('task-h', task.name || task.elementId);
   const people = [...task.candidateGroups ?? [], ...task.candidateUsers ?? []];
-  const parts = ['Of ', make('a', { href: `#instances/${task.processInstanceKey}` }, `${task.processName || task.processDefinitionId} ${task.processInstanceKey}`), `, since ${when(task.creationDate).text}`];
-  if (people.length > 0) parts.push(`, for ${people.join(', ')}`);
+  const parts = ['In ', make('a', { href: `#instances/${task.processInstanceKey}` }, `${task.processName || task.processDefinitionId} ${task.processInstanceKey}`), `, created ${when(task.creationDate).text}`];
+  if (people.length > 0) parts.push(`, candidates ${people.join(', ')}`);
   if (task.dueDate) parts.push(`, due ${when(task.dueDate).text}`);
   $('task-about').replaceChildren(...parts);
 }
@@ -43,7 +43,7 @@ async function refresh(key, signal) {
   task = await get(`user-tasks/${key}`, signal);
   if (isNew) about();
   const isOpen = !['COMPLETED', 'CANCELED', 'FAILED'].includes(task.state);
-  const owner = task.assignee ? `assigned to ${task.assignee}` : 'assigned to nobody';
+  const owner = task.assignee ? `assigned to ${task.assignee}` : 'unassigned';
   tone($('task-state'), isOpen ? 'going' : 'idle', isOpen ? owner : task.state.toLowerCase());
   $('assign-form').hidden = !isOpen;
   $('task-form').hidden = !isOpen;
@@ -55,11 +55,11 @@ async function refresh(key, signal) {
 
 const assign = (assignee, allowOverride) => send('POST', `user-tasks/${task.userTaskKey}/assignment`, { assignee, allowOverride });
 
-$('task-claim').addEventListener('click', doing(() => assign(me(), false)));
-$('task-release').addEventListener('click', doing(() => send('DELETE', `user-tasks/${task.userTaskKey}/assignee`)));
+$('task-claim').addEventListener('click', buttonAction(() => assign(me(), false)));
+$('task-release').addEventListener('click', buttonAction(() => send('DELETE', `user-tasks/${task.userTaskKey}/assignee`)));
 $('assign-form').addEventListener('submit', (event) => {
   event.preventDefault();
-  doing(async () => {
+  buttonAction(async () => {
     await assign($('assignee').value.trim(), true);
     $('assignee').value = '';
   })({ currentTarget: event.submitter });

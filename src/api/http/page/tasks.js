@@ -1,17 +1,17 @@
-// What people have to do.
+// The view of open user tasks.
 
 import { $, buttons, free, link, num, rows } from './dom.js';
 import { search, send } from './api.js';
 import { heading } from './heading.js';
-import { again } from './live.js';
-import { doing } from './notice.js';
+import { reload } from './live.js';
+import { buttonAction } from './notice.js';
 import { pager } from './pager.js';
 import { when } from './times.js';
 
-const KEPT = 'beegate-me';
+const STORAGE_KEY = 'beegate-me';
 const pages = pager($('tasks-pager'), 25);
 
-/** Who the person at this page says to be. */
+/** The user name entered on the page. */
 export const me = () => $('tasks-me').value.trim() || 'demo';
 
 const WHICH = { open: () => ({}), mine: () => ({ assignee: me() }), free: () => ({ assignee: { $exists: false } }) };
@@ -26,17 +26,17 @@ async function refresh(signal) {
     cells: [
       link(`#tasks/${one.userTaskKey}`, one.name || one.elementId), link(`#instances/${one.processInstanceKey}`, one.processName || one.processDefinitionId),
       free(one.assignee), free([...one.candidateGroups ?? [], ...one.candidateUsers ?? []].join(', ') || null), when(one.dueDate), num(one.priority), when(one.creationDate),
-      one.assignee ? '–' : buttons(['Claim', doing(() => send('POST', `user-tasks/${one.userTaskKey}/assignment`, { assignee: me(), allowOverride: false }))]),
+      one.assignee ? '–' : buttons(['Claim', buttonAction(() => send('POST', `user-tasks/${one.userTaskKey}/assignment`, { assignee: me(), allowOverride: false }))]),
     ],
-  })), which === 'open' ? 'Nobody has anything to do. Tasks come from the user tasks of running instances.' : 'There is none.');
+  })), which === 'open' ? 'No open tasks. Tasks come from the user tasks of running instances.' : 'No matching tasks.');
 }
 
-$('tasks-me').value = localStorage.getItem(KEPT) ?? 'demo';
+$('tasks-me').value = localStorage.getItem(STORAGE_KEY) ?? 'demo';
 $('tasks-form').addEventListener('submit', (event) => event.preventDefault());
 $('tasks-form').addEventListener('change', () => {
-  localStorage.setItem(KEPT, $('tasks-me').value);
+  localStorage.setItem(STORAGE_KEY, $('tasks-me').value);
   pages.reset();
-  again();
+  reload();
 });
 
 export function open() {

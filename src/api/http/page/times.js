@@ -1,11 +1,11 @@
-// Points in time as people read them, here and now.
+// Formatting of timestamps in the browser's locale and time zone.
 
 import { NONE, span } from './format.js';
 
 const TODAY = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium' });
 const EVER = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
 
-/** A cell with a time of today, or a date with its time. */
+/** A cell with the time if it is today, and otherwise the date and time. */
 export function when(moment) {
   if (!moment) return NONE;
   const date = new Date(moment);
@@ -13,7 +13,7 @@ export function when(moment) {
   return { text: (today ? TODAY : EVER).format(date), title: moment };
 }
 
-/** How long something took; nothing while it goes on. */
+/** The duration of something that has ended, or a dash while it is running. */
 export function took({ startDate, endDate }) {
   if (!endDate) return NONE;
   return span(new Date(endDate) - new Date(startDate) || 0).replace('µs', 'ms');

@@ -4,13 +4,13 @@ import { $, buttons, code, rows } from './dom.js';
 import { search } from './api.js';
 import { change } from './changes.js';
 import { pager } from './pager.js';
-import { doing } from './notice.js';
+import { buttonAction } from './notice.js';
 
 const pages = pager($('variables-pager'), 50);
 
-export const firstVariables = () => pages.reset();
+export const resetVariables = () => pages.reset();
 
-/** `scopes` has the names of elements by the keys of their instances. */
+/** `scopes` maps element instance keys to element names. */
 export async function drawVariables(instance, { isRunning, scopes }, signal) {
   const found = await search('variables', { filter: { processInstanceKey: instance }, sort: [{ field: 'name' }], page: pages.wanted() }, signal);
   pages.got(found);
@@ -19,7 +19,7 @@ export async function drawVariables(instance, { isRunning, scopes }, signal) {
     cells: [
       code(one.name), { text: one.value + (one.isTruncated ? '…' : ''), class: 'code pre' },
       one.scopeKey === instance ? 'the instance' : scopes.get(one.scopeKey) ?? code(one.scopeKey),
-      isRunning ? buttons(['Change…', doing(() => change(one))]) : '–',
+      isRunning ? buttons(['Change…', buttonAction(() => change(one))]) : '–',
     ],
-  })), 'It has none.');
+  })), 'No variables.');
 }

@@ -1,46 +1,46 @@
-// What an instance waits for: the answer to "why does nothing happen?".
+// The table of what an instance is waiting for.
 
 import { $, buttons, num, rows, text } from './dom.js';
 import { search } from './api.js';
-import { complete, fail, move, passTime, publish } from './changes.js';
+import { complete, fail, move, advanceClock, publish } from './changes.js';
 import { count } from './format.js';
 import { since } from './times.js';
 
-const SHOWN = 50;
-/** States of jobs that are still to be done. */
+const LIMIT = 50;
+/** States of jobs that are not done yet. */
 export const OPEN = { $in: ['CREATED', 'TIMED_OUT', 'RETRIES_UPDATED', 'FAILED'] };
-/** The type of jobs for user tasks that are made for job workers. */
-export const PEOPLE = 'io.camunda.zeebe:userTask';
+/** The job type of user tasks that are implemented by job workers. */
+export const USER_TASK_TYPE = 'io.camunda.zeebe:userTask';
 
-/** Whether a worker has a job at the moment. */
-export const isHeld = ({ deadline }) => Boolean(deadline) && new Date(deadline) > new Date();
+/** Whether a job is currently activated by a worker. */
+export const isActivated = ({ deadline }) => Boolean(deadline) && new Date(deadline) > new Date();
 
-/** Why a job is not done yet, in words. */
+/** Describes why a job is not done yet. */
 function reason(job) {
-  if (isHeld(job)) return `the worker “${job.worker}”, which has the job “${job.type}”`;
-  const failed = job.errorMessage ? ` The last one failed: ${job.errorMessage}` : '';
-  const taken = job.worker ? '' : ' None has taken it yet.';
+  if (isActivated(job)) return `the worker “${job.worker}”, which has activated the job “${job.type}”`;
+  const failed = job.errorMessage ? ` The last attempt failed: ${job.errorMessage}` : '';
+  const taken = job.worker ? '' : ' No worker has activated it yet.';
   return `a worker for jobs of type “${job.type}”.${taken}${failed}`;
 }
 
-/** What elements wait for that wait for nothing that is told elsewhere. */
+/** Describes what an element waits for if it has no job, message, task, child instance or timer. */
 function byKind(model, { elementId, hasIncident, type }) {
   if (hasIncident) return 'its incident to be resolved';
-  if (type === 'MULTI_INSTANCE_BODY') return 'all that it repeats';
+  if (type === 'MULTI_INSTANCE_BODY') return 'its inner instances';
   const { event, kind, holds } = model.elements.get(elementId) ?? {};
   if (event) return `its ${event}`;
   if (kind === 'eventBasedGateway') return 'one of its events';
-  return holds ? 'what is inside it' : 'its turn';
+  return holds ? 'its child elements' : 'processing';
 }
 
-/** All that active elements wait for, a row each. */
+/** Finds what the active elements are waiting for, one row per item. */
 async function found(instance, model, signal) {
   const own = { processInstanceKey: instance };
-  const active = await search('element-instances', { filter: { ...own, state: 'ACTIVE' }, sort: [{ field: 'startDate' }], page: { limit: SHOWN } }, signal);
+  const active = await search('element-instances', { filter: { ...own, state: 'ACTIVE' }, sort: [{ field: 'startDate' }], page: { limit: LIMIT } }, signal);
   const elements = active.items.filter((one) => one.type !== 'PROCESS');
   if (elements.length === 0) return { waits: [], active };
   const at = { ...own, elementInstanceKey: { $in: elements.map((one) => one.elementInstanceKey) } };
-  const page = { limit: 4 * SHOWN };
+  const page = { limit: 4 * LIMIT };
   const [jobs, messages, tasks, called] = await Promise.all([
     search('jobs', { filter: { ...at, state: OPEN }, page }, signal),
     search('message-subscriptions', { filter: { ...at, messageSubscriptionState: 'CREATED' }, page }, signal),
@@ -52,12 +52,12 @@ async function found(instance, model, signal) {
     const all = [
       ...here(jobs).filter((job) => job.retries > 0).map((job) => [job.jobKey, reason(job), [['Complete…', () => complete(job)], ['Fail…', () => fail(job)]]]),
       ...here(messages).map((one) => [one.messageSubscriptionKey, `the message “${one.messageName}” with the key “${one.correlationKey}”`, [['Publish…', () => publish(one)]]]),
-      ...here(tasks).map((task) => [task.userTaskKey, task.assignee ? `${task.assignee}, who has the task` : 'somebody to take the task', [['Open', () => { location.hash = `#tasks/${task.userTaskKey}`; }]]]),
+      ...here(tasks).map((task) => [task.userTaskKey, task.assignee ? `${task.assignee}, the assignee of the task` : 'a user to claim the task', [['Open', () => { location.hash = `#tasks/${task.userTaskKey}`; }]]]),
       ...called.items.filter((one) => one.parentElementInstanceKey === element.elementInstanceKey).map((one) => (
         [one.processInstanceKey, `the instance of “${one.processDefinitionName || one.processDefinitionId}” that it called`, [['Open', () => { location.hash = `#instances/${one.processInstanceKey}`; }]]])),
     ];
     const timers = [...model.elements.values()].filter((one) => one.event === 'timer' && [one.id, one.host].includes(element.elementId));
-    for (const one of timers) all.push([one.id, `the time of “${one.name || one.id}”`, [['Let time pass…', () => passTime(element)]]]);
+    for (const one of timers) all.push([one.id, `the timer “${one.name || one.id}”`, [['Advance clock…', () => advanceClock(element)]]]);
     if (all.length === 0) all.push(['', byKind(model, element), []]);
     return all.map(([key, why, actions]) => ({ element, key, why, actions }));
   });
@@ -72,7 +72,7 @@ export async function drawWaits(instance, model, signal) {
       element.elementName || element.elementId, num(since(element.startDate)), { text: why, class: 'wrap' },
       buttons(...actions, ['Move…', () => move(element, model)]),
     ],
-  })), 'Nothing: it has ended.');
+  })), 'Nothing: the instance has ended.');
   const more = active.page.totalItems - active.items.length;
   text($('waits-more'), more > 0 ? `${count(more)} more elements are active. The oldest are shown.` : '');
 }
