@@ -1,27 +1,28 @@
-//! How many connections each address has, where that is limited (`limits.connections_per_address`).
+//! Connection counts per client address, for `limits.connections_per_address`.
 //!
-//! An address is forgotten when its last connection ends, so there are never more than connections.
+//! An address is removed when its last connection closes, so there are never more entries than
+//! connections.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The addresses of one frontend.
+/// The connection counts of one frontend.
 #[derive(Debug)]
 pub(crate) struct Addresses {
-    /// Most connections of each; 0 is no limit.
+    /// Maximum number of connections per address; 0 means no limit.
     limit: usize,
     open: Mutex<BTreeMap<IpAddr, usize>>,
 }
 
-/// One of an address's connections, until this is dropped.
+/// A guard that counts one connection until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Counted(Option<(Arc<Addresses>, IpAddr)>);
 
 impl Addresses {
-    /// Addresses that may have `most` connections each; 0 is no limit.
-    pub(crate) fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { limit: most, open: Mutex::default() })
+    /// Allows `limit` connections per address; 0 means no limit.
+    pub(crate) fn new(limit: usize) -> Arc<Self> {
+        Arc::new(Self { limit, open: Mutex::default() })
     }
 
     /// The limit.
@@ -29,7 +30,7 @@ impl Addresses {
         self.limit
     }
 
-    /// Counts a connection from this address; `None` if it has as many as it may.
+    /// Counts a connection from this address, or returns `None` if the address is at its limit.
     pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> Option<Counted> {
         if self.limit == 0 {
             return Some(Counted(None));
@@ -67,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_address_has_its_own_count_and_is_forgotten() {
+    fn addresses_are_counted_separately_and_removed_when_unused() {
         let addresses = Addresses::new(2);
         let [one, other] = [1, 2].map(|last| IpAddr::from([10, 0, 0, last]));
         let mapped = "::ffff:10.0.0.1".parse().expect("an address");
@@ -75,7 +76,7 @@ mod tests {
         assert!(addresses.enter(one).is_none(), "both notations are one address");
         let _other = addresses.enter(other).expect("of another address");
         drop(held);
-        assert!(addresses.enter(one).is_some(), "what ended is free again");
+        assert!(addresses.enter(one).is_some(), "a closed connection frees its slot");
         assert_eq!(addresses.open().len(), 1);
         let free = Addresses::new(0);
         let all: Vec<_> = (0..10).map(|_| free.enter(one)).collect();

@@ -1,25 +1,26 @@
-//! Web pages whose files are compiled in, and the policy that they are served with.
+//! Web pages that are embedded in the binary, and their content security policy.
 //!
-//! They run no foreign code: nothing is loaded from elsewhere, and the policy forbids scripts in markup and
-//! markup from texts. A page has a folder of its own; what pages share is in the folder `assets`.
+//! The pages run no third-party code: they load nothing from other origins, and the policy forbids
+//! inline scripts and creating markup from strings. Each page has a folder, and shared files are in
+//! the folder `assets`.
 
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::{HttpRequest, HttpResponse};
 
-/// `require-trusted-types-for` makes browsers refuse to turn text into markup at all.
+/// `require-trusted-types-for` makes browsers reject any conversion of a string into markup.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
                       connect-src 'self'; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'; require-trusted-types-for 'script'; \
                       trusted-types 'none'";
 
-/// A file as it is served, below `/page/`.
+/// An embedded file, served below `/page/`.
 #[derive(Debug)]
 pub(crate) struct File {
     pub(crate) name: &'static str,
     pub(crate) body: &'static str,
 }
 
-/// These files of a folder beside the one that says it.
+/// Embeds files from a folder next to the calling source file.
 macro_rules! files {
     ($folder:literal: $($name:literal),+ $(,)?) => {
         &[$($crate::assets::File {
@@ -33,7 +34,7 @@ pub(crate) use files;
 const SHARED: &[File] =
     files!("assets": "dom.js", "format.js", "icon.svg", "page.css", "theme.js", "token.js");
 
-/// A page: its own files, of which the first is the page itself.
+/// The files of a page. The first is its HTML document.
 #[derive(Debug)]
 pub(crate) struct Page(pub(crate) &'static [File]);
 
@@ -49,7 +50,7 @@ impl File {
 }
 
 impl Page {
-    /// The file at a path: the page itself is also at `/`, for whoever wants HTML.
+    /// Finds the file for a path. The document is also served at `/` if the client accepts HTML.
     pub(crate) fn find(&self, path: &str, headers: &HeaderMap) -> Option<&'static File> {
         if path == "/" {
             let accept = headers.get(header::ACCEPT)?.to_str().ok()?;
@@ -60,7 +61,7 @@ impl Page {
     }
 }
 
-/// A file, unless the browser has it.
+/// Responds with a file, or with 304 if the browser's copy is current.
 pub(crate) fn respond(file: &File, request: &HttpRequest) -> HttpResponse {
     let tag = format!("\"{:016x}\"", fnv1a(file.body.as_bytes()));
     let known = request.headers().get(header::IF_NONE_MATCH).and_then(|known| known.to_str().ok());
@@ -73,7 +74,7 @@ pub(crate) fn respond(file: &File, request: &HttpRequest) -> HttpResponse {
     };
     response
         .insert_header((header::ETAG, tag))
-        // Kept, but asked about each time: after an upgrade the old one must not be shown.
+        // Cache, but always revalidate, so that an upgrade never shows stale files.
         .insert_header((header::CACHE_CONTROL, "no-cache"))
         .insert_header((header::VARY, "Accept"))
         .insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"))
@@ -84,7 +85,7 @@ pub(crate) fn respond(file: &File, request: &HttpRequest) -> HttpResponse {
     }
 }
 
-/// Tells versions of a file apart; not meant to withstand anybody.
+/// A non-cryptographic hash for ETags.
 const fn fnv1a(bytes: &[u8]) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     let mut at = 0;
@@ -95,8 +96,8 @@ const fn fnv1a(bytes: &[u8]) -> u64 {
     hash
 }
 
-/// Holds a page to what all of them promise: it is small, names nothing foreign, and has every file that it
-/// names.
+/// Asserts that a page is small, references no other origin, and includes every file that it
+/// references.
 #[cfg(test)]
 pub(crate) fn check(page: &Page, size_max: usize) {
     let files: Vec<&File> = page.0.iter().chain(SHARED).collect();

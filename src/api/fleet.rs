@@ -1,4 +1,4 @@
-//! What clients are told of the fleet; the same on REST, gRPC and the admin port.
+//! Fleet discovery for clients, shared by REST, gRPC and the admin port.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -10,40 +10,40 @@ use beegate_config::{Config, TopologyAddresses};
 use beegate_fleet::{FleetMember, FleetView, Load, PartitionMapping, candidates};
 use beegate_model::{ClusterView, Frontend};
 
-/// Longest text of a question, in bytes.
-const TEXT_MAX: usize = 256;
+/// Maximum length of a query parameter, in bytes.
+const PARAMETER_BYTES_MAX: usize = 256;
 
-/// How questions about the fleet are answered.
+/// Responds to fleet queries.
 #[derive(Clone, Debug)]
 pub struct Fleet {
     handle: FleetHandle,
-    /// Whether each gateway is named, or only this one by what stands in front.
+    /// Whether all gateways are listed, or only this one with its load balancer's address.
     internal: bool,
     topology: TopologyAddresses,
 }
 
-/// What a client asks for.
+/// A client's fleet query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub(crate) struct FleetQuery {
-    /// Who asks: the same text gets the same mapping.
+    /// Identifies the client. The same string always gets the same mapping.
     #[serde(default)]
     pub client: String,
-    /// Where the client runs.
+    /// The client's rack.
     #[serde(default)]
     pub rack: String,
-    /// `json` or `plain`, on REST; empty: as the client accepts.
+    /// `json` or `plain`, on REST. If empty, the `Accept` header decides.
     #[serde(default)]
     pub format: String,
 }
 
-/// The answer.
+/// The response to a fleet query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct FleetResponse {
     pub gateways: Vec<GatewayEntry>,
     pub mapping: Vec<PartitionEntry>,
 }
 
-/// A gateway in an answer.
+/// A gateway in a response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct GatewayEntry {
     pub member_id: String,
@@ -55,7 +55,7 @@ pub(crate) struct GatewayEntry {
     pub load: Load,
 }
 
-/// A partition in an answer.
+/// A partition in a response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct PartitionEntry {
     pub partition: u16,
@@ -64,31 +64,31 @@ pub(crate) struct PartitionEntry {
 }
 
 impl FleetQuery {
-    /// The question in a query string; what it does not know is passed over.
+    /// Parses a query string, ignoring unknown parameters.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// A message that describes the invalid parameter.
     pub(crate) fn parse(query: &str) -> Result<Self, String> {
-        let question = actix_web::web::Query::<Self>::from_query(query);
-        let question = question.map_err(|error| error.to_string())?.into_inner();
-        question.check()?;
-        match question.format.as_str() {
-            "" | "json" | "plain" => Ok(question),
+        let fleet_query = actix_web::web::Query::<Self>::from_query(query);
+        let fleet_query = fleet_query.map_err(|error| error.to_string())?.into_inner();
+        fleet_query.check()?;
+        match fleet_query.format.as_str() {
+            "" | "json" | "plain" => Ok(fleet_query),
             other => Err(format!("format={other} is neither json nor plain")),
         }
     }
 
     /// # Errors
-    /// A text is too long.
+    /// A parameter is too long.
     pub(crate) fn check(&self) -> Result<(), String> {
         let long = [("client", &self.client), ("rack", &self.rack), ("format", &self.format)];
-        match long.iter().find(|(_, text)| text.len() > TEXT_MAX) {
-            Some((name, _)) => Err(format!("{name} has more than {TEXT_MAX} bytes")),
+        match long.iter().find(|(_, text)| text.len() > PARAMETER_BYTES_MAX) {
+            Some((name, _)) => Err(format!("{name} has more than {PARAMETER_BYTES_MAX} bytes")),
             None => Ok(()),
         }
     }
 
-    /// The same, asked from this address, which names a client that does not name itself.
+    /// Uses the peer's address as the client id if the query has none.
     pub(crate) fn from(mut self, peer: Option<SocketAddr>) -> Self {
         if self.client.is_empty() {
             self.client = peer.map_or_else(String::new, |peer| peer.ip().to_string());
@@ -102,7 +102,7 @@ impl FleetQuery {
 }
 
 impl Fleet {
-    /// Answers as configured.
+    /// Creates the responder from the configuration.
     #[must_use]
     pub fn new(config: &Config, gateway: &Gateway) -> Self {
         let fleet = &config.fleet;
@@ -114,35 +114,35 @@ impl Fleet {
         Self { handle: gateway.fleet().clone(), internal, topology }
     }
 
-    /// The fleet itself.
+    /// The handle of the fleet actor.
     pub(crate) fn handle(&self) -> &FleetHandle {
         &self.handle
     }
 
-    /// Whether each gateway is named.
+    /// Whether all gateways are listed (internal load balancing).
     pub(crate) fn is_internal(&self) -> bool {
         self.internal
     }
 
-    /// Answers a question.
-    pub(crate) fn respond(&self, question: &FleetQuery) -> FleetResponse {
+    /// Responds to a query.
+    pub(crate) fn respond(&self, fleet_query: &FleetQuery) -> FleetResponse {
         let view = self.handle.view();
-        let mapping = self.handle.mapping(&question.client, question.rack());
+        let mapping = self.handle.mapping(&fleet_query.client, fleet_query.rack());
         let own = view.own().map(|own| own.announcement.member_id.as_str());
         let mapped = |one: PartitionMapping| PartitionEntry {
             partition: one.partition.0,
             broker: one.broker.map(|broker| broker.0),
-            // All lead to the balancer.
+            // With external balancing, every partition maps to the load balancer.
             gateway: if self.internal { one.gateway } else { own.unwrap_or_default().to_owned() },
         };
-        let gateways = self.named(&view, question).into_iter().map(GatewayEntry::new).collect();
+        let gateways = self.named(&view, fleet_query).into_iter().map(GatewayEntry::new).collect();
         FleetResponse { gateways, mapping: mapping.into_iter().map(mapped).collect() }
     }
 
-    /// Addresses for gRPC that clients should use now, one per line.
-    pub(crate) fn plain(&self, question: &FleetQuery) -> String {
+    /// The gRPC addresses that clients should currently use, one per line.
+    pub(crate) fn plain(&self, fleet_query: &FleetQuery) -> String {
         let view = self.handle.view();
-        let named = self.named(&view, question);
+        let named = self.named(&view, fleet_query);
         let any = named.iter().any(|one| one.is_usable());
         let used = named.iter().filter(|one| !any || one.is_usable());
         let mut lines: Vec<&str> = used.map(|one| one.announcement.grpc.as_str()).collect();
@@ -150,20 +150,20 @@ impl Fleet {
         lines.into_iter().flat_map(|line| [line, "\n"]).collect()
     }
 
-    /// Those that a client is told of: who does not answer is left out while somebody else does.
-    fn named<'v>(&self, view: &'v FleetView, question: &FleetQuery) -> Vec<&'v FleetMember> {
+    /// The gateways to advertise to a client. Suspect ones are omitted unless no other remains.
+    fn named<'v>(&self, view: &'v FleetView, fleet_query: &FleetQuery) -> Vec<&'v FleetMember> {
         if !self.internal {
             return view.own().into_iter().collect();
         }
-        let mut named = candidates(view, question.rack());
+        let mut named = candidates(view, fleet_query.rack());
         if named.iter().any(|one| !one.suspect) {
             named.retain(|one| !one.suspect);
         }
         named
     }
 
-    /// The cluster as Topology shows it to this client: with the addresses of brokers, or of the
-    /// gateways to use instead.
+    /// The cluster as the Topology rpc presents it to this client: with the addresses of the
+    /// brokers, or of the gateways to use in their place.
     pub(crate) fn topology<'v>(
         &self,
         frontend: Frontend,
@@ -174,36 +174,40 @@ impl Fleet {
             return Cow::Borrowed(cluster);
         }
         let view = self.handle.view();
-        let question = FleetQuery::default().from(peer);
-        let mapping = self.handle.broker_mapping(&question.client);
-        let mut shown = cluster.clone();
-        for broker in &mut shown.brokers {
+        let fleet_query = FleetQuery::default().from(peer);
+        let mapping = self.handle.broker_mapping(&fleet_query.client);
+        let mut rewritten = cluster.clone();
+        for broker in &mut rewritten.brokers {
             let mapped = mapping.iter().find(|(id, _)| *id == broker.id);
             let member = match self.internal {
                 true => mapped.and_then(|(_, gateway)| view.member(gateway)),
                 false => view.own(),
             };
             let Some(member) = member else { continue };
-            let told = &member.announcement;
-            let rest = frontend == Frontend::Rest && !told.rest.is_empty();
-            broker.command_address.clone_from(if rest { &told.rest } else { &told.grpc });
+            let advertised = &member.announcement;
+            let rest = frontend == Frontend::Rest && !advertised.rest.is_empty();
+            broker.command_address.clone_from(if rest {
+                &advertised.rest
+            } else {
+                &advertised.grpc
+            });
         }
-        Cow::Owned(shown)
+        Cow::Owned(rewritten)
     }
 }
 
 impl GatewayEntry {
     fn new(member: &FleetMember) -> Self {
-        let told = &member.announcement;
+        let advertised = &member.announcement;
         let given = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         Self {
-            member_id: told.member_id.clone(),
-            rack: given(&told.rack),
-            grpc: told.grpc.clone(),
-            rest: given(&told.rest),
-            version: told.version.clone(),
-            draining: told.draining,
-            load: told.load,
+            member_id: advertised.member_id.clone(),
+            rack: given(&advertised.rack),
+            grpc: advertised.grpc.clone(),
+            rest: given(&advertised.rest),
+            version: advertised.version.clone(),
+            draining: advertised.draining,
+            load: advertised.load,
         }
     }
 }
@@ -213,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn questions_are_bounded_and_clients_without_a_name_have_an_address() {
+    fn parameters_are_bounded_and_the_client_defaults_to_the_address() {
         let peer: SocketAddr = "10.0.0.9:1234".parse().expect("an address");
         let plain = FleetQuery::parse("format=plain&other=1").expect("fine");
         assert_eq!((plain.format.as_str(), plain.rack()), ("plain", None));

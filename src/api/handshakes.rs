@@ -1,4 +1,5 @@
-//! TLS handshakes for HTTP. Those of any surface that come to nothing are counted, and logged now and then.
+//! TLS handshakes for HTTP. Failed handshakes on any surface are counted and logged with a rate
+//! limit.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,10 +15,10 @@ use beegate_metrics::Registry;
 use beegate_metrics::tls::{Refusal, Surface};
 use beegate_tls::{HANDSHAKE_TIMEOUT, Refused, ServerTls, refused};
 
-/// What HTTP over TLS is called (RFC 7301, 6).
+/// The ALPN identifiers of HTTP (RFC 7301, section 6).
 const ALPN: &[&[u8]] = &[b"h2", b"http/1.1"];
 
-/// TLS of a port for HTTP, and where its handshakes are counted.
+/// The TLS acceptor of an HTTP port, and its handshake metrics.
 #[derive(Clone)]
 pub(super) struct HttpTls {
     acceptor: TlsAcceptor,
@@ -25,7 +26,7 @@ pub(super) struct HttpTls {
 }
 
 impl HttpTls {
-    /// As this table of the configuration says, for the surface of this name.
+    /// Loads the TLS settings of a configuration table for the named surface.
     pub(super) fn load(
         name: &'static str,
         table: &'static str,
@@ -40,7 +41,7 @@ impl HttpTls {
         Ok(Some(Self { acceptor: Arc::new(config).into(), surface }))
     }
 
-    /// Shakes hands, and says which HTTP was agreed on.
+    /// Performs the handshake, and returns the stream and the negotiated HTTP version.
     pub(super) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
@@ -60,14 +61,14 @@ impl HttpTls {
     }
 }
 
-/// A handshake failed with this error, or took longer than it may.
+/// Records a handshake that failed with this error or timed out.
 pub(super) fn failed(surface: &Surface, peer: Option<SocketAddr>, error: Option<&io::Error>) {
     let Some(error) = error else {
         let cause = format!("no handshake within {HANDSHAKE_TIMEOUT:?}");
         return surface.refused(Refusal::Timeout, peer, &cause);
     };
     let why = match refused(error) {
-        // Balancers look whether somebody listens.
+        // Load balancers connect only to check that the port is open.
         None => return,
         Some(Refused::ClientCertificate) => Refusal::ClientCertificate,
         Some(Refused::Alert) => Refusal::Alert,

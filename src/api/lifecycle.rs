@@ -1,7 +1,7 @@
-//! Where the gateway is in its life: it starts, serves, announces that it leaves, drains.
+//! The gateway's lifecycle: starting, serving, announcing its shutdown, and draining.
 //!
-//! `bootstrap` moves it on; health, the frontends and the admin port read it. Somebody on the admin
-//! port may ask for the end. A gateway that leaves never comes back.
+//! `bootstrap` advances it; health checks, the frontends and the admin port read it. An operator
+//! can request a shutdown on the admin port. A shutdown cannot be reversed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,16 +9,16 @@ use std::time::Instant;
 
 use tokio::sync::watch;
 
-/// Where the gateway is in its life, in this order.
+/// The phases of the lifecycle, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
-    /// Its frontends do not all listen yet.
+    /// Not all frontends are listening yet.
     Starting,
-    /// It serves.
+    /// The gateway is serving.
     Started,
-    /// It says that it is not ready, and serves everything until balancers took notice.
+    /// The gateway reports that it is not ready, but serves everything until load balancers notice.
     Announcing,
-    /// It takes no more connections, and finishes what is in flight.
+    /// The gateway accepts no more connections and finishes the requests in flight.
     Draining,
 }
 
@@ -34,7 +34,7 @@ impl Phase {
         }
     }
 
-    /// Whether the end has begun.
+    /// Whether the shutdown has begun.
     #[must_use]
     pub fn is_leaving(self) -> bool {
         self >= Self::Announcing
@@ -46,43 +46,44 @@ struct Life {
     phase: Phase,
     /// When the phase began.
     since: Instant,
-    /// Why it leaves.
+    /// The cause of the shutdown.
     cause: Option<String>,
-    /// Who asked for the end, without a signal.
-    asked_by: Option<String>,
+    /// Who requested the shutdown, if it was not a signal.
+    requested_by: Option<String>,
 }
 
-/// The phase, shared by whoever starts and stops the gateway and whoever reports it.
+/// The current phase, shared by the code that starts and stops the gateway and the code that
+/// reports on it.
 #[derive(Clone, Debug)]
 pub struct Lifecycle(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     life: watch::Sender<Life>,
-    /// Each request asks, and a look at `life` takes a lock.
+    /// Checked on every request, where reading `life` would take a lock.
     leaving: AtomicBool,
 }
 
 impl Default for Lifecycle {
     fn default() -> Self {
         let phase = Phase::Starting;
-        let life = Life { phase, since: Instant::now(), cause: None, asked_by: None };
+        let life = Life { phase, since: Instant::now(), cause: None, requested_by: None };
         Self(Arc::new(Inner { life: watch::Sender::new(life), leaving: AtomicBool::new(false) }))
     }
 }
 
 impl Lifecycle {
-    /// All frontends listen. Has no effect once it leaves.
+    /// Marks all frontends as listening. Has no effect once the shutdown has begun.
     pub fn started(&self) {
         self.move_to(Phase::Started, None);
     }
 
-    /// It will leave: from now on it is not ready.
+    /// Announces the shutdown. From now on the gateway is not ready.
     pub fn announce(&self, cause: &str) {
         self.move_to(Phase::Announcing, Some(cause));
     }
 
-    /// It leaves.
+    /// Starts draining.
     pub fn drain(&self, cause: &str) {
         self.move_to(Phase::Draining, Some(cause));
     }
@@ -100,26 +101,26 @@ impl Lifecycle {
         });
     }
 
-    /// Asks for the end; `false` when it was asked for or has begun before.
-    pub fn request_shutdown(&self, asked_by: &str) -> bool {
+    /// Requests a shutdown. Returns `false` if one was already requested or has begun.
+    pub fn request_shutdown(&self, requested_by: &str) -> bool {
         self.0.life.send_if_modified(|life| {
-            let first = life.asked_by.is_none() && !life.phase.is_leaving();
+            let first = life.requested_by.is_none() && !life.phase.is_leaving();
             if first {
-                life.asked_by = Some(asked_by.to_owned());
+                life.requested_by = Some(requested_by.to_owned());
             }
             first
         })
     }
 
-    /// Resolves when somebody asked for the end, with who it was.
+    /// Waits for a shutdown request, and returns who made it.
     pub async fn shutdown_requested(&self) -> String {
         let mut changes = self.0.life.subscribe();
-        let asked = changes.wait_for(|life| life.asked_by.is_some()).await;
+        let requested = changes.wait_for(|life| life.requested_by.is_some()).await;
         // The sender lives as long as `self`.
-        asked.ok().and_then(|life| life.asked_by.clone()).unwrap_or_default()
+        requested.ok().and_then(|life| life.requested_by.clone()).unwrap_or_default()
     }
 
-    /// Resolves when it takes no more connections, and its clients must go.
+    /// Waits until draining begins.
     pub async fn drains(&self) {
         let mut changes = self.0.life.subscribe();
         // The sender lives as long as `self`.
@@ -132,7 +133,7 @@ impl Lifecycle {
         self.0.life.borrow().phase
     }
 
-    /// Whether the end has begun.
+    /// Whether the shutdown has begun.
     #[must_use]
     pub fn is_leaving(&self) -> bool {
         self.0.leaving.load(Ordering::Acquire)
@@ -144,7 +145,7 @@ impl Lifecycle {
         self.0.life.borrow().since
     }
 
-    /// Why it leaves.
+    /// The cause of the shutdown.
     #[must_use]
     pub fn cause(&self) -> Option<String> {
         self.0.life.borrow().cause.clone()
@@ -156,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_life_goes_forward_only_and_keeps_its_first_cause() {
+    fn phases_only_advance_and_keep_the_first_cause() {
         let lifecycle = Lifecycle::default();
         assert_eq!(lifecycle.phase(), Phase::Starting);
         lifecycle.started();
@@ -170,16 +171,16 @@ mod tests {
             (lifecycle.phase(), lifecycle.cause()),
             (Phase::Draining, Some("SIGTERM".into()))
         );
-        assert!(!lifecycle.request_shutdown("late"), "it leaves already");
+        assert!(!lifecycle.request_shutdown("late"), "the shutdown has already begun");
     }
 
     #[tokio::test]
-    async fn one_request_to_leave_counts() {
+    async fn only_the_first_shutdown_request_counts() {
         let lifecycle = Lifecycle::default();
         let waiting = lifecycle.clone();
-        let asked = tokio::spawn(async move { waiting.shutdown_requested().await });
+        let requested = tokio::spawn(async move { waiting.shutdown_requested().await });
         assert!(lifecycle.request_shutdown("first"));
         assert!(!lifecycle.request_shutdown("second"));
-        assert_eq!(asked.await.expect("not cancelled"), "first");
+        assert_eq!(requested.await.expect("not cancelled"), "first");
     }
 }

@@ -1,4 +1,4 @@
-//! Listening for clients: on every address of a host, and with the wildcard for IPv4 and IPv6 alike.
+//! Client listeners. They bind every address of a host, and the wildcard covers IPv4 and IPv6.
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs as _};
@@ -9,20 +9,23 @@ use std::time::Duration;
 use socket2::{Domain, Socket, Type};
 use tokio::net::TcpStream;
 
-/// Connections that wait to be accepted.
+/// The listen backlog.
 const BACKLOG: i32 = 2048;
-/// How long the handshakes of TCP that have begun may take before a port closes: enough for a local network.
+/// How long TCP handshakes in progress get to finish before a port closes. Enough for a local
+/// network.
 const ROUND_TRIP: Duration = Duration::from_millis(3);
-/// How long those who connected before a port closed may take for PROXY header, TLS and first bytes.
+/// How long clients that connected before the port closed get for the PROXY header, TLS and their
+/// first bytes.
 const LAST_HANDSHAKE: Duration = Duration::from_secs(2);
 
-/// Listens on all addresses of this host. Port 0 takes a free one, the same for all.
+/// Listens on all addresses of this host. Port 0 picks a free one, the same for all addresses.
 ///
 /// # Errors
-/// None can be listened on, or somebody else has the port of one.
+/// No address can be bound, or the port is in use on one of them.
 pub(crate) fn bind(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
     let mut addresses: Vec<SocketAddr> = (host, port).to_socket_addrs()?.collect();
-    // To a JVM the wildcard of IPv4 is that of both. A socket of its own keeps addresses of IPv4 what they are.
+    // On the JVM, the IPv4 wildcard also covers IPv6. A separate IPv6 socket avoids IPv4-mapped
+    // peer addresses.
     if addresses.iter().any(|address| address.ip() == Ipv4Addr::UNSPECIFIED) {
         addresses.push((Ipv6Addr::UNSPECIFIED, port).into());
     }
@@ -43,12 +46,12 @@ pub(crate) fn bind(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
     if bound.is_empty() { Err(failed.unwrap_or_else(nowhere)) } else { Ok(bound) }
 }
 
-fn listen(address: SocketAddr, only_its_kind: bool) -> io::Result<TcpListener> {
+fn listen(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
     let protocol = Some(socket2::Protocol::TCP);
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, protocol)?;
     socket.set_reuse_address(true)?;
     if address.is_ipv6() {
-        socket.set_only_v6(only_its_kind)?;
+        socket.set_only_v6(only_v6)?;
     }
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
@@ -56,10 +59,10 @@ fn listen(address: SocketAddr, only_its_kind: bool) -> io::Result<TcpListener> {
     Ok(socket.into())
 }
 
-/// The next connection to any of these.
+/// Accepts the next connection on any of these listeners.
 ///
 /// # Errors
-/// The system's.
+/// The system call fails.
 pub(crate) async fn accept(
     listeners: &[tokio::net::TcpListener],
 ) -> io::Result<(TcpStream, SocketAddr)> {
@@ -70,7 +73,8 @@ pub(crate) async fn accept(
     .await
 }
 
-/// Ends listening. Gives those who have connected and were not accepted yet: the system would reset them.
+/// Closes the listeners. Returns the connections still in the backlog, which the kernel would
+/// otherwise reset.
 pub(crate) async fn close(listeners: Vec<tokio::net::TcpListener>) -> Vec<(TcpStream, SocketAddr)> {
     #[cfg(target_os = "linux")]
     if let Err(error) = listeners.iter().try_for_each(drop_syns) {
@@ -86,7 +90,8 @@ pub(crate) async fn close(listeners: Vec<tokio::net::TcpListener>) -> Vec<(TcpSt
     late
 }
 
-/// Waits for the handshake of an accepted connection, but not for long once its port is `closed`.
+/// Waits for the handshake of an accepted connection, with a short timeout once its port is
+/// `closed`.
 pub(crate) async fn finish_handshake<T>(
     handshake: Pin<&mut impl Future<Output = Option<T>>>,
     closed: impl Future<Output = ()>,
@@ -102,12 +107,12 @@ pub(crate) async fn finish_handshake<T>(
     }
 }
 
-/// Lets nobody new into the backlog, or they could enter between the last accept and the close. Their
-/// systems try again, and are refused before anything was sent.
+/// Stops new connections from entering the backlog between the last accept and the close. Their
+/// clients retransmit the SYN and are refused before they have sent anything.
 #[cfg(target_os = "linux")]
 fn drop_syns(listener: &tokio::net::TcpListener) -> io::Result<()> {
     use socket2::{SockFilter, SockRef};
-    // Classic BPF, over the header of TCP.
+    // Classic BPF, applied to the TCP header.
     const LOAD_BYTE: u16 = 0x30;
     const JUMP_IF_SET: u16 = 0x45;
     const KEEP_BYTES: u16 = 0x06;
@@ -121,7 +126,8 @@ fn drop_syns(listener: &tokio::net::TcpListener) -> io::Result<()> {
     ])
 }
 
-/// Asks the system itself: the runtime hears of a connection later, and lets a task take only so many.
+/// Accepts directly from the kernel, because the runtime learns of connections late and limits how
+/// many a task may accept at once.
 fn empty_backlog(
     listener: tokio::net::TcpListener,
     into: &mut Vec<(TcpStream, SocketAddr)>,
@@ -150,7 +156,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_connected_before_the_end_is_served() {
+    async fn connections_in_the_backlog_are_served_after_close() {
         let bound = bind("127.0.0.1", 0).expect("a free port").remove(0);
         let address = bound.local_addr().expect("bound");
         let listener = tokio::net::TcpListener::from_std(bound).expect("a listener");
@@ -158,18 +164,18 @@ mod tests {
         let clients: Vec<_> =
             (0..3).map(|_| TcpStream::connect(address).expect("connects")).collect();
         assert_eq!(close(vec![listener]).await.len(), clients.len());
-        assert!(TcpStream::connect(address).is_err(), "nobody listens any more");
+        assert!(TcpStream::connect(address).is_err(), "the port is closed");
     }
 
     #[cfg(target_os = "linux")]
     #[tokio::test]
-    async fn who_connects_while_the_port_closes_is_refused_not_reset() {
+    async fn connecting_during_close_is_refused_not_reset() {
         let bound = bind("127.0.0.1", 0).expect("a free port").remove(0);
         let address = bound.local_addr().expect("bound");
         let listener = tokio::net::TcpListener::from_std(bound).expect("a listener");
         match drop_syns(&listener) {
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-                return eprintln!("skipped: this system keeps socket filters from us");
+                return eprintln!("skipped: this system does not allow socket filters");
             }
             attached => attached.expect("a filter"),
         }
@@ -180,15 +186,15 @@ mod tests {
     }
 
     #[test]
-    fn the_wildcard_is_that_of_both_kinds() {
+    fn wildcard_covers_ipv4_and_ipv6() {
         let bound = bind("0.0.0.0", 0).expect("a free port");
         let port = bound[0].local_addr().expect("bound").port();
         TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("by IPv4");
-        // Where the machine has IPv6.
+        // Only if the machine has IPv6.
         if TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_ok() {
             TcpStream::connect((Ipv6Addr::LOCALHOST, port)).expect("by IPv6");
         }
-        let taken = bind("0.0.0.0", port).expect_err("there is somebody");
+        let taken = bind("0.0.0.0", port).expect_err("the port is in use");
         assert_eq!(taken.kind(), ErrorKind::AddrInUse);
         drop(bound);
         let local = bind("localhost", 0).expect("a free port");

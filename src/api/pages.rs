@@ -1,10 +1,11 @@
-//! Web pages are no clients: what a browser sends for a page of somebody else is refused, on REST,
-//! monitoring and admin alike.
+//! Protection against browser requests from third-party pages, on the REST, monitoring and admin
+//! ports.
 //!
-//! Two dangers, and what is against each: a page of another site, for which a browser sends forms and simple
-//! requests without asking anybody (`Sec-Fetch-Site` or `Origin` gives it away), and one that had its own
-//! name point to loopback, so that the browser takes this port for a part of that site (its `Host` is a name
-//! that strangers can own). `rest.allowed_origins` names pages that may (CORS).
+//! There are two threats. In cross-site request forgery, a page on another site submits forms and
+//! simple requests without a preflight; `Sec-Fetch-Site` or `Origin` reveals it. In DNS rebinding,
+//! a page points its own name at loopback, so that the browser treats this port as the same origin;
+//! its `Host` is then a name that anyone can register. `rest.allowed_origins` lists the origins
+//! that are allowed (CORS).
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -15,50 +16,49 @@ use actix_web::{HttpRequest, HttpResponse};
 
 use crate::http::problem::Problem;
 
-/// Names of hosts that nobody can own outside a private network (RFC 6761, 6762, 8375 and ICANN's
-/// `internal`).
+/// Domains that cannot be registered publicly (RFC 6761, 6762, 8375 and ICANN's `internal`).
 const PRIVATE: [&str; 6] = ["localhost", "local", "internal", "test", "lan", "home.arpa"];
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
-/// Seconds for which a browser need not ask again.
-const ASK_AGAIN: &str = "600";
+/// How long a browser may cache a preflight response, in seconds.
+const PREFLIGHT_MAX_AGE: &str = "600";
 
-/// How a connection came; kept with it.
+/// How a connection arrived. Stored as connection data.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrived {
-    /// From this machine, and not by a trusted proxy.
+    /// It came over loopback, and not from a trusted proxy.
     pub(crate) over_loopback: bool,
 }
 
 impl Arrived {
-    /// A connection to this address of ours.
+    /// Classifies a connection by its local address.
     pub(crate) fn at(local: Option<SocketAddr>) -> Self {
         let is_loopback = |at: SocketAddr| at.ip().to_canonical().is_loopback();
         Self { over_loopback: local.is_some_and(is_loopback) }
     }
 }
 
-/// See the module. Cheap to clone.
+/// The policy for browser requests on one port. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Pages {
-    /// Origins whose pages may do what other clients may.
+    /// Origins that are treated like any other client.
     allowed: Arc<[String]>,
-    /// Whether callers have to know something that a page elsewhere does not.
+    /// Whether callers need credentials, which a third-party page does not have.
     guarded: bool,
 }
 
-/// What of a request tells whether a page made it.
+/// The parts of a request that reveal whether a web page made it.
 #[derive(Clone, Copy, Debug, Default)]
-struct Signs<'r> {
+struct RequestOrigin<'r> {
     host: Option<&'r str>,
     origin: Option<&'r str>,
     site: Option<&'r str>,
     over_loopback: bool,
 }
 
-impl<'r> Signs<'r> {
+impl<'r> RequestOrigin<'r> {
     fn of(request: &'r HttpRequest) -> Self {
         let text = |name| text(request.headers(), name);
-        // HTTP/2 has the host in the address.
+        // HTTP/2 carries the host in the URI.
         let authority = || request.uri().authority().map(|authority| authority.as_str());
         let arrived = request.conn_data::<Arrived>();
         Self {
@@ -69,7 +69,7 @@ impl<'r> Signs<'r> {
         }
     }
 
-    /// Whether a browser says that a page of another origin made the request.
+    /// Whether the browser reports that a page of another origin made the request.
     fn is_cross_site(&self) -> bool {
         if let Some(site) = self.site {
             return !matches!(site, "same-origin" | "none");
@@ -84,7 +84,7 @@ fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
     headers.get(name).map(|value| value.to_str().unwrap_or("?"))
 }
 
-/// Whether no stranger can have a page under this name.
+/// Whether this host name cannot belong to a third party.
 fn is_private(host: &str) -> bool {
     let name = match host.strip_prefix('[') {
         Some(rest) => rest.split_once(']').map_or("", |(ip, _)| ip),
@@ -99,7 +99,7 @@ fn is_private(host: &str) -> bool {
 }
 
 impl Pages {
-    /// For a port whose callers are asked for a proof or not, and of which these origins are clients.
+    /// Creates the policy for a port. `guarded` says whether it requires credentials.
     pub(crate) fn new(guarded: bool, allowed: &[String]) -> Self {
         let allowed = allowed.iter().map(|origin| origin.to_ascii_lowercase()).collect();
         Self { allowed, guarded }
@@ -109,59 +109,60 @@ impl Pages {
         self.allowed.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin))
     }
 
-    /// Whether a page under the name of this host is one of those that may.
-    fn knows(&self, host: &str) -> bool {
+    /// Whether this host belongs to an allowed origin.
+    fn allows_host(&self, host: &str) -> bool {
         let same = |(_, authority): (&str, &str)| authority.eq_ignore_ascii_case(host);
         self.allowed.iter().any(|origin| origin.split_once("://").is_some_and(same))
     }
 
-    /// Why a request is not answered, if it is a page's. Reading is left to the browser: it shows a page
-    /// nothing of another origin. `reads` is whether that is all that the request does.
+    /// The error for a request from a page that is not allowed. `reads` says whether the request is
+    /// read-only; the browser itself hides such responses from other origins.
     pub(crate) fn refusal(&self, request: &HttpRequest, reads: bool) -> Option<Problem> {
-        self.refusal_by(Signs::of(request), reads)
+        self.refusal_by(RequestOrigin::of(request), reads)
     }
 
-    fn refusal_by(&self, signs: Signs<'_>, reads: bool) -> Option<Problem> {
-        let foreign = |host: &str| !is_private(host) && !self.knows(host);
-        if signs.over_loopback && !self.guarded && signs.host.is_some_and(foreign) {
-            let detail = "This port was reached over loopback by a name that a page elsewhere may have: \
-                          use localhost or 127.0.0.1, or name the page in rest.allowed_origins, or the \
-                          proxy in proxies.trusted";
+    fn refusal_by(&self, source: RequestOrigin<'_>, reads: bool) -> Option<Problem> {
+        let foreign = |host: &str| !is_private(host) && !self.allows_host(host);
+        if source.over_loopback && !self.guarded && source.host.is_some_and(foreign) {
+            let detail = "This port was reached over loopback under a host name that a third party \
+                          could own. Use localhost or 127.0.0.1, add the page's origin to \
+                          rest.allowed_origins, or add the proxy to proxies.trusted";
             let status = StatusCode::MISDIRECTED_REQUEST;
             return Some(Problem::new(status, "Misdirected Request", detail));
         }
-        if !reads && signs.is_cross_site() && !signs.origin.is_some_and(|one| self.allows(one)) {
-            let detail = "Requests from pages of other origins are refused; for REST \
-                          rest.allowed_origins names those that may";
+        if !reads && source.is_cross_site() && !source.origin.is_some_and(|one| self.allows(one)) {
+            let detail = "Cross-origin requests are rejected. For REST, rest.allowed_origins lists \
+                          the origins that are allowed";
             return Some(Problem::new(StatusCode::FORBIDDEN, "Forbidden", detail));
         }
         None
     }
 
-    /// The answer to a browser that asks whether a page may send a request, if it may. `methods` are those
-    /// of the path.
+    /// The response to a CORS preflight, if the origin is allowed. `methods` are those of the path.
     pub(crate) fn preflight(
         &self,
         request: &HttpRequest,
         methods: impl FnOnce() -> Vec<Method>,
     ) -> Option<HttpResponse> {
-        let asks = request.method() == Method::OPTIONS
+        let is_preflight = request.method() == Method::OPTIONS
             && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
-        if !asks || !text(request.headers(), header::ORIGIN).is_some_and(|one| self.allows(one)) {
+        if !is_preflight
+            || !text(request.headers(), header::ORIGIN).is_some_and(|one| self.allows(one))
+        {
             return None;
         }
         let methods: Vec<String> = methods().iter().map(ToString::to_string).collect();
         let mut response = HttpResponse::NoContent();
         response
             .insert_header((header::ACCESS_CONTROL_ALLOW_METHODS, methods.join(", ")))
-            .insert_header((header::ACCESS_CONTROL_MAX_AGE, ASK_AGAIN));
+            .insert_header((header::ACCESS_CONTROL_MAX_AGE, PREFLIGHT_MAX_AGE));
         if let Some(wanted) = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS) {
             response.insert_header((header::ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone()));
         }
         Some(response.finish())
     }
 
-    /// Has the browser show the answer to a page that may see it.
+    /// Adds the CORS headers that let an allowed origin read the response.
     pub(crate) fn share(&self, request: &HttpRequest, response: &mut HttpResponse) {
         if self.allowed.is_empty() {
             return;
@@ -183,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_strangers_can_own_are_told_from_others() {
+    fn public_names_are_distinguished_from_private_ones() {
         for ours in [
             "localhost",
             "LOCALHOST:9601",
@@ -203,12 +204,12 @@ mod tests {
         }
     }
 
-    fn status(pages: &Pages, signs: Signs<'_>, reads: bool) -> u16 {
-        pages.refusal_by(signs, reads).map_or(200, |problem| problem.status().as_u16())
+    fn status(pages: &Pages, source: RequestOrigin<'_>, reads: bool) -> u16 {
+        pages.refusal_by(source, reads).map_or(200, |problem| problem.status().as_u16())
     }
 
     #[test]
-    fn pages_of_other_sites_send_nothing() {
+    fn cross_site_writes_are_rejected() {
         let pages = Pages::new(false, &["https://ops.example".to_owned()]);
         let host = Some("localhost:8080");
         for (origin, site, expected) in [
@@ -221,24 +222,30 @@ mod tests {
             (None, Some("none"), 200),
             (None, Some("same-site"), 403),
             (Some("https://evil.example"), Some("cross-site"), 403),
-            // A proxy in between changed the host, which a browser does not know.
+            // A proxy changed the host without the browser's knowledge.
             (Some("https://zeebe.example"), Some("same-origin"), 200),
             (Some("https://ops.example"), Some("cross-site"), 200),
         ] {
-            let signs = Signs { host, origin, site, over_loopback: true };
-            assert_eq!(status(&pages, signs, false), expected, "{signs:?}");
-            assert_eq!(status(&pages, signs, true), 200, "{signs:?}");
+            let source = RequestOrigin { host, origin, site, over_loopback: true };
+            assert_eq!(status(&pages, source, false), expected, "{source:?}");
+            assert_eq!(status(&pages, source, true), 200, "{source:?}");
         }
     }
 
     #[test]
-    fn pages_that_point_their_name_here_read_nothing() {
-        let evil =
-            Signs { host: Some("evil.example:8080"), over_loopback: true, ..Signs::default() };
+    fn dns_rebinding_is_rejected() {
+        let evil = RequestOrigin {
+            host: Some("evil.example:8080"),
+            over_loopback: true,
+            ..RequestOrigin::default()
+        };
         let open = Pages::new(false, &["http://ops.example:8080".to_owned()]);
         assert_eq!(status(&open, evil, true), 421);
-        assert_eq!(status(&open, Signs { host: Some("ops.example:8080"), ..evil }, true), 200);
-        assert_eq!(status(&open, Signs { over_loopback: false, ..evil }, true), 200);
+        assert_eq!(
+            status(&open, RequestOrigin { host: Some("ops.example:8080"), ..evil }, true),
+            200
+        );
+        assert_eq!(status(&open, RequestOrigin { over_loopback: false, ..evil }, true), 200);
         assert_eq!(status(&Pages::new(true, &[]), evil, true), 200, "it knows no password");
     }
 }

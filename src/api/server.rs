@@ -1,8 +1,8 @@
-//! Accepts connections for actix services, and has them served on the gateway's own threads.
+//! An HTTP server that runs actix services on the gateway's threads.
 //!
-//! Each thread with connections has a service; a connection goes to the thread with the fewest and stays there.
-//! Whoever connected before the end is served: a client must not be reset because the gateway had not
-//! looked at it yet.
+//! Each thread with connections has a service instance. A connection is assigned to the thread with
+//! the fewest and stays there. Clients that connected before the shutdown are served, even if they
+//! had not been accepted yet.
 
 use std::fmt;
 use std::io;
@@ -23,15 +23,16 @@ use beegate_actors::gateway::{Gateway, ServingThread};
 
 /// Pause after a failed accept, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// A service without connections is dropped after this long: its clock wakes the thread twice a second.
+/// A service without connections is dropped after this long, because its timer wakes the thread
+/// twice a second.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// Where a port is served.
+/// The threads that serve a port.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Threads {
-    /// On the first so many data threads; 0 is all.
+    /// The first n data threads; 0 means all.
     Data(usize),
-    /// On the thread for operators.
+    /// The admin thread.
     Operators,
 }
 
@@ -44,27 +45,28 @@ impl Threads {
     }
 }
 
-/// A port that is bound, and how it is served.
+/// A bound port and its settings.
 #[derive(Debug)]
 pub(super) struct Port {
     pub(super) listeners: Vec<std::net::TcpListener>,
     pub(super) threads: Threads,
-    /// Connections at a time; more are left to the system.
+    /// Maximum number of connections. Further ones wait in the backlog.
     pub(super) connections: usize,
-    /// How long those that are left may take when it stops.
+    /// Grace period for open connections on shutdown.
     pub(super) grace: Duration,
 }
 
-/// What a service is for.
+/// The context in which a service instance is created.
 #[derive(Clone, Debug)]
 pub(super) struct ServiceContext {
-    /// The number of the data thread that it is on.
+    /// The index of its data thread.
     pub(super) thread: usize,
-    /// Announces the end.
+    /// Signals the shutdown.
     pub(super) end: CancellationToken,
 }
 
-/// A server that answers. It resolves when it has stopped, and goes on when it is dropped.
+/// A running server. As a future it resolves when the server has stopped. Dropping it does not stop
+/// the server.
 pub struct Server {
     handle: ServerHandle,
     stopped: Pin<Box<WaitForCancellationFutureOwned>>,
@@ -74,9 +76,9 @@ pub struct Server {
 #[derive(Clone, Debug)]
 pub struct ServerHandle {
     end: CancellationToken,
-    /// Tells that the port is closed.
+    /// Signals that the port is closed.
     closed: CancellationToken,
-    /// Cuts what is left.
+    /// Aborts the remaining connections.
     abort: CancellationToken,
     stopped: CancellationToken,
 }
@@ -102,7 +104,7 @@ impl ServerHandle {
         self.closed.cancelled().await;
     }
 
-    /// Takes no more connections. Those that there are get their time to end if it is `graceful`.
+    /// Stops accepting connections. If `graceful`, open ones get the grace period to finish.
     pub async fn stop(&self, graceful: bool) {
         if !graceful {
             self.abort.cancel();
@@ -112,11 +114,11 @@ impl ServerHandle {
     }
 }
 
-/// A connection on its way to its thread.
+/// An accepted connection that is being handed to its thread.
 type Accepted = (std::net::TcpStream, ServingThread, OwnedSemaphorePermit);
 
 impl Server {
-    /// Serves the port with what `service` makes on each thread.
+    /// Serves the port, calling `service` on each thread to create its instance.
     pub(super) fn start<S>(
         port: Port,
         gateway: &Gateway,
@@ -138,13 +140,13 @@ impl Server {
             tasks: TaskTracker::new(),
             workers: Vec::new(),
         };
-        // Dropped with the thread, too.
+        // The guard also fires if the thread exits.
         let stopped = handle.stopped.clone().drop_guard();
-        let place = match accept.port.threads {
+        let executor = match accept.port.threads {
             Threads::Data(_) => gateway.first_thread().clone(),
             Threads::Operators => gateway.thread_for_operator().executor,
         };
-        place.spawn(move || async move {
+        executor.spawn(move || async move {
             let _stopped = stopped;
             accept.run(service).await;
         });
@@ -152,7 +154,7 @@ impl Server {
         Self { handle, stopped }
     }
 
-    /// Stops it.
+    /// Returns a handle that stops the server.
     #[must_use]
     pub fn handle(&self) -> ServerHandle {
         self.handle.clone()
@@ -165,7 +167,7 @@ struct Accept {
     gateway: Gateway,
     handle: ServerHandle,
     tasks: TaskTracker,
-    /// The way to each thread that has a service, by its number.
+    /// The channel to each thread that has a service, by thread index.
     workers: Vec<Option<mpsc::UnboundedSender<Accepted>>>,
 }
 
@@ -180,20 +182,20 @@ impl Accept {
             Ok(listeners) => listeners,
             Err(error) => return log::error!("event=http_not_accepted cause=\"{error}\""),
         };
-        let places = Arc::new(Semaphore::new(self.port.connections.min(Semaphore::MAX_PERMITS)));
+        let permits = Arc::new(Semaphore::new(self.port.connections.min(Semaphore::MAX_PERMITS)));
         let end = self.handle.end.clone();
         loop {
             let accepted = async {
-                // It is never closed.
-                let place = Arc::clone(&places).acquire_owned().await.ok()?;
-                Some((listeners::accept(&listeners).await, place))
+                // The semaphore is never closed.
+                let permit = Arc::clone(&permits).acquire_owned().await.ok()?;
+                Some((listeners::accept(&listeners).await, permit))
             };
             let accepted = tokio::select! {
                 accepted = accepted => accepted,
                 () = end.cancelled() => None,
             };
             match accepted {
-                Some((Ok((stream, _)), place)) => self.pass(stream, place, &service),
+                Some((Ok((stream, _)), permit)) => self.pass(stream, permit, &service),
                 Some((Err(error), _)) => {
                     log::warn!("event=http_not_accepted cause=\"{error}\"");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -202,8 +204,8 @@ impl Accept {
             }
         }
         for (stream, _) in listeners::close(listeners).await {
-            if let Ok(place) = Arc::clone(&places).try_acquire_owned() {
-                self.pass(stream, place, &service);
+            if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
+                self.pass(stream, permit, &service);
             }
         }
         self.handle.closed.cancel();
@@ -217,16 +219,16 @@ impl Accept {
         self.tasks.wait().await;
     }
 
-    /// Gives a connection to a thread, which gets a service with its first one.
+    /// Hands a connection to a thread, starting the thread's service if necessary.
     fn pass<S>(
         &mut self,
         stream: TcpStream,
-        place: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
         service: &(impl Fn(ServiceContext) -> S + Clone + Send + 'static),
     ) where
         S: ServiceFactory<TcpStream, Config = ()> + 'static,
     {
-        // It is to be woken on the thread that serves it.
+        // Deregister the socket, so that the serving thread can register it.
         let stream = match stream.into_std() {
             Ok(stream) => stream,
             Err(error) => return log::warn!("event=http_not_accepted cause=\"{error}\""),
@@ -247,8 +249,8 @@ impl Accept {
             });
             sender
         });
-        // Without the thread the gateway has ended, and the connection with it.
-        drop(worker.send((stream, thread, place)));
+        // If the thread is gone, the gateway has stopped and the connection is dropped.
+        drop(worker.send((stream, thread, permit)));
     }
 }
 
@@ -262,20 +264,20 @@ async fn work<S>(
     S: ServiceFactory<TcpStream, Config = ()> + 'static,
 {
     let open = TaskTracker::new();
-    // Closed, it tells whenever it is empty.
+    // Once closed, the tracker signals whenever it is empty.
     open.close();
     while let Some(first) = connections.recv().await {
         let Ok(service) = factory().new_service(()).await else {
             return log::error!("event=http_service_not_made");
         };
         let (service, mut next) = (Rc::new(service), Some(first));
-        while let Some((stream, thread, place)) = next {
+        while let Some((stream, thread, permit)) = next {
             let serving =
                 abort.clone().run_until_cancelled_owned(serve(Rc::clone(&service), stream));
             let (here, counted) = (thread.executor.clone(), open.token());
             here.keep(tasks.track_future(async move {
                 serving.await;
-                drop((thread, place, counted));
+                drop((thread, permit, counted));
             }));
             let unused = async {
                 open.wait().await;
@@ -295,7 +297,7 @@ async fn serve(service: Rc<impl Service<TcpStream>>, stream: std::net::TcpStream
         Err(error) => return log::warn!("event=http_not_accepted cause=\"{error}\""),
     };
     if std::future::poll_fn(|cx| service.poll_ready(cx)).await.is_ok() {
-        // How it ended, the service tells.
+        // The service reports its errors itself.
         drop(service.call(stream).await);
     }
 }

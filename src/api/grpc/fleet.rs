@@ -1,4 +1,4 @@
-//! `beegate.fleet.v1.Fleet`: for clients that choose their gateway themselves.
+//! The `beegate.fleet.v1.Fleet` service, for clients that choose a gateway themselves.
 
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -14,14 +14,14 @@ use super::fleet_proto::{self as pb};
 use crate::fleet::{Fleet, FleetQuery, FleetResponse, GatewayEntry};
 use beegate_fleet::{FleetView, UnauthenticatedPeer};
 
-/// Where its calls go.
+/// The path prefix of its rpcs.
 pub(super) const FLEET: &str = "/beegate.fleet.v1.Fleet/";
-/// Shortest time between two messages of a watch.
-const PAUSE: Duration = Duration::from_millis(500);
-/// How often is looked whether leaders changed, which the fleet does not know.
-const LOOK: Duration = Duration::from_secs(1);
+/// Minimum interval between two messages of a watch.
+const WATCH_INTERVAL_MIN: Duration = Duration::from_millis(500);
+/// How often a watch polls for leader changes, which the fleet does not publish.
+const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The rpcs, for one connection.
+/// The service for one connection.
 #[derive(Clone, Debug)]
 pub(super) struct FleetService {
     fleet: Fleet,
@@ -30,16 +30,16 @@ pub(super) struct FleetService {
 }
 
 impl FleetService {
-    /// Answers a client at `peer` until `shutdown`.
+    /// Serves the client at `peer` until `shutdown`.
     pub(super) fn new(fleet: Fleet, peer: Option<SocketAddr>, shutdown: CancellationToken) -> Self {
         Self { fleet, peer, shutdown }
     }
 
-    fn question(&self, request: pb::GatewaysRequest) -> Result<FleetQuery, Status> {
+    fn query(&self, request: pb::GatewaysRequest) -> Result<FleetQuery, Status> {
         let pb::GatewaysRequest { client, rack, strangers: _ } = request;
-        let question = FleetQuery { client, rack, format: String::new() };
-        question.check().map_err(Status::invalid_argument)?;
-        Ok(question.from(self.peer))
+        let query = FleetQuery { client, rack, format: String::new() };
+        query.check().map_err(Status::invalid_argument)?;
+        Ok(query.from(self.peer))
     }
 }
 
@@ -51,12 +51,13 @@ impl FleetRpcs for FleetService {
     ) -> Result<Response<pb::GatewaysResponse>, Status> {
         let request = request.into_inner();
         let wanted = request.strangers;
-        let mut answer = message(self.fleet.respond(&self.question(request)?));
+        let mut fleet_response = message(self.fleet.respond(&self.query(request)?));
         if wanted {
             let view = self.fleet.handle().view();
-            answer.strangers = view.unauthenticated.iter().map(stranger).collect();
+            fleet_response.strangers =
+                view.unauthenticated.iter().map(unauthenticated_peer).collect();
         }
-        Ok(Response::new(answer))
+        Ok(Response::new(fleet_response))
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<pb::GatewaysResponse, Status>> + Send>>;
@@ -66,67 +67,67 @@ impl FleetRpcs for FleetService {
         request: Request<pb::GatewaysRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let watch = Watch {
-            question: self.question(request.into_inner())?,
+            query: self.query(request.into_inner())?,
             changes: self.fleet.handle().changes(),
             fleet: self.fleet.clone(),
             shutdown: self.shutdown.clone(),
-            told: None,
+            last_sent: None,
         };
         let stream = futures::stream::unfold(watch, |mut watch| async move {
-            let news = watch.next().await?;
-            Some((Ok(news), watch))
+            let next_response = watch.next().await?;
+            Some((Ok(next_response), watch))
         });
         Ok(Response::new(Box::pin(stream)))
     }
 }
 
 struct Watch {
-    question: FleetQuery,
+    query: FleetQuery,
     changes: watch::Receiver<std::sync::Arc<FleetView>>,
     fleet: Fleet,
     shutdown: CancellationToken,
-    told: Option<FleetResponse>,
+    last_sent: Option<FleetResponse>,
 }
 
 impl Watch {
-    /// The next answer that differs from the last one.
+    /// Waits for a response that differs from the last one.
     async fn next(&mut self) -> Option<pb::GatewaysResponse> {
-        if self.told.is_some() {
+        if self.last_sent.is_some() {
             tokio::select! {
-                () = tokio::time::sleep(PAUSE) => {}
+                () = tokio::time::sleep(WATCH_INTERVAL_MIN) => {}
                 () = self.shutdown.cancelled() => {}
             }
         }
         loop {
             self.changes.mark_unchanged();
-            let answer = self.fleet.respond(&self.question);
-            if self.told.as_ref() != Some(&answer) {
-                self.told = Some(answer.clone());
-                return Some(message(answer));
+            let fleet_response = self.fleet.respond(&self.query);
+            if self.last_sent.as_ref() != Some(&fleet_response) {
+                self.last_sent = Some(fleet_response.clone());
+                return Some(message(fleet_response));
             }
             tokio::select! {
                 () = self.shutdown.cancelled() => return None,
                 changed = self.changes.changed() => changed.ok()?,
-                () = tokio::time::sleep(LOOK) => {}
+                () = tokio::time::sleep(LEADER_POLL_INTERVAL) => {}
             }
         }
     }
 }
 
-fn message(answer: FleetResponse) -> pb::GatewaysResponse {
+fn message(fleet_response: FleetResponse) -> pb::GatewaysResponse {
     let mapped = |one: crate::fleet::PartitionEntry| pb::PartitionMapping {
         partition: i32::from(one.partition),
         broker: one.broker,
         gateway: one.gateway,
     };
     pb::GatewaysResponse {
-        gateways: answer.gateways.into_iter().map(gateway).collect(),
-        mapping: answer.mapping.into_iter().map(mapped).collect(),
+        gateways: fleet_response.gateways.into_iter().map(gateway).collect(),
+        mapping: fleet_response.mapping.into_iter().map(mapped).collect(),
         strangers: Vec::new(),
     }
 }
 
-fn stranger(one: &UnauthenticatedPeer) -> pb::Stranger {
+fn unauthenticated_peer(one: &UnauthenticatedPeer) -> pb::Stranger {
     pb::Stranger {
         member_id: one.member_id.clone(),
         gossip_id: one.gossip_id.as_str().to_owned(),

@@ -1,4 +1,4 @@
-//! Messages as they stand in a body: each behind a flag for compression and its length.
+//! gRPC message framing: each message is prefixed with a compression flag and its length.
 
 use std::io::Write as _;
 
@@ -6,17 +6,17 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use prost::Message;
 
-/// Bytes before each message.
+/// Length of the prefix, in bytes.
 pub const PREFIX: usize = 5;
 
 /// The prefix of a message of this length.
 pub fn prefix(compressed: bool, length: usize) -> [u8; PREFIX] {
-    let length = u32::try_from(length).expect("no message has 4 GB");
+    let length = u32::try_from(length).expect("messages are smaller than 4 GB");
     let [a, b, c, d] = length.to_be_bytes();
     [u8::from(compressed), a, b, c, d]
 }
 
-/// A message behind its prefix.
+/// Encodes a message with its prefix.
 pub fn framed(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len();
     let mut out = Vec::with_capacity(PREFIX + length);
@@ -25,19 +25,19 @@ pub fn framed(message: &impl Message) -> Vec<u8> {
     out
 }
 
-/// Leaves room for the prefix of the message that is written next. Gives its place, for [`end`].
+/// Reserves space for the prefix of the next message, and returns its offset for [`end`].
 pub fn begin(out: &mut Vec<u8>) -> usize {
     out.extend_from_slice(&[0; PREFIX]);
     out.len() - PREFIX
 }
 
-/// Fills in the prefix at `begin`: all that follows it is the message.
+/// Fills in the prefix at `begin`. Everything after it is the message.
 pub fn end(out: &mut [u8], begin: usize, compressed: bool) {
     let (room, message) = out[begin..].split_at_mut(PREFIX);
     room.copy_from_slice(&prefix(compressed, message.len()));
 }
 
-/// The whole messages in `body`, without their prefixes.
+/// The complete messages in `body`, without their prefixes.
 pub fn messages(mut body: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let ([_, length @ ..], rest) = body.split_first_chunk::<PREFIX>()?;
@@ -47,13 +47,13 @@ pub fn messages(mut body: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// The same messages, each compressed.
+/// Compresses each message in `body`.
 pub fn gzipped(body: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     for message in messages(body) {
         let at = begin(&mut out);
         let mut gzip = GzEncoder::new(&mut out, Compression::default());
-        gzip.write_all(message).and_then(|()| gzip.finish()).expect("a vector takes all");
+        gzip.write_all(message).and_then(|()| gzip.finish()).expect("writing to a Vec cannot fail");
         end(&mut out, at, true);
     }
     out
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gzipped_compresses_each_message_by_itself() {
+    fn gzipped_compresses_each_message_separately() {
         let body = gzipped(b"\0\0\0\0\x02ab\0\0\0\0\0\0\0\0\0\x01c");
         assert_eq!(body[0], 1);
         let plain = messages(&body).map(|one| read_to_string(GzDecoder::new(one)).unwrap());

@@ -1,4 +1,4 @@
-//! What the head of a call says. Refusals have the words of the JVM gateway (gateway-behaviour §1).
+//! Parsing of gRPC request headers. Error messages match the JVM gateway's (gateway-behaviour §1).
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::call::IDEMPOTENCY_HEADERS;
 use crate::physical_tenant;
 use beegate_request_log::Headers;
 
-/// The headers that matter, found in one pass.
+/// The relevant headers, collected in one pass.
 #[derive(Debug, Default)]
 pub struct Head<'a> {
     pub request_log: Headers<'a>,
@@ -39,7 +39,7 @@ impl<'a> Head<'a> {
                 "grpc-encoding" => first(&mut head.encoding),
                 "grpc-accept-encoding" => first(&mut head.accepted_encodings),
                 "grpc-timeout" => first(&mut head.timeout),
-                // Of several values the JVM gateway takes the last.
+                // If there are several values, the JVM gateway uses the last.
                 "authorization" => head.authorization = Some(value),
                 physical_tenant::HEADER => head.physical_tenant = Some(value),
                 other => {
@@ -52,7 +52,7 @@ impl<'a> Head<'a> {
         head
     }
 
-    /// Refuses what is no gRPC call, or cannot be read.
+    /// Rejects requests that are not gRPC or use an unsupported encoding.
     pub fn check(&self, method: &Method) -> Result<(), Stop> {
         if method != Method::POST {
             let text = format!("Method '{method}' is not supported");
@@ -81,18 +81,18 @@ impl<'a> Head<'a> {
         self.idempotency_keys.into_iter().flatten().next()
     }
 
-    /// Whether its message may be compressed.
+    /// Whether the request message may be compressed.
     pub fn sends_gzip(&self) -> bool {
         self.encoding == Some(b"gzip")
     }
 
-    /// Whether its answer may be.
+    /// Whether the response may be compressed.
     pub fn accepts_gzip(&self) -> bool {
         let mut names = self.accepted_encodings.unwrap_or_default().split(|byte| *byte == b',');
         names.any(|name| name.trim_ascii() == b"gzip")
     }
 
-    /// The time that the client gives the call.
+    /// The client's timeout for the call.
     pub fn timeout(&self) -> Result<Option<Duration>, Status> {
         let Some(value) = self.timeout else { return Ok(None) };
         let parsed = std::str::from_utf8(value).ok().and_then(parse_timeout);
@@ -100,7 +100,7 @@ impl<'a> Head<'a> {
     }
 }
 
-/// At most eight digits and a unit.
+/// Parses at most eight digits followed by a unit.
 fn parse_timeout(text: &str) -> Option<Duration> {
     let unit_at = text.len().checked_sub(1)?;
     let digits = text.get(..unit_at)?;

@@ -10,10 +10,10 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server::Health;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
-/// The names clients ask for.
+/// The service names that clients can check.
 const SERVICES: [&str; 2] = ["", "gateway_protocol.Gateway"];
 
-/// Answers health checks from one flag.
+/// Responds to health checks based on one flag.
 #[derive(Clone, Debug)]
 pub struct HealthService {
     serving: watch::Receiver<bool>,
@@ -27,7 +27,7 @@ impl HealthService {
     }
 }
 
-fn answer(serving: bool) -> HealthCheckResponse {
+fn response(serving: bool) -> HealthCheckResponse {
     let status = if serving { ServingStatus::Serving } else { ServingStatus::NotServing };
     HealthCheckResponse { status: status.into() }
 }
@@ -42,12 +42,13 @@ impl Health for HealthService {
         if !SERVICES.contains(&service.as_str()) {
             return Err(Status::not_found(format!("unknown service {service}")));
         }
-        Ok(Response::new(answer(*self.serving.borrow())))
+        Ok(Response::new(response(*self.serving.borrow())))
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
 
-    /// Sends the state and its changes. An unknown name stays open, as the protocol demands.
+    /// Streams the status and its changes. The stream for an unknown service stays open, as the
+    /// protocol requires.
     async fn watch(
         &self,
         request: Request<HealthCheckRequest>,
@@ -59,6 +60,6 @@ impl Health for HealthService {
             return Ok(Response::new(Box::pin(stream)));
         }
         let changes = WatchStream::new(self.serving.clone());
-        Ok(Response::new(Box::pin(changes.map(|serving| Ok(answer(serving))))))
+        Ok(Response::new(Box::pin(changes.map(|serving| Ok(response(serving))))))
     }
 }

@@ -1,4 +1,5 @@
-//! Inflates one message as it arrives, into memory that is paid for first.
+//! Streaming decompression of one message. Memory is reserved from the budget before it is
+//! allocated.
 
 use std::io::{self, Write as _};
 
@@ -8,29 +9,29 @@ use flate2::write::GzDecoder;
 use beegate_actors::gateway::RequestBytes;
 use beegate_error::GatewayError;
 
-/// The smallest and the largest piece of a message, in bytes.
+/// Minimum and maximum size of an output chunk, in bytes.
 const PIECE_MIN: usize = 4 * 1024;
 const PIECE_MAX: usize = 64 * 1024;
 
-/// Why a message cannot be inflated.
+/// The reason a message cannot be decompressed.
 #[derive(Debug)]
 pub enum InflateError {
     /// It is larger than the limit.
     TooLarge,
-    /// There is no memory for it now.
+    /// The memory budget is exhausted.
     NoCapacity(GatewayError),
-    /// It is not what gzip makes.
+    /// It is not valid gzip.
     Broken(io::Error),
 }
 
-/// A message that is being inflated.
+/// A message that is being decompressed.
 #[derive(Debug)]
 pub struct Inflate<'a> {
     decoder: GzDecoder<Output<'a>>,
 }
 
-/// Where what comes out goes: pieces, so that nothing is copied when it grows. Their capacity is
-/// held in `bytes`.
+/// The decompressed output, in chunks so that growing copies nothing. Their capacity is reserved in
+/// `bytes`.
 #[derive(Debug)]
 struct Output<'a> {
     pieces: Vec<Vec<u8>>,
@@ -38,12 +39,12 @@ struct Output<'a> {
     capacity: usize,
     bytes: &'a RequestBytes,
     limit: usize,
-    /// Why it takes no more; writers can only say that they failed.
+    /// The reason for a failed write, which `io::Error` cannot carry.
     refused: Option<InflateError>,
 }
 
 impl<'a> Inflate<'a> {
-    /// Nothing yet of a message of at most `limit` bytes.
+    /// Starts a message of at most `limit` bytes.
     #[must_use]
     pub fn new(bytes: &'a RequestBytes, limit: usize) -> Self {
         let (pieces, length, capacity) = (Vec::new(), 0, 0);
@@ -51,10 +52,10 @@ impl<'a> Inflate<'a> {
         Self { decoder: GzDecoder::new(output) }
     }
 
-    /// Takes the next compressed bytes. What follows the compressed message is ignored.
+    /// Decompresses the next bytes. Data after the end of the gzip stream is ignored.
     ///
     /// # Errors
-    /// [`InflateError`]; nothing may follow it.
+    /// [`InflateError`]. The decoder must not be used afterwards.
     pub fn push(&mut self, mut data: &[u8]) -> Result<(), InflateError> {
         while !data.is_empty() {
             match self.decoder.write(data) {
@@ -66,7 +67,7 @@ impl<'a> Inflate<'a> {
         Ok(())
     }
 
-    /// The whole message.
+    /// Returns the complete message.
     ///
     /// # Errors
     /// [`InflateError`].
@@ -83,7 +84,7 @@ impl<'a> Inflate<'a> {
 }
 
 impl Output<'_> {
-    /// Takes as much as fits into the last piece, or into a new one.
+    /// Appends as much as fits into the last chunk, or into a new one.
     fn take(&mut self, data: &[u8]) -> Result<usize, InflateError> {
         if self.length + data.len() > self.limit {
             return Err(InflateError::TooLarge);

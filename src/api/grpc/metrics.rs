@@ -1,4 +1,4 @@
-//! Which rpcs are counted.
+//! The list of rpcs that have metrics.
 
 use super::rpcs::Rpc;
 use super::{services, xds};
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metrics_know_the_rpcs_of_all_services() {
+    fn metrics_cover_the_rpcs_of_all_services() {
         let streams = |path| metrics().begin(path).map(|call| call.streams());
         assert_eq!(streams("/gateway_protocol.Gateway/ActivateJobs"), Some(true));
         assert_eq!(streams("/gateway_protocol.Gateway/Topology"), Some(false));

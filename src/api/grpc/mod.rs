@@ -1,9 +1,9 @@
 //! The gRPC frontend: `gateway_protocol.Gateway`, `grpc.health.v1.Health` and
 //! `beegate.fleet.v1.Fleet` over HTTP/2.
 //!
-//! Path of a call: `server` accepts the connection, `driver` speaks HTTP/2 on it, and `connection`
-//! takes each call from its `head` and `request` to its `response`. `rpcs` is the table of Zeebe's rpcs
-//! and `convert` translates them. All other services are tonic's servers (`services`; ADR 0013).
+//! `server` accepts a connection, `driver` runs HTTP/2 on it, and `connection` handles each call,
+//! from its `head` and `request` to its `response`. `rpcs` is the table of Zeebe's rpcs and
+//! `convert` translates them. All other services are tonic servers (`services`; ADR 0013).
 
 mod connection;
 mod convert;

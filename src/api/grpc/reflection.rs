@@ -1,5 +1,5 @@
-//! `grpc.reflection.v1.ServerReflection` and its older `v1alpha`, for tools that ask a server what
-//! it serves. The JVM gateway has none, so it is served only where `grpc.reflection` asks for it.
+//! Server reflection: `grpc.reflection.v1.ServerReflection` and the older `v1alpha`. The JVM
+//! gateway has no reflection, so it is served only if `grpc.reflection` enables it.
 
 use std::convert::Infallible;
 
@@ -12,20 +12,20 @@ use tower::util::BoxCloneSyncService;
 
 use super::{fleet_proto, proto};
 
-/// Where its calls go.
+/// The path prefix of its rpcs.
 pub const V1: &str = "/grpc.reflection.v1.ServerReflection/";
-/// Where those of older tools go.
+/// The path prefix that older tools use.
 pub const V1ALPHA: &str = "/grpc.reflection.v1alpha.ServerReflection/";
 
-/// Largest question, in bytes: a name.
-const QUESTION_MAX: usize = 16 * 1024;
+/// Maximum request size in bytes. A request holds only a name.
+const REQUEST_BYTES_MAX: usize = 16 * 1024;
 
-/// What the library's services answer, sooner or later.
-pub(super) type Answering = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+/// The response future of tonic's services.
+pub(super) type ResponseFuture = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 
 type Service = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
-/// Both services.
+/// Both versions of the service.
 #[derive(Clone, Debug)]
 pub struct Reflection {
     v1: Service,
@@ -33,10 +33,11 @@ pub struct Reflection {
 }
 
 impl Reflection {
-    /// Tells of the gateway's service, of the fleet's where that is served, of health, and of itself.
+    /// Describes the gateway, health and reflection services, and the fleet service if it is
+    /// enabled.
     ///
     /// # Errors
-    /// When the compiled-in descriptors cannot be read.
+    /// The embedded descriptors cannot be decoded.
     pub fn new(fleet: bool) -> Result<Self, Error> {
         let builder = || {
             let builder = Builder::configure()
@@ -49,19 +50,19 @@ impl Reflection {
                 false => builder,
             }
         };
-        let v1 = builder().build_v1()?.max_decoding_message_size(QUESTION_MAX);
-        let v1alpha = builder().build_v1alpha()?.max_decoding_message_size(QUESTION_MAX);
+        let v1 = builder().build_v1()?.max_decoding_message_size(REQUEST_BYTES_MAX);
+        let v1alpha = builder().build_v1alpha()?.max_decoding_message_size(REQUEST_BYTES_MAX);
         Ok(Self { v1: BoxCloneSyncService::new(v1), v1alpha: BoxCloneSyncService::new(v1alpha) })
     }
 
-    /// Whether the path is one of its own.
+    /// Whether the path belongs to a reflection service.
     #[must_use]
     pub fn serves(path: &str) -> bool {
         path.starts_with(V1) || path.starts_with(V1ALPHA)
     }
 
-    /// Answers a call of such a path.
-    pub fn call(&self, request: Request<Body>) -> Answering {
+    /// Handles a call to a reflection service.
+    pub fn call(&self, request: Request<Body>) -> ResponseFuture {
         let service = if request.uri().path().starts_with(V1) { &self.v1 } else { &self.v1alpha };
         Box::pin(service.clone().oneshot(request))
     }

@@ -1,8 +1,9 @@
-//! The one message of a call, paid for from the budget in bytes before there is memory for it.
+//! Reads the single request message of a call, reserving its size from the byte budget before
+//! allocating memory.
 //!
-//! A plain message is paid for when its length is known, after five bytes. A compressed one is inflated
-//! as it arrives, and paid for as it grows. A second message is refused, as the JVM gateway does
-//! (gateway-behaviour §1).
+//! An uncompressed message is reserved as soon as its five-byte prefix gives the length. A
+//! compressed one is decompressed as it arrives and reserved as it grows. A second message is
+//! rejected, as on the JVM gateway (gateway-behaviour §1).
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -21,27 +22,27 @@ use beegate_config::Compatibility;
 
 const NOT_ANNOUNCED: &str = "Can't decode compressed gRPC message as compression not configured";
 
-/// What holds for the body of a call.
+/// Limits and settings for reading a request body.
 #[derive(Clone, Copy, Debug)]
 pub struct BodyRules {
-    /// Whether the call says that its messages are compressed with gzip.
+    /// Whether the call declares gzip as its encoding.
     pub gzip: bool,
-    /// Largest message, inflated, in bytes.
+    /// Maximum message size after decompression, in bytes.
     pub limit: usize,
-    /// How long the client may take to send it.
+    /// Timeout for receiving the body.
     pub timeout: Duration,
-    /// How failures look.
+    /// Determines the format of errors.
     pub compatibility: Compatibility,
 }
 
-/// Reads a body to its end. What its message needs is held in `bytes`.
+/// Reads a body to its end. The message's memory is reserved in `bytes`.
 pub fn read(
     mut body: RecvStream,
     bytes: &RequestBytes,
     rules: BodyRules,
 ) -> impl Future<Output = Result<Bytes, Stop>> {
     let mut reader = Reader::new(bytes, rules);
-    // Most messages come with their head and need no timer.
+    // Most messages arrive with their headers and need no timer.
     let mut timer = None;
     poll_fn(move |cx| {
         while let Poll::Ready(data) = body.poll_data(cx)? {
@@ -49,28 +50,29 @@ pub fn read(
             body.flow_control().release_capacity(data.len())?;
             reader.take(data)?;
         }
-        let patience = rules.timeout;
-        let start = || Box::pin(tokio::time::sleep(patience));
-        if patience.is_zero() || timer.get_or_insert_with(start).as_mut().poll(cx).is_pending() {
+        let body_timeout = rules.timeout;
+        let start = || Box::pin(tokio::time::sleep(body_timeout));
+        if body_timeout.is_zero() || timer.get_or_insert_with(start).as_mut().poll(cx).is_pending()
+        {
             return Poll::Pending;
         }
         bytes.record_body_timeout();
-        let text = format!("the request did not arrive within {patience:?}");
+        let text = format!("the request did not arrive within {body_timeout:?}");
         Poll::Ready(Err(Status::deadline_exceeded(text).into()))
     })
 }
 
-/// Puts a message together from pieces of any size.
+/// Assembles a message from chunks of any size.
 struct Reader<'a> {
     bytes: &'a RequestBytes,
     rules: BodyRules,
     state: State<'a>,
-    /// Bytes of the message that are to come.
+    /// Remaining bytes of the message.
     left: usize,
 }
 
 enum State<'a> {
-    /// So many bytes of it are here.
+    /// The prefix, and how many of its bytes have arrived.
     Prefix([u8; PREFIX], usize),
     Plain(Vec<u8>),
     Compressed(Box<Inflate<'a>>),
@@ -112,7 +114,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Makes room for the message that the prefix announces.
+    /// Reserves capacity for the message that the prefix announces.
     fn begin(&self, flag: u8) -> Result<State<'a>, Status> {
         let BodyRules { gzip, limit, compatibility, .. } = self.rules;
         match flag {
@@ -127,7 +129,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The message, when the body has ended.
+    /// Returns the message at the end of the body.
     fn finish(&mut self) -> Result<Bytes, Status> {
         match (&mut self.state, self.left) {
             (State::Whole(message), _) => Ok(std::mem::take(message)),
@@ -156,9 +158,14 @@ mod tests {
     use super::*;
     use beegate_actors::gateway::Purpose;
 
-    /// The message of a body that comes in pieces of this size, and how much is held for it.
-    fn read(body: &[u8], size: usize, room: usize, gzip: bool) -> Result<(Vec<u8>, usize), Status> {
-        let bytes = RequestBytes::of(room, Purpose::Priority);
+    /// Reads a body in chunks of this size. Returns the message and the reserved bytes.
+    fn read(
+        body: &[u8],
+        size: usize,
+        budget_bytes: usize,
+        gzip: bool,
+    ) -> Result<(Vec<u8>, usize), Status> {
+        let bytes = RequestBytes::of(budget_bytes, Purpose::Priority);
         let compatibility = Compatibility { exact: false };
         let rules = BodyRules { gzip, limit: 100_000, timeout: Duration::ZERO, compatibility };
         let mut reader = Reader::new(&bytes, rules);
@@ -184,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn one_message_passes_and_what_follows_is_noticed_however_it_is_cut() {
+    fn one_message_passes_and_extra_data_is_detected_at_any_split() {
         let one = framed(0, &[7; 2]);
         let two = [&one[..], &[0]].concat();
         for size in 1..=two.len() {
@@ -200,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_paid_for_before_it_is_here() {
+    fn budget_is_reserved_before_the_message_arrives() {
         let announced = framed(0, &[7; 90_000]);
         let (refused, text) = code(read(&announced[..5], 5, 80_000, false));
         assert_eq!(refused, Code::ResourceExhausted);
@@ -212,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn compressed_messages_come_out_plain_and_are_paid_for_as_they_grow() {
+    fn compressed_messages_are_inflated_and_reserved_as_they_grow() {
         let message = vec![7; 60_000];
         let sent = framed(1, &gzip(&message));
         for size in [1, 4, 5, 6, 50, 1000] {
@@ -236,12 +243,12 @@ mod tests {
     }
 
     #[test]
-    fn spoilt_compression_is_refused() {
+    fn corrupt_gzip_is_rejected() {
         let good = gzip(&[7; 1000]);
         for at in 0..good.len() {
             let mut bad = good.clone();
             bad[at] ^= 0x55;
-            // Some bits of the header mean nothing.
+            // Some bits of the gzip header are ignored.
             if let Err(status) = read(&framed(1, &bad), 7, 200_000, true) {
                 assert!(matches!(status.code(), Code::Internal | Code::ResourceExhausted));
             }

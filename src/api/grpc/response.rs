@@ -1,7 +1,7 @@
-//! The way back to the client of one call. What is sent is counted here, and the call's end is noted.
+//! The response side of one call. It counts what is sent and records how the call ended.
 //!
-//! HTTP/2 gets only bytes for which the client's window has room. So a client that does not read keeps
-//! its call open, and after the next flush all that was sent has left.
+//! HTTP/2 only gets bytes that fit the client's flow-control window. A client that does not read
+//! therefore keeps its call open, and after the next flush all sent bytes have been written.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -22,7 +22,7 @@ use beegate_actors::gateway::ActiveCall;
 use beegate_metrics::grpc::RunningCall;
 use beegate_request_log::{self as request_log, Call, Note};
 
-/// Bytes that one call may have waiting in HTTP/2.
+/// Maximum number of bytes that one call may have buffered in HTTP/2.
 pub const SEND_BUFFER: usize = 64 * 1024;
 
 const STATUS: HeaderName = HeaderName::from_static("grpc-status");
@@ -33,13 +33,13 @@ const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
 const GZIP: HeaderValue = HeaderValue::from_static("gzip");
 const IDENTITY: HeaderValue = HeaderValue::from_static("identity");
 
-/// Why a call does not end with OK.
+/// The reason a call does not end with OK.
 #[derive(Debug)]
 pub enum Stop {
     Failed(Status),
-    /// It is no gRPC call, so it is answered as HTTP.
+    /// The request is not gRPC, so it gets a plain HTTP response.
     NotGrpc(StatusCode, String),
-    /// The client gave it up, or its connection ended.
+    /// The client cancelled the call, or its connection closed.
     Gone,
 }
 
@@ -55,10 +55,10 @@ impl From<h2::Error> for Stop {
     }
 }
 
-/// See the module. Dropped without an end, the call counts as given up.
+/// The response of one call. If it is dropped before it has ended, the call counts as cancelled.
 pub struct Response {
     head: SendResponse<Bytes>,
-    /// There once the head is sent.
+    /// Set once the headers are sent.
     body: Option<SendStream<Bytes>>,
     entry: Call,
     counted: Option<RunningCall>,
@@ -77,22 +77,22 @@ impl Response {
         Self { head, body: None, entry, counted, deadline: None, gzip: false, _open: open }
     }
 
-    /// What the request log will say of the call.
+    /// The call's details for the request log.
     pub fn note(&mut self) -> &mut Note {
         self.entry.note()
     }
 
-    /// Nothing is waited for after this time.
+    /// Sets the deadline for all further waiting.
     pub fn expire_after(&mut self, timeout: Duration) {
         self.deadline = Some(Box::pin(tokio::time::sleep(timeout)));
     }
 
-    /// Messages will be compressed.
+    /// Enables compression of response messages.
     pub fn compress(&mut self) {
         self.gzip = true;
     }
 
-    /// Waits for work of the call, as long as its client does.
+    /// Awaits `work`, unless the client cancels or the deadline passes first.
     pub fn wait<T>(
         &mut self,
         mut work: Pin<&mut impl Future<Output = Result<T, Stop>>>,
@@ -102,7 +102,7 @@ impl Response {
             {
                 return done;
             }
-            self.still_wanted(cx)?;
+            self.check_active(cx)?;
             if self.deadline.as_mut().is_some_and(|end| end.as_mut().poll(cx).is_ready()) {
                 let status = Status::deadline_exceeded("the call's deadline elapsed");
                 return Poll::Ready(Err(status.into()));
@@ -111,7 +111,7 @@ impl Response {
         })
     }
 
-    fn still_wanted(&mut self, cx: &mut Context<'_>) -> Result<(), Stop> {
+    fn check_active(&mut self, cx: &mut Context<'_>) -> Result<(), Stop> {
         let reset = match &mut self.body {
             Some(body) => body.poll_reset(cx),
             None => self.head.poll_reset(cx),
@@ -119,7 +119,8 @@ impl Response {
         if reset.is_ready() { Err(Stop::Gone) } else { Ok(()) }
     }
 
-    /// Sends the head, unless it was sent. Until then a failure is a plain status, as clients know it.
+    /// Sends the headers if that has not happened yet. Before that, a failure is a trailers-only
+    /// response, as clients expect.
     pub fn begin(&mut self) -> Result<&mut SendStream<Bytes>, Stop> {
         match &mut self.body {
             Some(body) => Ok(body),
@@ -135,7 +136,7 @@ impl Response {
         }
     }
 
-    /// Sends whole messages, as fast as the client takes them.
+    /// Sends complete messages, subject to flow control.
     pub async fn send(&mut self, mut messages: Bytes) -> Result<(), Stop> {
         if self.gzip {
             messages = framing::gzipped(&messages).into();
@@ -147,28 +148,28 @@ impl Response {
         let body = self.begin()?;
         while !messages.is_empty() {
             body.reserve_capacity(messages.len().min(SEND_BUFFER));
-            let mut room = body.capacity();
-            while room == 0 {
-                room = poll_fn(|cx| body.poll_capacity(cx)).await.ok_or(Stop::Gone)??;
+            let mut window = body.capacity();
+            while window == 0 {
+                window = poll_fn(|cx| body.poll_capacity(cx)).await.ok_or(Stop::Gone)??;
             }
-            body.send_data(messages.split_to(room.min(messages.len())), false)?;
+            body.send_data(messages.split_to(window.min(messages.len())), false)?;
         }
         Ok(())
     }
 
-    /// Waits until the system has taken all that was sent.
+    /// Waits until all sent bytes have been written to the socket.
     pub fn flush(&mut self, socket: &ClientSocket) -> impl Future<Output = Result<(), Stop>> {
         let flush = socket.flush();
         poll_fn(move |cx| {
-            // First, because HTTP/2 throws away what waits in a stream that is reset.
-            self.still_wanted(cx)?;
+            // Check this first, because HTTP/2 discards the buffered data of a reset stream.
+            self.check_active(cx)?;
             socket.flushed(flush, cx).map(Ok)
         })
     }
 
     /// Ends the call.
     pub fn end(mut self, outcome: Result<(), Stop>) {
-        // Where no status can be sent the client is gone.
+        // If the status cannot be sent, the client is gone.
         if let Ok(code) = self.send_status(outcome) {
             if let Some(counted) = self.counted {
                 counted.end(code as u8);
@@ -216,7 +217,8 @@ impl Response {
             headers.insert("grpc-message", message);
         }
         let mut body = self.head.send_response(head, false)?;
-        // No text is kept for a client that does not read: the head has it, too.
+        // Do not buffer the body for a client that does not read. The headers carry the message
+        // too.
         body.reserve_capacity(text.len());
         let text = if body.capacity() >= text.len() { text.into() } else { Bytes::new() };
         self.entry.add_response_bytes(text.len());

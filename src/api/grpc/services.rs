@@ -1,4 +1,4 @@
-//! The services beside Zeebe's: health, fleet, reflection and xDS. tonic's servers answer them.
+//! The services other than Zeebe's: health, fleet, reflection and xDS. They are tonic servers.
 
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -31,10 +31,10 @@ use crate::fleet::Fleet;
 use beegate_actors::gateway::RequestBytes;
 
 const HEALTH: &str = "/grpc.health.v1.Health/";
-/// Largest question about the fleet, in bytes.
-const FLEET_QUESTION_MAX: usize = 16 * 1024;
+/// Maximum size of a fleet request, in bytes.
+const FLEET_REQUEST_BYTES_MAX: usize = 16 * 1024;
 
-/// Their operations, by what the paths begin with.
+/// The operations of these services, by path prefix.
 pub const OPERATIONS: [(&str, CallKind); 6] = [
     ("grpc.health.v1.Health/Check", CallKind::State),
     ("grpc.health.v1.Health/Watch", CallKind::StateChanges),
@@ -44,29 +44,29 @@ pub const OPERATIONS: [(&str, CallKind); 6] = [
     ("envoy.service.discovery.v3.AggregatedDiscoveryService", CallKind::StateChanges),
 ];
 
-/// The operation that a path names; clients cannot make up others.
+/// The operation for a path. The set is fixed, so clients cannot create new ones.
 pub fn operation(path: &str) -> Option<(&'static str, CallKind)> {
     let path = path.strip_prefix('/')?;
     OPERATIONS.into_iter().find(|(name, _)| path.starts_with(name))
 }
 
-/// Those that are switched on.
+/// The enabled services.
 pub struct Services {
     pub health: HealthService,
     pub fleet: Option<Fleet>,
     pub reflection: Option<Reflection>,
     pub xds: Option<Xds>,
-    /// Announces the end of the gateway.
+    /// Signals that the gateway is shutting down.
     pub shutdown: CancellationToken,
 }
 
 impl Services {
-    /// Whether this path may be called without a proof of who calls.
+    /// Whether this path may be called without credentials.
     pub fn is_open_for(&self, path: &str) -> bool {
         path.starts_with(HEALTH) || self.xds.as_ref().is_some_and(|xds| xds.is_open_for(path))
     }
 
-    /// Gives a call to the service that its path names, and waits until the answer begins.
+    /// Routes a call to the service for its path, and waits until the response starts.
     pub async fn call(
         &self,
         head: &Parts,
@@ -87,7 +87,7 @@ impl Services {
                 let service = FleetService::new(fleet.clone(), peer, self.shutdown.clone());
                 let server = FleetServer::new(service).accept_compressed(Gzip);
                 let request = request(one_message(body, bytes, rules).await?);
-                server.max_decoding_message_size(FLEET_QUESTION_MAX).call(request).await
+                server.max_decoding_message_size(FLEET_REQUEST_BYTES_MAX).call(request).await
             }
             Self { reflection: Some(reflection), .. } if Reflection::serves(path) => {
                 reflection.call(request(streamed(body))).await
@@ -101,7 +101,7 @@ impl Services {
         let failure = match head.extensions.remove::<Status>() {
             Some(status) if status.message().starts_with("failed to decode") => undecodable(),
             Some(status) => status,
-            // The generated servers say "no such method" without a status object.
+            // The generated servers report an unknown method without a status object.
             None if head.headers.contains_key("grpc-status") => method_not_found(path),
             None => return Ok(body),
         };
@@ -109,7 +109,7 @@ impl Services {
     }
 }
 
-/// Passes on what a service answers.
+/// Forwards a service's response to the client.
 pub async fn relay(mut body: Body, response: &mut Response) -> Result<(), Stop> {
     response.begin()?;
     loop {
@@ -129,7 +129,7 @@ fn outcome(trailers: &HeaderMap) -> Result<(), Stop> {
     }
 }
 
-/// A request of one message, read within the limits that hold for all calls.
+/// Reads a unary request within the limits that apply to all calls.
 async fn one_message(
     body: RecvStream,
     bytes: &RequestBytes,
@@ -140,7 +140,7 @@ async fn one_message(
     Ok(Body::new(Full::new(Bytes::from(framed))))
 }
 
-/// A request of many messages, as they come.
+/// Passes on a streaming request as it arrives.
 fn streamed(mut body: RecvStream) -> Body {
     Body::new(StreamBody::new(futures::stream::poll_fn(move |cx| {
         Poll::Ready(ready!(body.poll_data(cx)).map(|data| {

@@ -54,7 +54,7 @@ pub struct BrokerDirectory {
     /// The member property that holds the broker info; `None` for the default partition group.
     property: Option<String>,
     /// Cluster size, partitions and replicas; `None` until a broker or configuration was seen.
-    numbers: Option<Dimensions>,
+    dimensions: Option<Dimensions>,
     /// In order of discovery.
     brokers: Vec<Broker>,
     partitions: Partitions,
@@ -109,7 +109,7 @@ impl BrokerDirectory {
         };
         let mut info = BrokerInfo::from_property(property)?;
         info.node_id = self.id_of(&member.id, info.node_id);
-        self.numbers.get_or_insert(Dimensions {
+        self.dimensions.get_or_insert(Dimensions {
             cluster_size: info.cluster_size,
             partitions_count: info.partitions_count,
             replication_factor: info.replication_factor,
@@ -222,7 +222,7 @@ impl BrokerDirectory {
     /// Replaces the configuration without merging.
     pub fn configure(&mut self, configuration: Arc<Configuration>) {
         let topology = &configuration.topology;
-        self.numbers = Some(Dimensions {
+        self.dimensions = Some(Dimensions {
             cluster_size: count(topology.cluster_size()),
             partitions_count: count(topology.partitions_count()),
             replication_factor: count(topology.replication_factor()),
@@ -247,9 +247,9 @@ impl BrokerDirectory {
         others: impl IntoIterator<Item = &'a KnownMember>,
     ) -> ClusterView {
         let unknown = Dimensions { cluster_size: -1, partitions_count: 0, replication_factor: 0 };
-        let numbers = match self.property {
-            None => self.numbers.unwrap_or(unknown),
-            Some(_) => self.counted(),
+        let dimensions = match self.property {
+            None => self.dimensions.unwrap_or(unknown),
+            Some(_) => self.derived_dimensions(),
         };
         let configuration = self.configuration.as_deref();
         let topology = configuration.map(|configuration| &configuration.topology);
@@ -262,9 +262,9 @@ impl BrokerDirectory {
         });
         ClusterView {
             version: self.version,
-            cluster_size: numbers.cluster_size,
-            partitions_count: numbers.partitions_count,
-            replication_factor: numbers.replication_factor,
+            cluster_size: dimensions.cluster_size,
+            partitions_count: dimensions.partitions_count,
+            replication_factor: dimensions.replication_factor,
             correlation_partitions: topology.and_then(|topology| topology.correlation_partitions()),
             active_partitions: configuration.and_then(|known| known.active(announced)),
             cluster_id: cluster_id.filter(|id| !id.is_empty()).map(Arc::from),
@@ -283,10 +283,10 @@ impl BrokerDirectory {
 
     /// The dimensions of a non-default group, derived from the announced replicas because newer
     /// brokers do not report them.
-    fn counted(&self) -> Dimensions {
+    fn derived_dimensions(&self) -> Dimensions {
         let partitions = self.partitions.views();
         let highest = partitions.iter().map(|partition| i32::from(partition.id.0)).max();
-        let reported = self.numbers.map_or(0, |reported| reported.partitions_count);
+        let reported = self.dimensions.map_or(0, |reported| reported.partitions_count);
         let replicas = partitions.iter().map(|partition| {
             let leaders = usize::from(partition.leader.is_some());
             leaders + partition.followers.len() + partition.inactive.len()

@@ -66,8 +66,8 @@ fn leader(directory: &BrokerDirectory, partition: u16) -> Option<i32> {
 #[test]
 fn starts_empty() {
     let view = view(&BrokerDirectory::new());
-    let numbers = (view.cluster_size, view.partitions_count, view.replication_factor);
-    assert_eq!(numbers, (-1, 0, 0));
+    let dimensions = (view.cluster_size, view.partitions_count, view.replication_factor);
+    assert_eq!(dimensions, (-1, 0, 0));
     assert_eq!(view.members.len(), 1, "ourselves");
 }
 
@@ -78,8 +78,8 @@ fn adds_brokers_in_order_and_keeps_the_first_dimensions() {
     assert_eq!(changes, [Change::BrokerAdded(BrokerId(2))]);
     directory.apply(NOW, &added(&three_partitions())).unwrap();
     let view = view(&directory);
-    let numbers = (view.cluster_size, view.partitions_count, view.replication_factor);
-    assert_eq!(numbers, (3, 3, 3));
+    let dimensions = (view.cluster_size, view.partitions_count, view.replication_factor);
+    assert_eq!(dimensions, (3, 3, 3));
     assert_eq!(view.brokers.iter().map(|b| b.id.0).collect::<Vec<_>>(), [2, 0]);
     let broker = &view.brokers[0];
     assert_eq!(broker.command_address, "broker-2:26501");

@@ -17,7 +17,7 @@ const ROUTER: &str = "envoy.extensions.filters.http.router.v3.Router";
 const MANAGER: &str =
     "envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager";
 
-/// The resource of this type under a name, for a client in this rack.
+/// Builds the resource of this type and name for a client in this rack.
 #[must_use]
 pub fn resource(
     kind: ResourceType,
@@ -38,8 +38,8 @@ fn packed(name: &str, message: &impl Message) -> Any {
     Any { type_url: type_url(name), value: message.encode_to_vec() }
 }
 
-/// The stream on which it is told.
-fn here() -> core::ConfigSource {
+/// A config source that refers to the current ADS stream.
+fn ads_source() -> core::ConfigSource {
     use core::config_source::ConfigSourceSpecifier::Ads;
     let specifier = Ads(core::AggregatedConfigSource {});
     core::ConfigSource { config_source_specifier: Some(specifier) }
@@ -50,8 +50,10 @@ fn listener(name: Name<'_>) -> lds::Listener {
         name: "router".to_owned(),
         config_type: Some(hcm::http_filter::ConfigType::TypedConfig(packed(ROUTER, &Router {}))),
     };
-    let routes =
-        hcm::Rds { config_source: Some(here()), route_config_name: name.of(ResourceType::Route) };
+    let routes = hcm::Rds {
+        config_source: Some(ads_source()),
+        route_config_name: name.of(ResourceType::Route),
+    };
     let manager = hcm::HttpConnectionManager {
         route_specifier: Some(hcm::http_connection_manager::RouteSpecifier::Rds(routes)),
         http_filters: vec![router],
@@ -62,8 +64,8 @@ fn listener(name: Name<'_>) -> lds::Listener {
     }
 }
 
-/// Every call goes to the cluster. Nothing is said of retries and timeouts: a command must not run twice,
-/// and a job stream has no end.
+/// Routes every call to the cluster. It sets no retries, because a command must not run twice, and
+/// no timeout, because job streams are unbounded.
 fn route(name: Name<'_>) -> rds::RouteConfiguration {
     use rds::route::Action;
     use rds::route_action::ClusterSpecifier;
@@ -83,8 +85,8 @@ fn route(name: Name<'_>) -> rds::RouteConfiguration {
     rds::RouteConfiguration { name: name.of(ResourceType::Route), virtual_hosts: vec![host] }
 }
 
-/// Round robin over what the assignment says. Clients allow 1024 calls at a time unless they are told
-/// another number (gRPC proposal A32), which a process with many workers has.
+/// Round robin over the assigned endpoints. It lifts the clients' default limit of 1024 concurrent
+/// calls (gRPC proposal A32), which a process with many workers would reach.
 fn cluster(name: Name<'_>) -> cds::Cluster {
     use cds::cluster::{ClusterDiscoveryType, DiscoveryType, EdsClusterConfig, LbPolicy};
     let unlimited = cds::circuit_breakers::Thresholds { max_requests: Some(u32::MAX) };
@@ -92,7 +94,7 @@ fn cluster(name: Name<'_>) -> cds::Cluster {
         name: name.of(ResourceType::Cluster),
         cluster_discovery_type: Some(ClusterDiscoveryType::Type(DiscoveryType::Eds.into())),
         eds_cluster_config: Some(EdsClusterConfig {
-            eds_config: Some(here()),
+            eds_config: Some(ads_source()),
             service_name: name.of(ResourceType::Endpoints),
         }),
         lb_policy: LbPolicy::RoundRobin.into(),
@@ -107,8 +109,8 @@ fn assignment(name: Name<'_>, groups: &[Group<'_>]) -> eds::ClusterLoadAssignmen
     }
 }
 
-/// A place weighs as much as it has gateways, so that among places of one priority each gateway gets the
-/// same. The weights do not follow the load: clients would all turn to who has least, and back.
+/// A locality's weight is its number of gateways, so that all gateways of one priority get an equal
+/// share. Weights ignore load, because clients would otherwise oscillate between gateways.
 fn locality(group: &Group<'_>) -> eds::LocalityLbEndpoints {
     let zone = group.rack.to_owned();
     eds::LocalityLbEndpoints {

@@ -1,17 +1,17 @@
-//! The fleet's gateways for gRPC clients that balance by themselves (`xds:///`): the aggregated
-//! discovery service of the Envoy API, state of the world.
+//! xDS for gRPC clients that balance across the fleet (`xds:///`): the aggregated discovery service
+//! of the Envoy API, in its state-of-the-world variant.
 //!
 //! ```text
 //!  FleetView ─▶ targets ─▶ resolve (names of hosts) ─▶ Endpoint list ─┐
 //!  client ─▶ service ─▶ subscriber: names, versions, nonces ◀─────────┴─▶ messages ─▶ client
 //! ```
 //!
-//! A client asks for a listener of the fleet's name; that leads it over a route and a cluster to the
-//! endpoints, which alone ever change. gRPC's proposals A27 (xDS) and A47 (names with an authority) say
-//! what it makes of them.
+//! A client requests the listener with the fleet's name. That refers to a route, a cluster and
+//! finally the endpoints, which are the only resource that changes. gRPC proposals A27 (xDS) and
+//! A47 (names with an authority) specify the client's behaviour.
 //!
-//! Invariants: equal fleets give equal versions, on every gateway; what a client subscribes to is bounded;
-//! nothing is sent twice unless it changed, also if the client refuses it.
+//! Invariants: equal fleets produce equal versions on every gateway; a client's subscriptions are
+//! bounded; an unchanged resource is never sent twice, even if the client rejected it.
 
 mod messages;
 mod resolve;

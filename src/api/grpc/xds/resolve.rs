@@ -1,8 +1,8 @@
-//! Keeps the endpoints as the fleet changes: names of hosts become addresses, which is all that clients
-//! of every language take.
+//! Maintains the endpoint list as the fleet changes. Host names are resolved here, because IP
+//! addresses are the only form that clients of all languages accept.
 //!
-//! Invariants: who left is gone at once, however long a lookup takes; a name that cannot be resolved now
-//! keeps the address it had.
+//! Invariants: a gateway that left is removed immediately, however long a lookup takes; a name that
+//! fails to resolve keeps its previous address.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,22 +15,22 @@ use tokio::sync::watch;
 use super::targets::{Endpoint, Target, wanted};
 use beegate_fleet::FleetView;
 
-/// How often names are looked up again.
-const AGAIN: Duration = Duration::from_secs(30);
-/// How long one lookup may take.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Lookups at a time.
-const AT_ONCE: usize = 8;
+/// How often names are resolved again.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
+/// Timeout of one lookup.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of concurrent lookups.
+const CONCURRENT_LOOKUPS: usize = 8;
 
-/// The endpoints as of now; none before they are known for the first time.
+/// The current endpoints; `None` until they are first known.
 pub type Known = Option<Arc<[Endpoint]>>;
 
-/// Addresses of hosts that have a name.
+/// Resolved addresses by host name.
 #[derive(Debug, Default)]
 struct Names(BTreeMap<String, IpAddr>);
 
 impl Names {
-    /// The names among the targets; all others are forgotten.
+    /// Returns the host names among the targets, and evicts all others.
     fn keep(&mut self, targets: &[Target]) -> Vec<String> {
         let mut names: Vec<String> = targets
             .iter()
@@ -43,7 +43,8 @@ impl Names {
         names
     }
 
-    /// The name has these addresses now. One is used, the same as long as it is among them.
+    /// Records a lookup result. One address is used, and it is kept as long as the name resolves to
+    /// it.
     fn learn(&mut self, name: String, mut found: Vec<IpAddr>) {
         let old = self.0.get(&name);
         if old.is_some_and(|old| found.contains(old)) {
@@ -53,11 +54,13 @@ impl Names {
         if let Some(address) = found.first() {
             self.0.insert(name, *address);
         } else if old.is_none() {
-            log::warn!("event=xds_gateway_left_out host={name} cause=\"it has no address here\"");
+            log::warn!(
+                "event=xds_gateway_left_out host={name} cause=\"the name does not resolve on this gateway\""
+            );
         }
     }
 
-    /// In their order; what two targets share is there once, since clients refuse it twice.
+    /// The endpoints in target order, without duplicates, which clients would reject.
     fn endpoints(&self, targets: &[Target]) -> Vec<Endpoint> {
         let address = |host: &str| host.parse().ok().or_else(|| self.0.get(host).copied());
         let of = |target: &Target| {
@@ -71,7 +74,7 @@ impl Names {
     }
 }
 
-/// Publishes the endpoints until nobody tells of the fleet any more.
+/// Publishes the endpoints until the channel of fleet views closes.
 pub async fn follow(
     mut views: watch::Receiver<Arc<FleetView>>,
     internal: bool,
@@ -82,28 +85,29 @@ pub async fn follow(
         let view = Arc::clone(&views.borrow_and_update());
         let targets = wanted(&view, internal);
         let needed = names.keep(&targets);
-        // Until this gateway is in its own fleet it has not begun to serve.
+        // This gateway is not serving until it appears in its own fleet.
         let complete = needed.iter().all(|name| names.0.contains_key(name));
         if view.own().is_some() && (complete || publish.borrow().is_some()) {
-            tell(&publish, names.endpoints(&targets));
+            publish_endpoints(&publish, names.endpoints(&targets));
         }
         if !needed.is_empty() {
-            let mut found = futures::stream::iter(needed).map(lookup).buffer_unordered(AT_ONCE);
+            let mut found =
+                futures::stream::iter(needed).map(lookup).buffer_unordered(CONCURRENT_LOOKUPS);
             while let Some((name, addresses)) = found.next().await {
                 names.learn(name, addresses);
             }
             if view.own().is_some() {
-                tell(&publish, names.endpoints(&targets));
+                publish_endpoints(&publish, names.endpoints(&targets));
             }
         }
-        // Names may have other addresses by then.
-        if let Ok(Err(_)) = tokio::time::timeout(AGAIN, views.changed()).await {
+        // Resolve again after a while, because addresses can change.
+        if let Ok(Err(_)) = tokio::time::timeout(REFRESH_INTERVAL, views.changed()).await {
             return;
         }
     }
 }
 
-fn tell(publish: &watch::Sender<Known>, endpoints: Vec<Endpoint>) {
+fn publish_endpoints(publish: &watch::Sender<Known>, endpoints: Vec<Endpoint>) {
     publish.send_if_modified(|known| {
         let changed = known.as_deref() != Some(endpoints.as_slice());
         if changed {
@@ -114,20 +118,22 @@ fn tell(publish: &watch::Sender<Known>, endpoints: Vec<Endpoint>) {
     });
 }
 
-/// The addresses of a name, none if there are none in time.
+/// Resolves a name. The result is empty on an error or timeout.
 async fn lookup(name: String) -> (String, Vec<IpAddr>) {
-    let asking = async {
+    let resolving = async {
         let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
         Ok::<Vec<IpAddr>, std::io::Error>(found.map(|address| address.ip()).collect())
     };
-    let found = match tokio::time::timeout(PATIENCE, asking).await {
+    let found = match tokio::time::timeout(LOOKUP_TIMEOUT, resolving).await {
         Ok(Ok(found)) => found,
         Ok(Err(error)) => {
             log::debug!("event=xds_not_resolved host={name} cause=\"{error}\"");
             Vec::new()
         }
         Err(_) => {
-            log::debug!("event=xds_not_resolved host={name} cause=\"no answer in {PATIENCE:?}\"");
+            log::debug!(
+                "event=xds_not_resolved host={name} cause=\"no response in {LOOKUP_TIMEOUT:?}\""
+            );
             Vec::new()
         }
     };
@@ -157,7 +163,7 @@ mod tests {
         Arc::new(FleetView { members, ..FleetView::default() })
     }
 
-    fn shown(endpoints: &[Endpoint]) -> Vec<String> {
+    fn published(endpoints: &[Endpoint]) -> Vec<String> {
         endpoints.iter().map(|one| format!("{}|{}", one.address, one.port)).collect()
     }
 
@@ -166,16 +172,16 @@ mod tests {
         let targets = wanted(&view(&["gateway:1", "10.0.0.9:1", "other:2"]), true);
         let mut names = Names::default();
         assert_eq!(names.keep(&targets), ["gateway", "other"]);
-        assert_eq!(shown(&names.endpoints(&targets)), ["10.0.0.9|1"]);
+        assert_eq!(published(&names.endpoints(&targets)), ["10.0.0.9|1"]);
         let ip = |last| IpAddr::from([10, 0, 0, last]);
         let six = IpAddr::from([0, 0, 0, 0, 0, 0, 0, 1]);
         names.learn("gateway".to_owned(), vec![six, ip(5), ip(3)]);
         names.learn("gateway".to_owned(), vec![ip(1), ip(3)]);
         names.learn("other".to_owned(), vec![six]);
-        assert_eq!(shown(&names.endpoints(&targets)), ["10.0.0.3|1", "10.0.0.9|1", "::1|2"]);
+        assert_eq!(published(&names.endpoints(&targets)), ["10.0.0.3|1", "10.0.0.9|1", "::1|2"]);
         names.learn("other".to_owned(), vec![]);
         names.learn("gateway".to_owned(), vec![ip(9)]);
-        assert_eq!(shown(&names.endpoints(&targets)), ["10.0.0.9|1", "::1|2"], "each once");
+        assert_eq!(published(&names.endpoints(&targets)), ["10.0.0.9|1", "::1|2"], "each once");
         assert_eq!(names.keep(&targets[..1]), ["gateway"]);
         assert_eq!(names.0.len(), 1);
     }
@@ -187,14 +193,12 @@ mod tests {
         let following = tokio::spawn(follow(views, true, publish));
         fleet.send_replace(view(&["127.0.0.1:1", "localhost:2"]));
         let all = |known: &Known| known.as_deref().is_some_and(|all| all.len() == 2);
-        let patience = Duration::from_secs(30);
-        let both = tokio::time::timeout(patience, known.wait_for(all)).await;
+        let limit = Duration::from_secs(30);
+        let both = tokio::time::timeout(limit, known.wait_for(all)).await;
         assert!(both.expect("in time").is_ok());
         fleet.send_replace(view(&["127.0.0.1:1"]));
         let one = |known: &Known| known.as_deref().is_some_and(|all| all.len() == 1);
-        assert!(
-            tokio::time::timeout(patience, known.wait_for(one)).await.expect("in time").is_ok()
-        );
+        assert!(tokio::time::timeout(limit, known.wait_for(one)).await.expect("in time").is_ok());
         drop(fleet);
         following.await.expect("ends with the fleet");
     }

@@ -1,27 +1,27 @@
-//! Types and names of what clients subscribe to.
+//! xDS resource types and names.
 //!
-//! Each type has one resource, under the fleet's name. Clients may write a port behind it, as they do
-//! with other targets, and an authority before it (`xdstp://`, gRPC proposal A47); it is the same
-//! resource then, with the name they asked for.
+//! Each type has one resource, named after the fleet. Clients may append a port, as with other
+//! targets, and prepend an authority (`xdstp://`, gRPC proposal A47). They then get the same
+//! resource under the name they requested.
 
 const SCHEME: &str = "xdstp://";
 
-/// The types that a gRPC client goes through, in the order in which changes are told: what is referred
-/// to before what refers to it.
+/// The resource types that a gRPC client uses, in the order in which changes are sent: a resource
+/// comes before those that refer to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResourceType {
-    /// How gateways are balanced over.
+    /// The load balancing policy.
     Cluster,
     /// The gateways.
     Endpoints,
-    /// Where a client begins.
+    /// The client's entry point.
     Listener,
-    /// Leads every call to the cluster.
+    /// Routes every call to the cluster.
     Route,
 }
 
 impl ResourceType {
-    /// All of them.
+    /// All types.
     pub const ALL: [Self; 4] = [Self::Cluster, Self::Endpoints, Self::Listener, Self::Route];
 
     /// The name of the message.
@@ -35,20 +35,20 @@ impl ResourceType {
         }
     }
 
-    /// As it stands in requests and responses.
+    /// The type URL used in requests and responses.
     #[must_use]
     pub fn url(self) -> String {
         type_url(self.message())
     }
 
-    /// The type of this URL, if it is one of them.
+    /// The type for a URL, if it is supported.
     #[must_use]
     pub fn of_url(url: &str) -> Option<Self> {
         let (_, message) = url.split_once('/')?;
         Self::ALL.into_iter().find(|one| one.message() == message)
     }
 
-    /// Short, for metrics and logs.
+    /// A short name for metrics and logs.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -59,20 +59,21 @@ impl ResourceType {
         }
     }
 
-    /// Whether a response tells by omission that a resource is not there. Of the others nothing is said.
+    /// Whether a response lists all resources of this type, so that an omitted one does not exist.
+    /// For the other types, omission means nothing.
     #[must_use]
-    pub fn is_told_whole(self) -> bool {
+    pub fn lists_all_resources(self) -> bool {
         matches!(self, Self::Cluster | Self::Listener)
     }
 }
 
-/// The URL of the type of a message.
+/// The type URL of a message.
 #[must_use]
 pub fn type_url(message: &str) -> String {
     format!("type.googleapis.com/{message}")
 }
 
-/// The name of a resource that is there.
+/// The name of an existing resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Name<'a> {
     authority: Option<&'a str>,
@@ -80,13 +81,14 @@ pub struct Name<'a> {
 }
 
 impl<'a> Name<'a> {
-    /// Without anything around it.
+    /// A name without an authority.
     #[must_use]
     pub fn plain(id: &'a str) -> Self {
         Self { authority: None, id }
     }
 
-    /// Reads a name that a client gives a resource of this type; `None` where that is not there.
+    /// Parses a client's name for a resource of this type. Returns `None` if there is no such
+    /// resource.
     #[must_use]
     pub fn parse(text: &'a str, kind: ResourceType, fleet: &str) -> Option<Self> {
         let (authority, id) = match text.strip_prefix(SCHEME) {
@@ -103,7 +105,7 @@ impl<'a> Name<'a> {
         ours.then_some(Self { authority, id })
     }
 
-    /// The name of the resource of this type that belongs to it.
+    /// The corresponding resource name for another type.
     #[must_use]
     pub fn of(self, kind: ResourceType) -> String {
         match self.authority {

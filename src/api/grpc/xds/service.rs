@@ -1,4 +1,4 @@
-//! The rpcs: one stream per client, which costs a few names and no task of its own.
+//! The xDS rpcs. Each client has one stream, which stores a few names and needs no extra task.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -26,12 +26,12 @@ use beegate_error::GatewayError;
 use beegate_fleet::FleetView;
 use beegate_metrics::xds::{OpenStream, XdsMetrics};
 
-/// What the paths of the rpcs begin with.
+/// The path prefix of the rpcs.
 pub const PATH: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/";
-/// Largest request, in bytes. Clients send who they are and some names.
+/// Maximum request size in bytes. Clients send only their identity and a few names.
 const REQUEST_MAX: usize = 32 * 1024;
 
-/// The library's server for it.
+/// The generated tonic server.
 pub type Server = server::AggregatedDiscoveryServiceServer<Xds>;
 
 /// The service. Cheap to clone.
@@ -43,10 +43,10 @@ struct Inner {
     fleet: String,
     anonymous: bool,
     compatibility: Compatibility,
-    /// How long a client may take to say what it wants.
-    patience: Duration,
+    /// Timeout for a client's first request.
+    first_request_timeout: Duration,
     clients: usize,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     views: watch::Receiver<Arc<FleetView>>,
     endpoints: watch::Receiver<Known>,
     metrics: Arc<XdsMetrics>,
@@ -54,7 +54,8 @@ struct Inner {
 }
 
 impl Xds {
-    /// The service of a gateway that is in a fleet, if it is to be there. With `shutdown` all streams end.
+    /// Starts the service if the gateway is in a fleet and xDS is enabled. `shutdown` ends all
+    /// streams.
     #[must_use]
     pub fn start(config: &Config, gateway: &Gateway, shutdown: CancellationToken) -> Option<Self> {
         let metrics = Arc::new(XdsMetrics::new(ResourceType::ALL.map(ResourceType::label)));
@@ -72,9 +73,9 @@ impl Xds {
             fleet: fleet.xds_name.clone(),
             anonymous: fleet.xds_anonymous,
             compatibility: config.compatibility,
-            patience: config.abuse.body_timeout,
+            first_request_timeout: config.abuse.body_timeout,
             clients: fleet.xds_clients,
-            places: Arc::new(Semaphore::new(fleet.xds_clients.min(Semaphore::MAX_PERMITS))),
+            permits: Arc::new(Semaphore::new(fleet.xds_clients.min(Semaphore::MAX_PERMITS))),
             views,
             endpoints,
             metrics,
@@ -82,22 +83,22 @@ impl Xds {
         })))
     }
 
-    /// The library's server for it. Requests are not inflated: clients do not compress them unasked, and
-    /// nothing would bound what comes out.
+    /// Builds the tonic server. It does not accept compressed requests: clients do not compress by
+    /// default, and the decompressed size would be unbounded.
     #[must_use]
     pub fn server(self) -> Server {
         Server::new(self).max_decoding_message_size(REQUEST_MAX)
     }
 
-    /// Whether this path may be called without a proof of who calls.
+    /// Whether this path may be called without credentials.
     #[must_use]
     pub fn is_open_for(&self, path: &str) -> bool {
         self.0.anonymous && path.starts_with(PATH)
     }
 
     fn full(&self) -> Status {
-        let (limit, most) = ("fleet.xds_clients", self.0.clients);
-        let detail = format!("{most} clients are told the fleet");
+        let (limit, max_clients) = ("fleet.xds_clients", self.0.clients);
+        let detail = format!("{max_clients} xDS clients are already connected");
         status(&GatewayError::Overloaded { limit, detail }, self.0.compatibility)
     }
 }
@@ -113,21 +114,21 @@ impl server::AggregatedDiscoveryService for Xds {
         &self,
         request: Request<Streaming<DiscoveryRequest>>,
     ) -> Result<Response<Self::StreamAggregatedResourcesStream>, Status> {
-        let place = Arc::clone(&self.0.places).try_acquire_owned().map_err(|_| self.full())?;
+        let permit = Arc::clone(&self.0.permits).try_acquire_owned().map_err(|_| self.full())?;
         let gateway = self.0.views.borrow().own().map(|own| own.announcement.member_id.clone());
         let (fleet, gateway) = (self.0.fleet.clone(), gateway.unwrap_or_default());
-        let conversation = Conversation {
+        let client_stream = ClientStream {
             inner: Arc::clone(&self.0),
             requests: request.into_inner(),
             endpoints: self.0.endpoints.clone(),
             subscriber: Subscriber::new(Identity { fleet, gateway }),
             pending: VecDeque::new(),
-            silent_until: Some(Instant::now() + self.0.patience),
+            first_request_deadline: Some(Instant::now() + self.0.first_request_timeout),
             ended: false,
-            _place: place,
+            _permit: permit,
             _open: self.0.metrics.open(),
         };
-        let responses = futures::stream::unfold(conversation, Conversation::next);
+        let responses = futures::stream::unfold(client_stream, ClientStream::next);
         Ok(Response::new(Box::pin(responses)))
     }
 
@@ -135,26 +136,26 @@ impl server::AggregatedDiscoveryService for Xds {
         &self,
         _request: Request<Streaming<DeltaDiscoveryRequest>>,
     ) -> Result<Response<Self::DeltaAggregatedResourcesStream>, Status> {
-        let text = "the fleet is told as state of the world only: use StreamAggregatedResources";
+        let text = "only state-of-the-world xDS is supported: use StreamAggregatedResources";
         Err(Status::unimplemented(text))
     }
 }
 
-/// A stream with a client. Nothing is read while there is something to send.
-struct Conversation {
+/// The stream of one client. No request is read while responses are pending.
+struct ClientStream {
     inner: Arc<Inner>,
     requests: Streaming<DiscoveryRequest>,
     endpoints: watch::Receiver<Known>,
     subscriber: Subscriber,
     pending: VecDeque<DiscoveryResponse>,
-    /// By when the client must have said something; none when it has.
-    silent_until: Option<Instant>,
+    /// Deadline for the first request; `None` once it has arrived.
+    first_request_deadline: Option<Instant>,
     ended: bool,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
     _open: OpenStream,
 }
 
-impl Conversation {
+impl ClientStream {
     async fn next(mut self) -> Option<(Result<DiscoveryResponse, Status>, Self)> {
         if self.ended {
             return None;
@@ -182,7 +183,7 @@ impl Conversation {
                     let now = self.endpoints.borrow_and_update().clone();
                     self.pending.extend(self.subscriber.changed(&now.unwrap_or_default()));
                 }
-                // What is not known yet is not told; it takes a moment after the start.
+                // Hold requests back until the endpoints are known, shortly after startup.
                 request = self.requests.message(), if known.is_some() => match request {
                     Ok(Some(request)) => {
                         if let Err(status) = self.take(request, &known.unwrap_or_default()) {
@@ -192,8 +193,8 @@ impl Conversation {
                     Ok(None) => return None,
                     Err(status) => return Some(Err(status)),
                 },
-                () = until(self.silent_until) => {
-                    let text = format!("no request came within {:?}", inner.patience);
+                () = until(self.first_request_deadline) => {
+                    let text = format!("no request arrived within {:?}", inner.first_request_timeout);
                     return Some(Err(Status::deadline_exceeded(text)));
                 }
             }
@@ -201,7 +202,7 @@ impl Conversation {
     }
 
     fn take(&mut self, request: DiscoveryRequest, known: &[Endpoint]) -> Result<(), Status> {
-        self.silent_until = None;
+        self.first_request_deadline = None;
         let outcome = self.subscriber.request(request, known);
         let outcome = outcome.map_err(|refused| Status::invalid_argument(refused.to_string()))?;
         if let Some(nack) = outcome.nack {

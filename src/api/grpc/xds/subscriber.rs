@@ -1,9 +1,10 @@
-//! One client's stream, state of the world: what it asked for, what it was sent, what it said to that.
+//! The state of one client's state-of-the-world stream: its subscriptions, the responses sent, and
+//! its acknowledgements.
 //!
-//! Per type the client names resources and the server answers with all of them, with a version and a
-//! nonce. The client repeats its request with that nonce and says whether it took the version (ACK) or
-//! why not (NACK); a request with an older nonce was overtaken by a response and means nothing. Pure:
-//! requests and endpoints come in, responses go out.
+//! For each type, the client names resources and the server responds with all of them, a version
+//! and a nonce. The client repeats its request with that nonce and either accepts the version (ACK)
+//! or gives an error (NACK). A request with an older nonce is stale and is ignored. This module is
+//! sans-IO: it turns requests and endpoints into responses.
 
 use std::collections::BTreeSet;
 
@@ -15,54 +16,54 @@ use super::proto::envoy::service::discovery::v3::{DiscoveryRequest, DiscoveryRes
 use super::resource::{Name, ResourceType};
 use super::targets::Endpoint;
 
-/// Names that a client may subscribe to per type. It needs one for each target that it dials.
+/// Maximum number of subscribed names per type. A client needs one for each target that it dials.
 const NAMES_MAX: usize = 64;
-/// Longest name, in bytes.
+/// Maximum length of a name, in bytes.
 const NAME_MAX: usize = 512;
-/// What is kept of a client's own texts, in characters.
+/// Client-supplied strings are truncated to this many characters.
 const TEXT_MAX: usize = 200;
-/// The name that stands for all resources of a type.
+/// The wildcard name for all resources of a type.
 const ALL: &str = "*";
-/// Where a client without a locality may say where it runs.
+/// The metadata key for the rack of a client without a locality.
 const RACK: &str = "rack";
 
-/// Why a stream cannot go on.
+/// An error that ends the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// The client asks for more than any client needs.
+    /// The request has too many names.
     #[error("a request names {0} resources; {NAMES_MAX} are allowed per type")]
     Names(usize),
-    /// A name is longer than any resource's.
+    /// A name is too long.
     #[error("a resource name has {0} bytes; {NAME_MAX} are allowed")]
     Name(usize),
 }
 
-/// A version that the client did not take.
+/// A version that the client rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Nack {
-    /// Of what.
+    /// The resource type.
     pub kind: ResourceType,
-    /// Which.
+    /// The rejected version.
     pub version: String,
-    /// Why, in the client's words, or the first of them.
+    /// The client's error message, possibly truncated.
     pub reason: String,
 }
 
-/// What follows from a request.
+/// The result of handling a request.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
-    /// What the client gets.
+    /// The response to send.
     pub response: Option<DiscoveryResponse>,
-    /// What it did not take.
+    /// The rejection that the request reported.
     pub nack: Option<Nack>,
 }
 
-/// What all streams have in common.
+/// Values that all streams share.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// The name of the fleet that clients ask for.
+    /// The fleet name that clients request.
     pub fleet: String,
-    /// The gateway that answers, for the client's logs.
+    /// The name of this gateway, for the client's logs.
     pub gateway: String,
 }
 
@@ -70,19 +71,19 @@ pub struct Identity {
 struct Sent {
     nonce: String,
     version: String,
-    judged: bool,
+    acked_or_nacked: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Subscription {
     names: BTreeSet<String>,
     all: bool,
-    /// Whether names were ever given; an empty request means all only before that.
+    /// Whether the client has ever sent names. Only until then is an empty request a wildcard.
     named: bool,
     sent: Option<Sent>,
 }
 
-/// See the module.
+/// The state of one client's stream.
 #[derive(Clone, Debug)]
 pub struct Subscriber {
     identity: Identity,
@@ -98,26 +99,26 @@ fn short(text: &str) -> String {
 }
 
 impl Subscriber {
-    /// A stream on which nothing was said.
+    /// Creates the state of a new stream.
     #[must_use]
     pub fn new(identity: Identity) -> Self {
         let (node, rack, introduced) = (String::new(), None, false);
         Self { identity, node, rack, introduced, subscriptions: Default::default(), nonces: 0 }
     }
 
-    /// What the client calls itself.
+    /// The client's node id.
     #[must_use]
     pub fn node(&self) -> &str {
         &self.node
     }
 
-    /// Where the client says it runs.
+    /// The client's rack.
     #[must_use]
     pub fn rack(&self) -> Option<&str> {
         self.rack.as_deref()
     }
 
-    /// A request of the client, and the endpoints as they are.
+    /// Handles a request, given the current endpoints.
     ///
     /// # Errors
     /// [`Refused`]: the stream must end.
@@ -137,10 +138,10 @@ impl Subscriber {
             if sent.nonce != request.response_nonce {
                 return Ok(Outcome::default());
             }
-            let reason = request.error_detail.filter(|_| !sent.judged);
+            let reason = request.error_detail.filter(|_| !sent.acked_or_nacked);
             let version = sent.version.clone();
             nack = reason.map(|error| Nack { kind, version, reason: short(&error.message) });
-            sent.judged = true;
+            sent.acked_or_nacked = true;
         }
         let first = subscription.sent.is_none();
         let more = subscription.subscribe(kind, request.resource_names);
@@ -148,18 +149,18 @@ impl Subscriber {
         Ok(Outcome { response, nack })
     }
 
-    /// The endpoints changed: what the client gets, in this order.
+    /// Returns the responses to send, in order, after the endpoints changed.
     #[must_use]
     pub fn changed(&mut self, endpoints: &[Endpoint]) -> Vec<DiscoveryResponse> {
-        let news = |kind: ResourceType| {
+        let updates = |kind: ResourceType| {
             let sent = self.subscriptions[kind as usize].sent.as_ref()?;
             let old = sent.version == self.version(kind, endpoints);
             if old { None } else { self.respond(kind, endpoints) }
         };
-        ResourceType::ALL.into_iter().filter_map(news).collect()
+        ResourceType::ALL.into_iter().filter_map(updates).collect()
     }
 
-    /// Only the first request has to say who asks.
+    /// Records the client's identity, which only the first request has to carry.
     fn introduce(&mut self, node: Option<Node>) {
         let Some(node) = node.filter(|_| !self.introduced) else { return };
         self.introduced = true;
@@ -176,11 +177,11 @@ impl Subscriber {
         self.rack = rack.filter(|rack| !rack.is_empty()).map(|rack| short(&rack));
     }
 
-    /// The same for all that say the same of the fleet's resource.
+    /// The resource's version. It depends only on the content, so all gateways agree on it.
     fn version(&self, kind: ResourceType, endpoints: &[Endpoint]) -> String {
         let name = Name::plain(&self.identity.fleet);
-        let said = resource(kind, name, endpoints, self.rack()).value;
-        Sha256::digest(said).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+        let encoded = resource(kind, name, endpoints, self.rack()).value;
+        Sha256::digest(encoded).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
     }
 
     fn respond(&mut self, kind: ResourceType, endpoints: &[Endpoint]) -> Option<DiscoveryResponse> {
@@ -193,12 +194,12 @@ impl Subscriber {
         let known = names.into_iter().filter_map(|name| Name::parse(name, kind, fleet));
         let rack = self.rack();
         let resources: Vec<_> = known.map(|name| resource(kind, name, endpoints, rack)).collect();
-        if resources.is_empty() && !(kind.is_told_whole() && subscription.wants_any()) {
+        if resources.is_empty() && !(kind.lists_all_resources() && subscription.wants_any()) {
             return None;
         }
         self.nonces += 1;
         let nonce = self.nonces.to_string();
-        let sent = Sent { nonce: nonce.clone(), version: version.clone(), judged: false };
+        let sent = Sent { nonce: nonce.clone(), version: version.clone(), acked_or_nacked: false };
         self.subscriptions[kind as usize].sent = Some(sent);
         let control_plane = Some(ControlPlane { identifier: self.identity.gateway.clone() });
         let (version_info, type_url) = (version, kind.url());
@@ -217,10 +218,11 @@ fn check(names: &[String]) -> Result<(), Refused> {
 }
 
 impl Subscription {
-    /// Takes the names of a request. True when there are new ones.
+    /// Replaces the subscribed names. Returns true if any are new.
     fn subscribe(&mut self, kind: ResourceType, names: Vec<String>) -> bool {
         let mut names: BTreeSet<String> = names.into_iter().collect();
-        let all = names.remove(ALL) || (names.is_empty() && !self.named && kind.is_told_whole());
+        let all =
+            names.remove(ALL) || (names.is_empty() && !self.named && kind.lists_all_resources());
         self.named |= !names.is_empty();
         let more = (all && !self.all) || !names.is_subset(&self.names);
         (self.names, self.all) = (names, all);

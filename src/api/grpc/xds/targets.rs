@@ -1,38 +1,38 @@
-//! Which gateways clients are sent to, and how near they are to a client.
+//! Selection of the gateways to advertise, and their grouping by locality.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use beegate_fleet::{FleetMember, FleetView, preferred};
 
-/// A gateway that clients connect to. Clients of all languages take addresses only, no names.
+/// A gateway that clients connect to. It has an IP address, because not all clients accept names.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Endpoint {
     /// Its address.
     pub address: IpAddr,
     /// Its port.
     pub port: u16,
-    /// Where it runs; empty when it was not told.
+    /// Its rack; empty if it has none.
     pub rack: String,
 }
 
-/// A gateway as it is announced.
+/// A gateway's advertised host and port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     /// Name or address; IPv6 without brackets.
     pub host: String,
     /// Its port.
     pub port: u16,
-    /// Where it runs; empty when it was not told.
+    /// Its rack; empty if it has none.
     pub rack: String,
 }
 
-/// The gateways that clients are to be sent to; without `internal` balancing this one alone, which
-/// announces the balancer in front.
+/// The gateways to advertise. Without `internal` balancing that is only this one, which advertises
+/// the load balancer's address.
 #[must_use]
 pub fn wanted(view: &FleetView, internal: bool) -> Vec<Target> {
-    let meant = |member: &&FleetMember| internal || member.own;
-    let members = preferred(view.members.iter().filter(meant).collect());
+    let selected = |member: &&FleetMember| internal || member.own;
+    let members = preferred(view.members.iter().filter(selected).collect());
     members.into_iter().filter_map(Target::of).collect()
 }
 
@@ -44,19 +44,19 @@ impl Target {
     }
 }
 
-/// Gateways at one place, and when a client there is used.
+/// The gateways of one locality, and their priority for a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group<'a> {
-    /// Their rack; empty for those without, or when it does not matter.
+    /// Their rack; empty if they have none or racks are ignored.
     pub rack: &'a str,
     /// 0 is used first.
     pub priority: u32,
-    /// Them.
+    /// The gateways.
     pub endpoints: Vec<&'a Endpoint>,
 }
 
-/// The endpoints for a client in this rack: its own rack's first, then the others. Without a rack all
-/// are one group; with one that has no gateway all are used at once.
+/// Groups the endpoints for a client in this rack: its own rack first, then the others. A client
+/// without a rack gets one group. If its rack has no gateway, all groups have the same priority.
 #[must_use]
 pub fn groups<'a>(endpoints: &'a [Endpoint], rack: Option<&str>) -> Vec<Group<'a>> {
     let near = |endpoint: &Endpoint| rack == Some(endpoint.rack.as_str());
@@ -64,8 +64,8 @@ pub fn groups<'a>(endpoints: &'a [Endpoint], rack: Option<&str>) -> Vec<Group<'a
     let mut found: BTreeMap<(u32, &str), Vec<&Endpoint>> = BTreeMap::new();
     for endpoint in endpoints {
         let priority = if near(endpoint) { 0 } else { far };
-        let place = if rack.is_some() { endpoint.rack.as_str() } else { "" };
-        found.entry((priority, place)).or_default().push(endpoint);
+        let locality = if rack.is_some() { endpoint.rack.as_str() } else { "" };
+        found.entry((priority, locality)).or_default().push(endpoint);
     }
     let group = |((priority, rack), endpoints)| Group { rack, priority, endpoints };
     found.into_iter().map(group).collect()
@@ -78,7 +78,7 @@ mod tests {
     use beegate_model::{MemberId, Millis};
 
     fn member(grpc: &str, own: bool, draining: bool, suspect: bool) -> FleetMember {
-        let told = Announcement {
+        let announced = Announcement {
             member_id: grpc.to_owned(),
             rack: "a".to_owned(),
             grpc: grpc.to_owned(),
@@ -87,7 +87,7 @@ mod tests {
         };
         let (gossip_id, heard) = (MemberId::new(grpc), Millis(0));
         FleetMember {
-            announcement: told,
+            announcement: announced,
             gossip_id,
             own,
             suspect,
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn draining_and_suspect_ones_are_left_out_while_there_are_others() {
+    fn draining_and_suspect_gateways_are_omitted_while_others_remain() {
         let one = |name, draining, suspect| member(name, false, draining, suspect);
         let all =
             vec![one("a:1", false, false), one("b:2", true, false), one("[::1]:3", false, true)];
@@ -116,33 +116,33 @@ mod tests {
     }
 
     #[test]
-    fn behind_a_balancer_only_that_is_told() {
+    fn only_the_external_balancer_is_advertised() {
         let other = member("b:2", false, false, false);
         assert_eq!(hosts(vec![member("lb:1", true, false, false), other.clone()], false), ["lb|1"]);
         assert_eq!(hosts(vec![member("lb:1", true, true, false), other], false), ["lb|1"]);
     }
 
-    fn places(racks: &[&str], rack: Option<&str>) -> Vec<(String, u32, usize)> {
+    fn localities(racks: &[&str], rack: Option<&str>) -> Vec<(String, u32, usize)> {
         let endpoint = |(port, rack): (u16, &&str)| Endpoint {
             address: IpAddr::from([10, 0, 0, 1]),
             port,
             rack: (*rack).to_owned(),
         };
         let endpoints: Vec<_> = (1..).zip(racks).map(endpoint).collect();
-        let shown =
+        let summary =
             |group: &Group<'_>| (group.rack.to_owned(), group.priority, group.endpoints.len());
-        groups(&endpoints, rack).iter().map(shown).collect()
+        groups(&endpoints, rack).iter().map(summary).collect()
     }
 
     #[test]
     fn the_own_rack_is_first_and_priorities_have_no_gap() {
         let group = |rack: &str, priority, count| (rack.to_owned(), priority, count);
         let racks = ["a", "b", "a", "", "c"];
-        assert_eq!(places(&racks, None), [group("", 0, 5)]);
+        assert_eq!(localities(&racks, None), [group("", 0, 5)]);
         let near = [group("a", 0, 2), group("", 1, 1), group("b", 1, 1), group("c", 1, 1)];
-        assert_eq!(places(&racks, Some("a")), near);
+        assert_eq!(localities(&racks, Some("a")), near);
         let nowhere = [group("", 0, 1), group("a", 0, 2), group("b", 0, 1), group("c", 0, 1)];
-        assert_eq!(places(&racks, Some("z")), nowhere);
-        assert_eq!(places(&[], Some("a")), []);
+        assert_eq!(localities(&racks, Some("z")), nowhere);
+        assert_eq!(localities(&[], Some("a")), []);
     }
 }

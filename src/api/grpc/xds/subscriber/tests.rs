@@ -1,4 +1,4 @@
-//! What clients get, and that it stays right whatever they do.
+//! Tests of the xDS responses, including for arbitrary client behaviour.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -30,7 +30,7 @@ fn node(zone: &str) -> Option<Node> {
     Some(Node { id: "worker-1".to_owned(), locality, metadata: None })
 }
 
-fn ask(kind: ResourceType, names: &[&str], nonce: &str) -> DiscoveryRequest {
+fn subscribe_request(kind: ResourceType, names: &[&str], nonce: &str) -> DiscoveryRequest {
     DiscoveryRequest {
         type_url: kind.url(),
         resource_names: names.iter().map(|&name| name.to_owned()).collect(),
@@ -41,10 +41,10 @@ fn ask(kind: ResourceType, names: &[&str], nonce: &str) -> DiscoveryRequest {
 
 fn refuse(kind: ResourceType, names: &[&str], nonce: &str, why: &str) -> DiscoveryRequest {
     let error_detail = Some(Status { code: 3, message: why.to_owned() });
-    DiscoveryRequest { error_detail, ..ask(kind, names, nonce) }
+    DiscoveryRequest { error_detail, ..subscribe_request(kind, names, nonce) }
 }
 
-fn answer(
+fn response_to(
     one: &mut Subscriber,
     request: DiscoveryRequest,
     endpoints: &[Endpoint],
@@ -63,11 +63,14 @@ fn a_client_is_led_from_the_name_to_the_endpoints_of_its_rack() {
     use ResourceType::{Cluster as Cds, Endpoints as Eds, Listener as Lds, Route as Rds};
     let endpoints = [endpoint(1, "zone-a"), endpoint(2, "zone-b"), endpoint(3, "zone-a")];
     let mut one = subscriber();
-    let first = DiscoveryRequest { node: node("zone-b"), ..ask(Lds, &[FLEET], "") };
-    let listener = answer(&mut one, first, &endpoints).expect("told");
+    let first = DiscoveryRequest { node: node("zone-b"), ..subscribe_request(Lds, &[FLEET], "") };
+    let listener = response_to(&mut one, first, &endpoints).expect("a response");
     assert_eq!((one.node(), one.rack()), ("worker-1", Some("zone-b")));
     insta::assert_debug_snapshot!("listener", only::<Listener>(&listener));
-    let mut get = |kind| answer(&mut one, ask(kind, &[FLEET], ""), &endpoints).expect("told");
+    let mut get = |kind| {
+        response_to(&mut one, subscribe_request(kind, &[FLEET], ""), &endpoints)
+            .expect("a response")
+    };
     insta::assert_debug_snapshot!("route", only::<RouteConfiguration>(&get(Rds)));
     insta::assert_debug_snapshot!("cluster", only::<Cluster>(&get(Cds)));
     let assignment = get(Eds);
@@ -78,38 +81,39 @@ fn a_client_is_led_from_the_name_to_the_endpoints_of_its_rack() {
 }
 
 #[test]
-fn only_changes_are_told_and_a_refused_version_is_not_told_again() {
+fn only_changes_are_sent_and_a_rejected_version_is_not_resent() {
     use ResourceType::{Cluster, Endpoints};
     let (before, after) = ([endpoint(1, "")], [endpoint(1, ""), endpoint(2, "")]);
     let mut one = subscriber();
-    assert!(answer(&mut one, ask(Cluster, &[FLEET], ""), &before).is_some());
-    let told = answer(&mut one, ask(Endpoints, &[FLEET], ""), &before).expect("told");
-    let ack = one.request(ask(Endpoints, &[FLEET], &told.nonce), &before);
+    assert!(response_to(&mut one, subscribe_request(Cluster, &[FLEET], ""), &before).is_some());
+    let update = response_to(&mut one, subscribe_request(Endpoints, &[FLEET], ""), &before)
+        .expect("a response");
+    let ack = one.request(subscribe_request(Endpoints, &[FLEET], &update.nonce), &before);
     assert_eq!(ack, Ok(Outcome::default()));
     assert_eq!(one.changed(&before), []);
-    let [news] = <[_; 1]>::try_from(one.changed(&after)).expect("one type changed");
-    assert_eq!(news.type_url, Endpoints.url());
-    // What the client said before it read the news.
-    let stale = refuse(Endpoints, &[FLEET], &told.nonce, "late");
+    let [updates] = <[_; 1]>::try_from(one.changed(&after)).expect("one type changed");
+    assert_eq!(updates.type_url, Endpoints.url());
+    // A request that the client sent before it read the update.
+    let stale = refuse(Endpoints, &[FLEET], &update.nonce, "late");
     assert_eq!(one.request(stale, &after), Ok(Outcome::default()));
-    let no = || refuse(Endpoints, &[FLEET], &news.nonce, &format!("why\n{}", "!".repeat(999)));
+    let no = || refuse(Endpoints, &[FLEET], &updates.nonce, &format!("why\n{}", "!".repeat(999)));
     let Outcome { response, nack } = one.request(no(), &after).expect("within limits");
     let nack = nack.expect("noticed");
-    assert_eq!((response, nack.kind, &nack.version), (None, Endpoints, &news.version_info));
+    assert_eq!((response, nack.kind, &nack.version), (None, Endpoints, &updates.version_info));
     assert_eq!((nack.reason.len(), &nack.reason[..4]), (200, "why\n"));
     assert_eq!(one.request(no(), &after), Ok(Outcome::default()), "counted once");
     assert_eq!(one.changed(&after), []);
     let [back] = <[_; 1]>::try_from(one.changed(&before)).expect("one type changed");
-    assert_eq!(back.version_info, told.version_info, "equal fleets have equal versions");
-    assert_ne!(back.nonce, told.nonce);
+    assert_eq!(back.version_info, update.version_info, "equal fleets have equal versions");
+    assert_ne!(back.nonce, update.nonce);
 }
 
 #[test]
-fn what_is_not_there_is_told_where_the_protocol_has_a_way() {
+fn missing_resources_are_reported_where_the_protocol_allows() {
     use ResourceType::{Cluster, Endpoints, Listener, Route};
     let mut one = subscriber();
     let mut get = |kind, names: &[&str]| {
-        let response = answer(&mut one, ask(kind, names, ""), &[])?;
+        let response = response_to(&mut one, subscribe_request(kind, names, ""), &[])?;
         Some(response.resources.len())
     };
     assert_eq!(get(Listener, &["other"]), Some(0));
@@ -124,15 +128,20 @@ fn what_is_not_there_is_told_where_the_protocol_has_a_way() {
 }
 
 #[test]
-fn names_that_are_given_up_are_not_told_any_more() {
+fn unsubscribed_names_get_no_more_updates() {
     use ResourceType::Endpoints;
     let mut one = subscriber();
-    let told = answer(&mut one, ask(Endpoints, &[FLEET, "beegate:1"], ""), &[]).expect("told");
-    assert_eq!(told.resources.len(), 2);
-    assert_eq!(answer(&mut one, ask(Endpoints, &[FLEET], &told.nonce), &[]), None);
-    let [news] = <[_; 1]>::try_from(one.changed(&[endpoint(1, "")])).expect("it changed");
-    assert_eq!(news.resources.len(), 1);
-    assert_eq!(answer(&mut one, ask(Endpoints, &[], &news.nonce), &[]), None);
+    let update =
+        response_to(&mut one, subscribe_request(Endpoints, &[FLEET, "beegate:1"], ""), &[])
+            .expect("a response");
+    assert_eq!(update.resources.len(), 2);
+    assert_eq!(
+        response_to(&mut one, subscribe_request(Endpoints, &[FLEET], &update.nonce), &[]),
+        None
+    );
+    let [updates] = <[_; 1]>::try_from(one.changed(&[endpoint(1, "")])).expect("it changed");
+    assert_eq!(updates.resources.len(), 1);
+    assert_eq!(response_to(&mut one, subscribe_request(Endpoints, &[], &updates.nonce), &[]), None);
     assert_eq!(one.changed(&[]), []);
 }
 
@@ -140,9 +149,10 @@ fn names_that_are_given_up_are_not_told_any_more() {
 fn racks_are_in_the_locality_or_the_metadata_of_the_first_request() {
     let rack = |node: Option<Node>| {
         let mut one = subscriber();
-        let request = DiscoveryRequest { node, ..ask(ResourceType::Listener, &[FLEET], "") };
-        answer(&mut one, request.clone(), &[]);
-        answer(&mut one, DiscoveryRequest { node: node_of("later"), ..request }, &[]);
+        let request =
+            DiscoveryRequest { node, ..subscribe_request(ResourceType::Listener, &[FLEET], "") };
+        response_to(&mut one, request.clone(), &[]);
+        response_to(&mut one, DiscoveryRequest { node: node_of("later"), ..request }, &[]);
         one.rack().map(str::to_owned)
     };
     fn node_of(zone: &str) -> Option<Node> {
@@ -158,23 +168,26 @@ fn racks_are_in_the_locality_or_the_metadata_of_the_first_request() {
 }
 
 #[test]
-fn clients_cannot_ask_for_too_much() {
+fn subscriptions_are_limited() {
     let mut one = subscriber();
     let many: Vec<String> = (0..65).map(|number| number.to_string()).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
-    let ask = |names: &[&str]| ask(ResourceType::Listener, names, "");
-    assert_eq!(one.request(ask(&many), &[]), Err(Refused::Names(65)));
-    assert_eq!(one.request(ask(&["x".repeat(513).as_str()]), &[]), Err(Refused::Name(513)));
-    let most = one.request(ask(&many[..64]), &[]).expect("allowed");
-    assert_eq!(most.response.map(|response| response.resources.len()), Some(0));
+    let subscribe_request = |names: &[&str]| subscribe_request(ResourceType::Listener, names, "");
+    assert_eq!(one.request(subscribe_request(&many), &[]), Err(Refused::Names(65)));
+    assert_eq!(
+        one.request(subscribe_request(&["x".repeat(513).as_str()]), &[]),
+        Err(Refused::Name(513))
+    );
+    let at_limit = one.request(subscribe_request(&many[..64]), &[]).expect("allowed");
+    assert_eq!(at_limit.response.map(|response| response.resources.len()), Some(0));
 }
 
-/// Something that happens to a stream.
+/// An event on a stream.
 #[derive(Clone, Debug)]
 enum Event {
-    /// The client changes what it subscribes to.
+    /// The client changes its subscriptions.
     Subscribe(usize, Vec<usize>),
-    /// The client reads a response and takes it, or not.
+    /// The client reads a response and accepts or rejects it.
     Read(bool),
     /// The server reads a request.
     Serve,
@@ -201,8 +214,8 @@ fn event() -> impl Strategy<Value = Event> {
     ]
 }
 
-/// A client, the stream, and what is on its way in both directions.
-struct Play {
+/// A client, the server's state, and the messages in flight in both directions.
+struct Scenario {
     server: Subscriber,
     endpoints: Vec<Endpoint>,
     up: VecDeque<DiscoveryRequest>,
@@ -214,7 +227,7 @@ struct Play {
     versions: [String; 4],
 }
 
-impl Play {
+impl Scenario {
     fn new() -> Self {
         Self {
             server: subscriber(),
@@ -237,8 +250,11 @@ impl Play {
     fn say(&mut self, kind: usize, error: bool) {
         let names = self.names[kind].clone().unwrap_or_default();
         let (of, nonce) = (ResourceType::ALL[kind], self.nonce[kind].clone());
-        let request =
-            if error { refuse(of, &names, &nonce, "no") } else { ask(of, &names, &nonce) };
+        let request = if error {
+            refuse(of, &names, &nonce, "no")
+        } else {
+            subscribe_request(of, &names, &nonce)
+        };
         self.up.push_back(DiscoveryRequest { node: node("0"), ..request });
     }
 
@@ -248,19 +264,19 @@ impl Play {
                 self.names[kind] = Some(names.into_iter().map(|name| NAMES[name]).collect());
                 self.say(kind, false);
             }
-            Event::Read(takes) => {
+            Event::Read(accepts) => {
                 let Some(response) = self.down.pop_front() else { return };
                 let kind = ResourceType::of_url(&response.type_url).expect("one of the four");
-                let place = kind as usize;
-                self.nonce[place] = response.nonce;
+                let index = kind as usize;
+                self.nonce[index] = response.nonce;
                 if kind.is_told_whole() {
-                    self.has[place].clear();
+                    self.has[index].clear();
                 }
                 for any in response.resources {
-                    self.has[place].insert(name_of(kind, &any.value), any.value);
+                    self.has[index].insert(name_of(kind, &any.value), any.value);
                 }
-                self.versions[place] = response.version_info;
-                self.say(place, !takes);
+                self.versions[index] = response.version_info;
+                self.say(index, !accepts);
             }
             Event::Serve => {
                 let Some(request) = self.up.pop_front() else { return };
@@ -274,24 +290,24 @@ impl Play {
                 let endpoints: BTreeSet<Endpoint> = endpoints.iter().map(of).collect();
                 let changed = endpoints.iter().ne(&self.endpoints);
                 self.endpoints = endpoints.into_iter().collect();
-                let news = self.server.changed(&self.endpoints);
-                assert!(changed || news.is_empty(), "nothing changed, but it was told again");
-                news.into_iter().for_each(|response| self.sent(response));
+                let updates = self.server.changed(&self.endpoints);
+                assert!(changed || updates.is_empty(), "nothing changed, but it was sent again");
+                updates.into_iter().for_each(|response| self.sent(response));
                 assert_eq!(self.server.changed(&self.endpoints), []);
             }
         }
     }
 
-    /// Until nothing is on its way; it must come to an end.
-    fn settle(&mut self, takes: bool) {
+    /// Runs until no message is in flight, which must happen eventually.
+    fn settle(&mut self, accepts: bool) {
         for _ in 0..1000 {
             if self.up.is_empty() && self.down.is_empty() {
                 return;
             }
             self.happen(Event::Serve);
-            self.happen(Event::Read(takes));
+            self.happen(Event::Read(accepts));
         }
-        panic!("client and server talk without an end");
+        panic!("the exchange does not terminate");
     }
 }
 
@@ -307,22 +323,22 @@ fn name_of(kind: ResourceType, value: &[u8]) -> Vec<u8> {
 
 proptest! {
     #[test]
-    fn clients_end_up_with_what_is(
+    fn clients_converge_on_the_current_state(
         events in proptest::collection::vec(event(), 0..60),
-        takes: bool,
+        accepts: bool,
     ) {
-        let mut play = Play::new();
-        events.into_iter().for_each(|event| play.happen(event));
-        play.settle(takes);
+        let mut scenario = Scenario::new();
+        events.into_iter().for_each(|event| scenario.happen(event));
+        scenario.settle(accepts);
         for kind in ResourceType::ALL {
-            let has = &play.has[kind as usize];
-            for name in play.names[kind as usize].iter().flatten() {
-                let asked = if *name == ALL { FLEET } else { name };
-                let known = Name::parse(asked, kind, FLEET);
+            let has = &scenario.has[kind as usize];
+            for name in scenario.names[kind as usize].iter().flatten() {
+                let requested = if *name == ALL { FLEET } else { name };
+                let known = Name::parse(requested, kind, FLEET);
                 let expected = known.map(|name| {
-                    resource(kind, name, &play.endpoints, play.server.rack()).value
+                    resource(kind, name, &scenario.endpoints, scenario.server.rack()).value
                 });
-                prop_assert_eq!(has.get(asked.as_bytes()), expected.as_ref(), "{:?} {}", kind, name);
+                prop_assert_eq!(has.get(requested.as_bytes()), expected.as_ref(), "{:?} {}", kind, name);
             }
         }
     }
