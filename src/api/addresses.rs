@@ -72,7 +72,7 @@ mod tests {
         let addresses = Addresses::new(2);
         let [one, other] = [1, 2].map(|last| IpAddr::from([10, 0, 0, last]));
         let mapped = "::ffff:10.0.0.1".parse().expect("an address");
-        let held = [one, mapped].map(|address| addresses.enter(address).expect("room"));
+        let held = [one, mapped].map(|address| addresses.enter(address).expect("below the limit"));
         assert!(addresses.enter(one).is_none(), "both notations are one address");
         let _other = addresses.enter(other).expect("of another address");
         drop(held);

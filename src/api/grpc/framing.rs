@@ -33,8 +33,8 @@ pub fn begin(out: &mut Vec<u8>) -> usize {
 
 /// Fills in the prefix at `begin`. Everything after it is the message.
 pub fn end(out: &mut [u8], begin: usize, compressed: bool) {
-    let (room, message) = out[begin..].split_at_mut(PREFIX);
-    room.copy_from_slice(&prefix(compressed, message.len()));
+    let (slot, message) = out[begin..].split_at_mut(PREFIX);
+    slot.copy_from_slice(&prefix(compressed, message.len()));
 }
 
 /// The complete messages in `body`, without their prefixes.

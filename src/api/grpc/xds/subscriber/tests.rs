@@ -118,7 +118,7 @@ fn missing_resources_are_reported_where_the_protocol_allows() {
     };
     assert_eq!(get(Listener, &["other"]), Some(0));
     assert_eq!(get(Route, &["other"]), None);
-    assert_eq!(get(Endpoints, &["other", "beegate:1", FLEET]), Some(2), "though nobody is there");
+    assert_eq!(get(Endpoints, &["other", "beegate:1", FLEET]), Some(2), "even without endpoints");
     assert_eq!(get(Cluster, &[]), Some(1), "all of them");
     let unknown = DiscoveryRequest {
         type_url: "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret".to_owned(),
@@ -269,7 +269,7 @@ impl Scenario {
                 let kind = ResourceType::of_url(&response.type_url).expect("one of the four");
                 let index = kind as usize;
                 self.nonce[index] = response.nonce;
-                if kind.is_told_whole() {
+                if kind.lists_all_resources() {
                     self.has[index].clear();
                 }
                 for any in response.resources {
