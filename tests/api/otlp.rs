@@ -4,7 +4,6 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -105,12 +104,7 @@ async fn a_call_produces_a_span_with_queue_and_broker_children() {
     assert_eq!(create("00").send(stand.rest).await.status, 200);
     assert_eq!(create("01").send(stand.rest).await.status, 200);
     // The first export is rejected and then retried.
-    for _ in 0..2000 {
-        if !collector.spans().is_empty() {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    harness::eventually("spans are exported", || !collector.spans().is_empty()).await;
     tokio::task::spawn_blocking(|| exporter.stop()).await.expect("stops");
 
     let spans = collector.spans();

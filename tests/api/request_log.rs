@@ -269,16 +269,18 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
         request_timeout: 60_000,
         fetch_variables: Vec::new(),
     };
-    let cancelled = tokio::time::timeout(
-        Duration::from_millis(300),
-        client.create_process_instance_with_result(waits),
-    );
-    cancelled.await.expect_err("the process waits for a worker");
+    tokio::select! {
+        result = client.create_process_instance_with_result(waits) => panic!("{result:?}"),
+        () = eventually("the instance exists", || stand.count("process_instances") == 1) => {}
+    }
     let body =
         r#"{"type":"never-ever","timeout":1000,"maxJobsToActivate":1,"requestTimeout":60000}"#;
     let bytes = Request::new("POST", "/v2/jobs/activation").json(body).bytes();
-    let cancelled = crate::http::exchange(stand.rest, &bytes);
-    tokio::time::timeout(Duration::from_millis(300), cancelled).await.expect_err("no jobs");
+    let is_waiting = || stand.work().iter().any(|work| work.contains("open=1"));
+    tokio::select! {
+        response = crate::http::exchange(stand.rest, &bytes) => panic!("{response:?}"),
+        () = eventually("the poll waits", is_waiting) => {}
+    }
     assert_eq!(stand.post("/v2/nothing-here", b"{}").await.status, 404);
 
     let lines = |file: &str| -> Vec<Value> {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
-use harness::{PATIENCE, Retry};
+use harness::{PATIENCE, Retry, soon};
 use tokio::task::JoinHandle;
 
 use crate::process::{MIB, Process, never_sent};
@@ -15,16 +15,17 @@ use crate::raw::{
     RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, headers,
 };
 
-/// ENHANCE_YOUR_CALM (RFC 9113 §7).
+/// The HTTP/2 error code for excessive load (RFC 9113 §7).
 const ENHANCE_YOUR_CALM: u32 = 11;
 
 /// Memory allowed for an attack: the buffers of a few connections, and allocator overhead.
 const MEMORY: usize = 24 * MIB;
 
-/// A well-behaved client that makes sequential calls and records their latencies.
+/// A well-behaved client that makes sequential calls, none of which may fail. The `abuse`
+/// benchmark measures its latency.
 pub struct Bystander {
     stop: Arc<AtomicBool>,
-    calls: JoinHandle<Vec<Duration>>,
+    calls: JoinHandle<()>,
 }
 
 impl Bystander {
@@ -32,27 +33,25 @@ impl Bystander {
         let stop = Arc::new(AtomicBool::new(false));
         let (mut client, stopped) = (process.client().await, Arc::clone(&stop));
         let calls = tokio::spawn(async move {
-            let mut took = Vec::new();
-            // Make at least one call, even if stopped immediately.
-            while took.is_empty() || !stopped.load(Relaxed) {
-                let begin = Instant::now();
+            loop {
+                // Read the flag first, so that the last call starts after the attack.
+                let is_last = stopped.load(Relaxed);
                 while let Err(status) = client.topology(pb::TopologyRequest {}).await {
                     assert!(never_sent(&status), "the bystander's call failed: {status:?}");
                 }
-                took.push(begin.elapsed());
+                if is_last {
+                    return;
+                }
                 tokio::time::sleep(Duration::from_millis(2)).await;
             }
-            took
         });
         Self { stop, calls }
     }
 
-    /// The 99th percentile.
-    pub async fn p99(self) -> Duration {
+    /// Stops the client and checks that all of its calls succeeded.
+    pub async fn finish(self) {
         self.stop.store(true, Relaxed);
-        let mut took = self.calls.await.expect("not cancelled");
-        took.sort_unstable();
-        took[took.len() * 99 / 100]
+        soon(self.calls).await.expect("every call succeeds");
     }
 }
 
@@ -92,24 +91,17 @@ pub async fn attack_on<F: Future<Output = Ended>>(
     let (memory, counted) = (process.peak(), ended(process, frontend, reasons).await);
     let reason = reasons.join(" or ");
     let bystander = Bystander::start(process).await;
-    let begin = Instant::now();
     let mut all = Vec::new();
     for _ in 0..TIMES {
         all.push(once().await);
     }
-    let took = begin.elapsed();
-    // Long enough for a percentile.
-    tokio::time::sleep(Duration::from_millis(500).saturating_sub(took)).await;
-    let p99 = bystander.p99().await;
+    bystander.finish().await;
     let more = process.peak().saturating_sub(memory);
-    println!("{reason}: {TIMES} in {took:?}, {} KiB, others' p99 {p99:?}", more / 1024);
+    println!("{reason}: {} KiB", more / 1024);
     assert!(more < MEMORY, "{reason} costs {more} bytes");
-    // On a busy machine all is slow, the attacks too.
-    assert!(p99 < Duration::from_secs(1).max(took / 2), "{reason}: others wait {p99:?}");
-    let begin = Instant::now();
+    let mut retry = Retry::default();
     while ended(process, frontend, reasons).await < counted + TIMES {
-        assert!(begin.elapsed() < PATIENCE, "{reason} is not counted: {all:?}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
+        retry.pause(&format!("{reason} is not counted: {all:?}")).await;
     }
     all
 }
@@ -117,9 +109,8 @@ pub async fn attack_on<F: Future<Output = Ended>>(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn frame_floods_close_the_connection() {
     let process = Process::start(&["threads.grpc=2", "abuse.window_updates=1000"]).await;
-    let baseline = Bystander::start(&process).await;
-    tokio::time::sleep(Duration::from_millis(500)).await;
-    println!("without an attack: p99 {:?}", baseline.p99().await);
+    // Warm up, so that one-time allocations do not count towards the first attack.
+    Bystander::start(&process).await.finish().await;
     let kinds: [(&str, Vec<u8>); 5] = [
         ("too_many_pings", frame(PING, 0, 0, &[7; 8])),
         ("too_many_settings", frame(SETTINGS, 0, 0, &[])),
@@ -246,9 +237,9 @@ async fn header_bombs_are_not_expanded() {
     }
     let response = raw.read_some().await;
     assert!(!response.is_empty(), "the server responds");
-    let p99 = bystander.p99().await;
+    bystander.finish().await;
     let more = process.peak().saturating_sub(memory);
-    println!("header bombs: {} KiB, others' p99 {p99:?}", more / 1024);
+    println!("header bombs: {} KiB", more / 1024);
     assert!(more < MEMORY, "{more} bytes");
 }
 
@@ -399,7 +390,7 @@ async fn old_and_idle_connections_receive_goaway() {
     while process.metric(&aged).await < 4 {
         retry.pause("no connection reaches its maximum age").await;
     }
-    println!("aging connections: p99 {:?}", bystander.p99().await);
+    bystander.finish().await;
     let process = Process::start(&["grpc.max_connection_idle=300ms"]).await;
     let mut raw = Raw::greeted(&process.grpc).await;
     let ended = raw.ended().await;

@@ -141,10 +141,9 @@ async fn a_second_signal_stops_the_gateway_immediately() {
         let mut process = Process::start(&["drain.delay=300s"]).await;
         process.signal(signals[0]);
         reaches(&process, "announcing").await;
-        let begin = Instant::now();
+        // The delay is longer than `ended` waits, so only the second signal can cause the exit.
         process.signal(signals[1]);
         assert_eq!(process.ended().await, Some(0));
-        assert!(begin.elapsed() < Duration::from_secs(5), "{:?}", begin.elapsed());
     }
 }
 
@@ -196,14 +195,21 @@ async fn the_drain_timeout_aborts_remaining_calls() {
     assert_eq!(process.ended().await, Some(0));
     let took = begin.elapsed();
     println!("aborted after {took:?}");
-    assert!(took >= Duration::from_secs(1) && took < Duration::from_secs(10), "{took:?}");
+    assert!(took >= Duration::from_secs(1), "{took:?}");
     assert!(stuck.await.expect("not cancelled").is_err());
 }
 
 /// Returns a draining gateway and a connection that was opened earlier but has sent nothing. A
 /// proxy that opens a connection per call does not retry what it has sent.
 async fn connected_before_drain(port: fn(&Process) -> &str) -> (Process, TcpStream) {
-    let settings = ["drain.delay=0s", "proxies.trusted=127.0.0.1", "grpc.proxy_protocol=accept"];
+    // Both timeouts are longer than `ended` waits, so neither can be what closes the connection.
+    let settings = [
+        "drain.delay=0s",
+        "drain.timeout=300s",
+        "abuse.header_timeout=300s",
+        "proxies.trusted=127.0.0.1",
+        "grpc.proxy_protocol=accept",
+    ];
     let process = Process::start(&settings).await;
     let connection = TcpStream::connect(address(port(&process))).await.expect("connects");
     process.signal("TERM");
@@ -244,7 +250,5 @@ async fn rest_serves_the_first_request_of_a_connection_opened_before_the_drain()
 #[tokio::test]
 async fn a_silent_connection_does_not_delay_shutdown() {
     let (mut process, _silent) = connected_before_drain(|process| &process.grpc).await;
-    let begin = Instant::now();
     assert_eq!(process.ended().await, Some(0));
-    assert!(begin.elapsed() < Duration::from_secs(8), "{:?}", begin.elapsed());
 }

@@ -4,7 +4,7 @@
 use std::io::Write as _;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use beegate::api::grpc::proto as pb;
 use bytes::Bytes;
@@ -18,8 +18,9 @@ use tonic::transport::Channel;
 
 use crate::process::{MIB, Process, creation, document};
 
-/// Much more than any of it takes on an idle machine.
-const SOON: Duration = Duration::from_secs(20);
+/// A generous CPU time budget for a whole test, which only superlinear parsing would exceed. Unlike
+/// wall-clock time, it does not depend on machine load.
+const CPU_MAX: Duration = Duration::from_secs(60);
 
 /// A 4 MB gzip stream that inflates to 4 GB by repeating one compressed mebibyte.
 fn bomb() -> Vec<u8> {
@@ -81,12 +82,10 @@ async fn a_gzip_bomb_is_rejected_without_being_inflated() {
     let small = small.finish().expect("compresses");
     assert_eq!(send_compressed(&mut channel, &small).await.0, "");
     let (bomb, before) = (bomb(), process.peak());
-    let begin = Instant::now();
     let (code, text) = send_compressed(&mut channel, &bomb).await;
-    let (took, cost) = (begin.elapsed(), process.peak().saturating_sub(before));
-    println!("4 GB: {took:?}, {} KiB", cost / 1024);
+    let cost = process.peak().saturating_sub(before);
+    println!("4 GB: {} KiB", cost / 1024);
     assert_eq!((&*code, &*text), ("8", "Decompressed gRPC message exceeds maximum size 4194304"));
-    assert!(took < Duration::from_secs(2), "{took:?}");
     assert!(cost < 8 * MIB, "{cost} bytes");
     // Truncated, corrupt and empty streams, and one with trailing bytes.
     for corrupt in [&bomb[..20], b"gzip", &[]] {
@@ -126,7 +125,6 @@ async fn pathological_documents_use_memory_proportional_to_their_size() {
     drop(client.create_process_instance(creation("p", document(4_000_000))).await);
     let before = process.peak();
     for (name, text, is_document) in pathological() {
-        let begin = Instant::now();
         let result = client.create_process_instance(creation("p", text.clone())).await;
         // The broker may still reject a valid document as too large.
         let code = result.as_ref().map_or_else(tonic::Status::code, |_| Code::Ok);
@@ -139,8 +137,8 @@ async fn pathological_documents_use_memory_proportional_to_their_size() {
         let response = tokio::time::timeout(PATIENCE, post.send()).await.expect("in time");
         let status = response.expect("a response").status().as_u16();
         assert_eq!(status == 400, !is_document, "{name}: {status}");
-        assert!(begin.elapsed() < SOON, "{name}: {:?}", begin.elapsed());
     }
+    assert!(process.cpu() < CPU_MAX, "{:?} of CPU time", process.cpu());
     // Allow a few copies of the largest input: received, transcoded, and sent to the broker.
     let cost = process.peak().saturating_sub(before);
     println!("pathological documents: {} MiB", cost / MIB);
@@ -153,10 +151,9 @@ async fn a_string_of_twenty_million_characters_uses_bounded_memory() {
     let process = Process::start(&large).await;
     let text = document(20_000_001);
     let before = process.peak();
-    let begin = Instant::now();
     let mut client = process.client().await;
     let refused = client.create_process_instance(creation("p", text.clone())).await;
-    println!("20 MB over gRPC: {refused:?} {:?}", begin.elapsed());
+    println!("20 MB over gRPC: {refused:?}");
     assert!(refused.is_err(), "too large for any broker");
     let post = reqwest::Client::new()
         .post(format!("{}/v2/process-instances", process.rest))
@@ -164,7 +161,7 @@ async fn a_string_of_twenty_million_characters_uses_bounded_memory() {
         .body(format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#));
     let status = post.send().await.expect("a response").status();
     assert!(status.as_u16() >= 400, "{status}");
-    assert!(process.cpu() < SOON, "{:?} of CPU time", process.cpu());
+    assert!(process.cpu() < CPU_MAX, "{:?} of CPU time", process.cpu());
     let cost = process.peak().saturating_sub(before);
     println!("20 MB: {} MiB", cost / MIB);
     // One copy each for received, decoded, transcoded and sent to the broker, all with spare

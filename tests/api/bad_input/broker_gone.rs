@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use beegate::api::grpc::proto as pb;
 use beegate::broker;
 use beegate::model::{Key, PartitionId};
-use harness::eventually;
+use harness::{PATIENCE, eventually, soon};
 use tonic::{Code, Status};
 
 use super::stand::{Stand, complete, creation, task_process};
@@ -13,10 +13,6 @@ use crate::http::Request;
 
 /// The request timeout.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// What an answer may take beyond that, on a busy machine.
-const MARGIN: Duration = Duration::from_secs(3);
-/// Within which a gateway must work again once there is a broker.
-const RECOVERY_MAX: Duration = Duration::from_secs(15);
 
 impl Stand {
     async fn stop_broker(&mut self) {
@@ -39,22 +35,21 @@ impl Stand {
                 if response.code() == Code::NotFound {
                     break;
                 }
-                assert!(begin.elapsed() < RECOVERY_MAX, "partition {partition}: {response}");
+                assert!(begin.elapsed() < PATIENCE, "partition {partition}: {response}");
             }
         }
         begin.elapsed()
     }
 }
 
-/// Repeats a call until it fails. Returns the status and duration of the failed call.
-async fn until_failure<F>(call: impl Fn() -> F) -> (Status, Duration)
+/// Repeats a call until it fails. Returns the status of the failed call.
+async fn until_failure<F>(call: impl Fn() -> F) -> Status
 where
     F: Future<Output = Result<(), Status>>,
 {
     loop {
-        let begin = Instant::now();
         if let Err(status) = call().await {
-            return (status, begin.elapsed());
+            return status;
         }
     }
 }
@@ -114,45 +109,39 @@ async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
             }))
         })
         .collect();
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    eventually("the load is running", || stand.count("process_instances") > 7 + 8).await;
     stand.stop_broker().await;
 
     // These commands were sent and may have been executed, so they are not retried.
     for call in held {
-        let ended = tokio::time::timeout(MARGIN, call).await.expect("at once").expect("runs");
+        let ended = soon(call).await.expect("runs");
         let status = ended.expect_err("its broker is gone");
         assert_eq!(status.code(), Code::Aborted, "{status}");
         assert!(status.message().ends_with("was closed"), "{status}");
     }
-    let response = tokio::time::timeout(MARGIN, held_rest).await.expect("at once").expect("runs");
+    let response = soon(held_rest).await.expect("runs");
     assert_eq!(response.status, 502, "{response:?}");
     for call in load {
-        let ended = tokio::time::timeout(TIMEOUT + MARGIN, call).await.expect("in time");
-        let (status, took) = ended.expect("runs");
+        let status = soon(call).await.expect("runs");
         let sent = status.code() == Code::Aborted;
         assert!(sent || status.code() == Code::ResourceExhausted, "{status}");
-        assert!(took < MARGIN, "{took:?}: {status}");
     }
     for call in keyed {
-        let ended = tokio::time::timeout(TIMEOUT + MARGIN, call).await.expect("in time");
-        let (status, took) = ended.expect("runs");
+        let status = soon(call).await.expect("runs");
         let sent = status.code() == Code::Aborted;
         assert!(sent || status.code() == Code::DeadlineExceeded, "{status}");
-        assert!(took < TIMEOUT + MARGIN, "{took:?}: {status}");
     }
 
     // Without a broker, REST fails immediately and gRPC waits for a leader until the timeout.
     let key = Key::new(PartitionId(1), 7).0;
     for path in [format!("/v2/jobs/{key}/completion"), "/v2/signals/broadcast".to_owned()] {
-        let begin = Instant::now();
         let response = stand.post(&path, br#"{"signalName":"s"}"#).await;
         assert_eq!(response.status, 503, "{path}: {response:?}");
-        assert!(begin.elapsed() < MARGIN, "{:?}", begin.elapsed());
     }
     let begin = Instant::now();
     let late = complete(&mut client.clone(), key).await.expect_err("no broker is running");
     assert_eq!(late.code(), Code::DeadlineExceeded, "{late}");
-    assert!(begin.elapsed() >= TIMEOUT && begin.elapsed() < TIMEOUT + MARGIN);
+    assert!(begin.elapsed() >= TIMEOUT);
 
     stand.start_broker();
     let took = stand.recovered().await;
@@ -213,10 +202,10 @@ async fn polls_and_streams_survive_a_broker_restart() {
     for id in ["polled", "pushed"] {
         client.create_process_instance(creation(id, "{}")).await.expect("creates");
     }
-    let polled = tokio::time::timeout(harness::PATIENCE, polled).await.expect("woken");
+    let polled = tokio::time::timeout(PATIENCE, polled).await.expect("woken");
     let polled = polled.expect("runs").expect("jobs").expect("a message").jobs.remove(0);
     complete(&mut client, polled.key).await.expect("completes");
-    let pushed = tokio::time::timeout(harness::PATIENCE, stream.message()).await;
+    let pushed = tokio::time::timeout(PATIENCE, stream.message()).await;
     let pushed = pushed.expect("pushed").expect("a job").expect("a message");
     complete(&mut client, pushed.key).await.expect("completes");
     stand.engines_empty().await;

@@ -1,7 +1,5 @@
 //! Tests that requests over a limit are rejected instead of queued.
 
-use std::time::{Duration, Instant};
-
 use beegate::api::grpc::proto as pb;
 use harness::eventually;
 use tonic::Code;
@@ -31,7 +29,7 @@ async fn requests_over_the_limit_are_rejected_without_waiting() {
         })
         .collect();
     eventually("four instances", || stand.count("process_instances") == 4).await;
-    let begin = Instant::now();
+    // They stay open until their jobs are completed below, so a queued request would hang.
     for _ in 0..20 {
         let (code, message) =
             refused(client.clone().create_process_instance_with_result(with_result()).await);
@@ -43,7 +41,6 @@ async fn requests_over_the_limit_are_rejected_without_waiting() {
         let response = stand.post("/v2/process-instances", body).await;
         assert_eq!((response.status, response.header("retry-after")), (503, Some("1")));
     }
-    assert!(begin.elapsed() < Duration::from_secs(5), "{:?}", begin.elapsed());
     // Workers still have capacity to complete the jobs that those calls wait for.
     let mut worker = stand.client().await;
     for job in take(&mut worker, "t", 10).await {

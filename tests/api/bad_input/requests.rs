@@ -328,13 +328,11 @@ proptest::proptest! {
         let text = format!("{{\"a\":{text}");
         let check = move || {
             for dialect in [JsonDialect::Strict, JsonDialect::Lenient] {
-                let begin = std::time::Instant::now();
                 if let Ok(bytes) = json_to_msgpack(&text, dialect) {
                     let again = msgpack_to_json(&bytes).expect("parsed JSON can be printed");
                     assert!(depth_of(&again) <= dialect.max_depth());
                     assert_eq!(json_to_msgpack(&again, dialect).expect("readable"), bytes);
                 }
-                assert!(begin.elapsed() < harness::PATIENCE);
             }
         };
         let thread = std::thread::Builder::new().stack_size(256 * 1024);
