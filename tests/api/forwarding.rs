@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use beegate::api::lifecycle::Lifecycle;
 use beegate::config::{AuthenticationMode, Config};
 use harness::soon;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -124,9 +125,19 @@ async fn send(config: Config, request: Request) -> Response {
 }
 
 async fn with_gateway<T>(config: Config, test: impl AsyncFnOnce(SocketAddr) -> T) -> T {
+    with_lifecycle(config, Lifecycle::default(), test).await
+}
+
+async fn with_lifecycle<T>(
+    config: Config,
+    lifecycle: Lifecycle,
+    test: impl AsyncFnOnce(SocketAddr) -> T,
+) -> T {
     config.validate().expect("a valid configuration");
+    let authenticator = beegate::auth::Authenticator::start(&config).expect("starts");
     let (gateway, shutdown) = crate::rest::gateway(&config, beegate::model::ClusterView::default());
-    let listening = beegate::api::http::serve(&config, gateway).expect("listens");
+    let listening = beegate::api::http::serve_guarded(&config, gateway, authenticator, lifecycle);
+    let listening = listening.expect("listens");
     let (address, handle) = (listening.addresses[0], listening.server.handle());
     actix_rt::spawn(listening.server);
     let result = test(address).await;

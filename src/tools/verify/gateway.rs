@@ -167,6 +167,7 @@ pub(super) fn rest_failure(operation: &str, response: &Response<Bytes>) -> Findi
         403 if detail.contains("rest.reads_from") => {
             "set rest.reads_from on the gateway to the address of the cluster's REST API"
         }
+        403 if detail.contains("secondary storage") => "enable secondary storage in the cluster",
         403 => PERMISSIONS,
         200..=399 | 404 | 405 => {
             "check that --rest-address, and rest.reads_from on the gateway, name a REST port with its \
@@ -180,4 +181,22 @@ pub(super) fn rest_failure(operation: &str, response: &Response<Bytes>) -> Findi
     };
     let unexpected = if response.status().is_success() { " with an unexpected body" } else { "" };
     fail(format!("{operation} returned {status}{unexpected}{detail}"), cure)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cure_for_a_403_depends_on_its_detail() {
+        let cure = |detail: &str| {
+            let body = Bytes::from(serde_json::json!({ "detail": detail }).to_string());
+            let response = Response::builder().status(403).body(body).expect("a response");
+            rest_failure("POST /v2/users/search", &response).cure.expect("a cure")
+        };
+        let unconfigured = cure("This needs secondary storage, but `rest.reads_from` is empty");
+        assert!(unconfigured.starts_with("set rest.reads_from"), "{unconfigured}");
+        assert!(cure("This endpoint requires secondary storage").starts_with("enable secondary"));
+        assert_eq!(cure("Insufficient permissions"), PERMISSIONS);
+    }
 }

@@ -65,7 +65,7 @@ async fn verify(arguments: &VerifyArguments, report: &mut Report) -> bool {
     let rest = report.record("rest", read_only::rest(&gateway, &topology).await);
     if rest {
         report.record("authentication", read_only::authentication(&gateway, &topology).await);
-        report.record("identity", read_only::identity(&gateway, &topology).await);
+        report.record("identity", read_only::identity(&gateway).await);
         report.record("reads", read_only::reads(&gateway, &topology).await);
     }
     if !arguments.run_process || !healthy {

@@ -16,8 +16,8 @@ pub(super) type Release = (u32, u32);
 
 /// The broker releases that beegate supports.
 const SUPPORTED: std::ops::RangeInclusive<Release> = (8, 5)..=(8, 10);
-/// The first release whose REST API always has searches and the current user.
-pub(super) const ORCHESTRATION: Release = (8, 8);
+/// The first release whose REST API always has searches.
+const ORCHESTRATION: Release = (8, 8);
 
 fn release(version: &str) -> Option<Release> {
     let mut numbers = version.split(['.', '-']).map(str::parse);
@@ -123,7 +123,7 @@ pub(super) async fn authentication(gateway: &Gateway, topology: &TopologyRespons
 }
 
 /// Who the gateway takes the caller for.
-pub(super) async fn identity(gateway: &Gateway, topology: &TopologyResponse) -> Outcome {
+pub(super) async fn identity(gateway: &Gateway) -> Outcome {
     let response = gateway.get("/v2/authentication/me").await?;
     let user = body(&response);
     let name = user["username"].as_str();
@@ -131,8 +131,8 @@ pub(super) async fn identity(gateway: &Gateway, topology: &TopologyResponse) -> 
         StatusCode::OK if user.is_object() => name == Some("anonymous"),
         // The same credentials passed the `rest` check: the API is open and has no current user.
         StatusCode::UNAUTHORIZED => true,
-        StatusCode::NOT_FOUND if predates(topology, ORCHESTRATION) => {
-            return Ok(skip("this version has no /v2/authentication/me"));
+        StatusCode::NOT_FOUND => {
+            return Ok(skip("/v2/authentication/me needs 8.8 or later, with secondary storage"));
         }
         _ => return Err(rest_failure("GET /v2/authentication/me", &response)),
     };

@@ -122,7 +122,7 @@ fn a_browser_session_is_forwarded_even_for_commands() {
                 );
             }
             let client = browser("GET /v2/topology").header("Authorization", DEMO);
-            assert!(client.send(to).await.json()["brokers"].is_array(), "served by the gateway");
+            assert!(client.send(to).await.body.contains("gatewayVersion"), "served by the gateway");
         })
         .await;
         config.rest.forward_paths.clear();

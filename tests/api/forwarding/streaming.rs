@@ -3,12 +3,14 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use beegate::api::lifecycle::Lifecycle;
 use harness::{Retry, soon};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{
     Cluster, FOUND, SEARCH, forwarding_to, listen, read_until, request, run, search, with_gateway,
+    with_lifecycle,
 };
 
 const CHUNKED: &str = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n";
@@ -122,6 +124,24 @@ fn an_event_stream_outlives_the_timeout_that_cuts_other_responses_off() {
             while events.write_all(b"1\r\n\n\r\n").await.is_ok() {
                 retry.pause("the upstream connection stays open").await;
             }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_drain_ends_event_streams_cleanly() {
+    run(async {
+        let ((listener, address), lifecycle) = (listen().await, Lifecycle::default());
+        let config = forwarding_to(&[format!("http://{address}")]);
+        with_lifecycle(config, lifecycle.clone(), async |to| {
+            let get = "GET /mcp/cluster HTTP/1.1\r\nHost: localhost\r\n\r\n";
+            let (mut client, mut events) = open(to, &listener, get, "\r\n\r\n").await;
+            let head = format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n");
+            write(&mut events, &format!("{head}9\r\ndata: 1\n\n\r\n")).await;
+            read_until(&mut client, "data: 1\n\n").await;
+            lifecycle.drain("a test");
+            read_until(&mut client, "0\r\n\r\n").await;
         })
         .await;
     });
