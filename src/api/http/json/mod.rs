@@ -1,9 +1,9 @@
 //! Request body parsing and response body writing, both without a value tree.
 
-mod cursor;
-mod read;
+pub(super) mod cursor;
+pub(super) mod read;
 mod write;
 
-pub(super) use cursor::{Cursor, Unreadable};
+pub(super) use cursor::Unreadable;
 pub(super) use read::{FromJson, Variables, document, for_each_field, request};
 pub(super) use write::{Array, Members, Object, Style, object};

@@ -46,13 +46,15 @@ macro_rules! request {
             }
         }
 
-        impl<$life> $crate::http::json::FromJson<$life> for $name<$life> {
-            fn from_json(text: &$life str) -> Result<Self, $crate::http::json::Unreadable> {
+        impl<$life> $crate::http::json::read::FromJson<$life> for $name<$life> {
+            fn from_json(
+                text: &$life str,
+            ) -> Result<Self, $crate::http::json::cursor::Unreadable> {
                 let mut request = Self::default();
-                $crate::http::json::Cursor::walk(text, &mut |name, cursor| {
+                $crate::http::json::cursor::Cursor::walk(text, &mut |name, cursor| {
                     match name {
                         $($json_name => {
-                            request.$field = $crate::http::json::FromJson::take(cursor)?;
+                            request.$field = $crate::http::json::read::FromJson::take(cursor)?;
                         })*
                         _ => _ = cursor.value()?,
                     }
