@@ -144,7 +144,7 @@ impl Driver {
             let new_events = self.emit(&outbound);
             if !new_events.is_empty() || Instant::now() >= stale_at {
                 members.send_replace(Arc::new(self.snapshot()));
-                let settled = self.swim.has_met_all();
+                let settled = self.swim.has_contacted_all();
                 stale_at = Instant::now()
                     + if settled { SNAPSHOT_INTERVAL_SETTLED } else { SNAPSHOT_INTERVAL };
             }
