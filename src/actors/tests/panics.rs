@@ -229,6 +229,11 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
         // Requests no jobs, so it is certainly waiting even if the others are between polls.
         let waiting = session(&gateway);
         let mut waits = waiting.activate_jobs(ActivateJobs { max_jobs: 0, ..poll() });
+        let name = format!("session[id={}]", waiting.id());
+        eventually("the session has forwarded the poll", || {
+            gateway.actors().iter().any(|one| one.name == name && one.observed["open_polls"] == 1)
+        })
+        .await;
         shutdown.jobs().activation().all().for_each(|one| one.send(Panic));
         let end = tokio::time::timeout(PATIENCE, waits.next()).await.expect("it ends");
         let restarted = GatewayError::ActorRestarted { actor: "job-activation", partition: None };
