@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-r"""Holds deploy/kubernetes/orchestration.yaml against the official chart as Helm renders it.
+r"""Compares deploy/kubernetes/orchestration*.yaml with the official chart as Helm renders it.
 
     helm template camunda camunda/camunda-platform --version 14.8.4 \
         --set orchestration.data.secondaryStorage.type=rdbms | python3 tests/interop/shipping/chart.py
 
-Everything that beegate is told of the chart (cluster name, contact point, the service for searches,
-the pods that may reach it) must lead to something in there.
+Every reference to the chart (cluster name, contact point, the service for searches,
+the pods that may reach it) must resolve in it.
 """
 
 import re
@@ -22,7 +22,7 @@ def selected(selector: dict, pods: list[dict]) -> bool:
 
 
 def compare(chart: list[dict], ours: list[dict]) -> None:
-    """One line of TAP for each thing that one side is told of the other."""
+    """Prints one line of TAP for each reference to the chart."""
 
     def of(objects: list[dict], kind: str) -> list[dict]:
         return [found for found in objects if found["kind"] == kind]
@@ -68,7 +68,7 @@ def main() -> None:
     ours = shipping.decoded(shipping.beside())
     if chart and ours:
         compare(chart, ours)
-    sys.exit(1 if shipping.wrong or not chart or not ours else 0)
+    sys.exit(1 if shipping.failures or not chart or not ours else 0)
 
 
 if __name__ == "__main__":

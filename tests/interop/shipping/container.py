@@ -1,6 +1,6 @@
 """Becomes the first process of a container: mounts, waits for the network, gives up all rights.
 
-Started by node.py in namespaces of its own, with a file that says what to do.
+Started by node.py in new namespaces, with a file of settings.
 """
 
 import ctypes
@@ -35,7 +35,7 @@ def furnish(root, mounts, read_only):
 
 
 def confine(wanted):
-    """Gives up root's rights. The order matters: each step needs what a later one takes."""
+    """Gives up root's rights. The order matters: each step needs a privilege that a later one drops."""
     control = ctypes.CDLL(None, use_errno=True).prctl
     if wanted["no_capabilities"]:
         capability = 0

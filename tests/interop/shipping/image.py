@@ -1,4 +1,4 @@
-"""A folder made like the image that the Dockerfile describes, without building or pulling one."""
+"""Assembles a directory like the Dockerfile's image, without building or pulling an image."""
 
 import json
 import re
@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 BASE = "gcr.io/distroless/cc-debian12:nonroot"
-# What that image has of libraries: packages libc6, libgcc-s1 and libstdc++6.
+# The libraries of that image: packages libc6, libgcc-s1 and libstdc++6.
 LIBRARIES = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|gcc_s|stdc\+\+))\.so\.\d+")
 USERS = """root:x:0:0:root:/root:/sbin/nologin
 nonroot:x:65532:65532:nonroot:/home/nonroot:/sbin/nologin
@@ -17,7 +17,7 @@ BUILT = "/beegate/target/dist/beegate"
 
 
 class Unusable(Exception):
-    """The Dockerfile does not fit together, or not with the binary."""
+    """The Dockerfile is inconsistent, or does not match the binary."""
 
 
 def make(dockerfile, binary, root):
@@ -57,15 +57,15 @@ def make(dockerfile, binary, root):
         else:
             raise Unusable(f"{name} is not known here")
     if not re.fullmatch(r"[1-9]\d*(:\d+)?", made["user"]):
-        raise Unusable(f"USER {made['user']}: with runAsNonRoot Kubernetes only takes a number")
+        raise Unusable(f"USER {made['user']}: with runAsNonRoot Kubernetes accepts only a number")
     libraries(binary, root)
     return made
 
 
 def libraries(binary, root):
     """Puts the libraries that the binary needs where it looks for them."""
-    said = subprocess.run(["ldd", binary], capture_output=True, text=True, check=True).stdout
-    for path in re.findall(r"(/\S+) \(0x", said):
+    output = subprocess.run(["ldd", binary], capture_output=True, text=True, check=True).stdout
+    for path in re.findall(r"(/\S+) \(0x", output):
         if not LIBRARIES.fullmatch(Path(path).name):
             raise Unusable(f"the binary needs {path}, which the base image does not have")
         target = root / path.lstrip("/")

@@ -1,5 +1,5 @@
-// Reads a Kubernetes manifest as strictly as an API server does (unknown and repeated keys are
-// errors), looks at what only a cluster would notice later, and prints the objects as JSON.
+// Decodes a Kubernetes manifest as strictly as an API server does (unknown and repeated keys are
+// errors), checks references that only a cluster would resolve, and prints the objects as JSON.
 package main
 
 import (
@@ -71,14 +71,14 @@ func decode(manifest io.Reader) ([]runtime.Object, error) {
 	}
 }
 
-// filled tells whether a document has more than comments.
+// filled reports whether a document contains more than comments.
 func filled(document []byte) bool {
 	var value interface{}
 	return yaml.Unmarshal(document, &value) != nil || value != nil
 }
 
-// check finds names that lead nowhere. An API server takes them; pods then do not start, are never
-// ready, or get no traffic.
+// check finds dangling references. An API server accepts them, but pods then do not start, never
+// become ready, or get no traffic.
 func check(objects []runtime.Object) error {
 	var wrong []error
 	say := func(format string, values ...interface{}) { wrong = append(wrong, fmt.Errorf(format, values...)) }
@@ -128,7 +128,7 @@ func check(objects []runtime.Object) error {
 			}
 			for _, probe := range []*core.Probe{container.StartupProbe, container.ReadinessProbe, container.LivenessProbe} {
 				if probe != nil && probe.HTTPGet != nil && !leads(probe.HTTPGet.Port, container) {
-					say("container %s: a probe asks port %s, which it has not", container.Name, probe.HTTPGet.Port.String())
+					say("container %s: a probe uses port %s, which it does not have", container.Name, probe.HTTPGet.Port.String())
 				}
 			}
 		}
@@ -191,7 +191,7 @@ func selects(selector *meta.LabelSelector, pod core.PodTemplateSpec) bool {
 	return err == nil && !found.Empty() && found.Matches(labels.Set(pod.Labels))
 }
 
-// served tells whether a selected pod has a port; the port 0 is any.
+// served reports whether a selected pod has a port. Port 0 matches any.
 func served(pods []core.PodTemplateSpec, selector *meta.LabelSelector, port intstr.IntOrString) bool {
 	for _, pod := range pods {
 		if !selects(selector, pod) {

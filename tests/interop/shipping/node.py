@@ -1,7 +1,7 @@
-"""A node of Kubernetes, as far as a pod notices: runs the one of a manifest and asks its probes.
+"""A minimal Kubernetes node: runs the pod of a manifest and executes its probes.
 
-Started by shipping.py in namespaces of its own; everything in here ends with this process. Writes a
-line of JSON for each thing tried: whether it is right, what it is, and details if it is not.
+Started by shipping.py in new namespaces, where everything exits with this process. Writes a
+line of JSON for each check: whether it passed, its name, and the details of a failure.
 """
 
 import http.client
@@ -19,15 +19,15 @@ from pathlib import Path
 import pods
 
 # Longer than any probe here needs, on a busy machine.
-PATIENCE = 30
+TIMEOUT = 30
 
 
-def tell(passed, what, details=""):
+def report(passed, what, details=""):
     print(json.dumps([bool(passed), what, details]), flush=True)
 
 
-def ask(host, port, path, timeout):
-    """The status of the answer, or what went wrong."""
+def get(host, port, path, timeout):
+    """Returns the status of the response, or the error."""
     connection = http.client.HTTPConnection(host, port, timeout=timeout)
     try:
         connection.request("GET", path)
@@ -38,26 +38,26 @@ def ask(host, port, path, timeout):
         connection.close()
 
 
-def until(wanted, question, patience=PATIENCE, pause=0.1):
-    """Asks until the answer is as wanted; returns the last one."""
-    end = time.monotonic() + patience
-    while not wanted(answer := question()) and time.monotonic() < end:
+def until(wanted, poll, limit=TIMEOUT, pause=0.1):
+    """Polls until the result is the wanted one, and returns the last result."""
+    end = time.monotonic() + limit
+    while not wanted(result := poll()) and time.monotonic() < end:
         time.sleep(pause)
-    return answer
+    return result
 
 
-def well(status):
-    """What a kubelet takes for a yes."""
+def succeeded(status):
+    """Whether a kubelet counts the status as a success."""
     return isinstance(status, int) and 200 <= status < 400
 
 
 def settled(status):
-    """Whether to ask no more: what is not found will not come."""
-    return well(status) or status == 404
+    """Whether to stop polling. A 404 is final."""
+    return succeeded(status) or status == 404
 
 
 class Container:
-    """A running one, with the pod's address."""
+    """A running container with the pod's address."""
 
     def __init__(self, pod, arguments, log):
         settings = pod.settings(arguments)
@@ -74,10 +74,10 @@ class Container:
         self.process.stdin.write(b"\n")
         self.process.stdin.close()
 
-    def end(self, patience=PATIENCE):
-        """Its exit code, or nothing while it still runs."""
+    def end(self, limit=TIMEOUT):
+        """Its exit code, or None if it is still running."""
         try:
-            return self.process.wait(patience)
+            return self.process.wait(limit)
         except subprocess.TimeoutExpired:
             return None
 
@@ -85,7 +85,7 @@ class Container:
         """Runs another command inside, as a container runtime does for a health check."""
         namespaces = ["-m", "-n", "-p", "-i", "-u", "--root", "--wd"]
         ids = ["--setuid", str(user), "--setgid", str(user)]
-        # Looked for here, for the container's PATH is another.
+        # Resolved here, because the container has a different PATH.
         inside = [shutil.which("nsenter"), "-t", self.pid, *namespaces, *ids]
         environment = dict(
             pair.split("=", 1)
@@ -101,7 +101,7 @@ class Container:
 
 
 def once(pod, arguments):
-    """What the binary says with these arguments, in a container of the pod."""
+    """Runs the binary in a container of the pod, and returns its exit code and output."""
     container = Container(pod, arguments, pod.folder / "once.log")
     return container.end(), container.log.read_text()
 
@@ -116,13 +116,13 @@ def broker(pod, config):
     log = (pod.folder / "broker.log").open("w")
     environment = {"PATH": os.environ["PATH"]}
     subprocess.Popen(command, stdout=log, stderr=log, cwd=pod.folder, env=environment)
-    status = until(well, lambda: ask(pods.NODE, 9600, "/ready", 1))
-    if not well(status):
+    status = until(succeeded, lambda: get(pods.NODE, 9600, "/ready", 1))
+    if not succeeded(status):
         raise RuntimeError((pod.folder / "broker.log").read_text())
 
 
 def probes(pod, container):
-    """Asks what a kubelet would ask, in its order; whether all is well."""
+    """Runs the probes in a kubelet's order, and returns whether all succeeded."""
     for kind in ("startupProbe", "readinessProbe", "livenessProbe"):
         probe = pod.container.get(kind)
         if not probe:
@@ -130,16 +130,16 @@ def probes(pod, container):
         get = probe["httpGet"]
         port, timeout = pod.port(get["port"]), probe.get("timeoutSeconds", 1)
         allowed = probe.get("periodSeconds", 10) * probe.get("failureThreshold", 3)
-        patience = allowed if kind == "startupProbe" else PATIENCE
-        status = until(settled, lambda: ask(pods.ADDRESS, port, get["path"], timeout), patience)
-        tell(well(status), f"{kind}: {port}{get['path']} says {status}", container.log.read_text())
-        if not well(status):
+        limit = allowed if kind == "startupProbe" else TIMEOUT
+        status = until(settled, lambda: get(pods.ADDRESS, port, get["path"], timeout), limit)
+        report(succeeded(status), f"{kind}: {port}{get['path']} says {status}", container.log.read_text())
+        if not succeeded(status):
             return False
     return True
 
 
 def ports(pod):
-    """What the manifest names is listened on, what the image names, too."""
+    """Checks that the manifest's ports are open and exposed by the image."""
     named = {f"{one['containerPort']}/{one.get('protocol', 'TCP').lower()}" for one in pod.ports()}
     for port in sorted(named):
         number, protocol = port.split("/")
@@ -147,15 +147,15 @@ def ports(pod):
             try:
                 socket.create_connection((pods.ADDRESS, int(number)), 5).close()
             except OSError as error:
-                tell(False, f"port {port} is open", str(error))
+                report(False, f"port {port} is open", str(error))
     missing = named - set(pod.image["ports"])
-    shown = f"ports {', '.join(sorted(named))}"
-    tell(not pod.ours or not missing, shown, f"not in EXPOSE: {missing}")
+    summary = f"ports {', '.join(sorted(named))}"
+    report(not pod.ours or not missing, summary, f"not in EXPOSE: {missing}")
     annotations = pod.template["metadata"].get("annotations", {})
     if "prometheus.io/path" in annotations:
         port, path = (annotations[f"prometheus.io/{name}"] for name in ("port", "path"))
-        status = ask(pods.ADDRESS, int(port), path, 5)
-        tell(status == 200, f"Prometheus is told {port}{path}, which says {status}")
+        status = get(pods.ADDRESS, int(port), path, 5)
+        report(status == 200, f"Prometheus scrapes {port}{path}, which returns {status}")
 
 
 def rights(pod, container):
@@ -170,29 +170,29 @@ def rights(pod, container):
         "no new privileges": status["NoNewPrivs"],
         "root": mounted.split(",")[0],
     }
-    shown = ", ".join(f"{name}: {value}" for name, value in seen.items())
+    summary = ", ".join(f"{name}: {value}" for name, value in seen.items())
     wanted = ["65532", 0, 0, "1", "ro"]
-    tell(not pod.ours or list(seen.values()) == wanted, shown, f"wanted: {wanted}")
+    report(not pod.ours or list(seen.values()) == wanted, summary, f"wanted: {wanted}")
     limit = pod.container.get("resources", {}).get("limits", {}).get("memory", "")
     if limit.endswith("Mi"):
         used = int(status["VmHWM"].split()[0]) // 1024
-        tell(used < int(limit[:-2]) // 2, f"{used} MiB of memory are used of {limit}")
+        report(used < int(limit[:-2]) // 2, f"{used} MiB of memory are used of {limit}")
 
 
 def leave(pod, container):
     """SIGTERM, as Kubernetes sends it before it kills."""
-    patience = pod.spec.get("terminationGracePeriodSeconds", 30)
+    limit = pod.spec.get("terminationGracePeriodSeconds", 30)
     probe = pod.container["readinessProbe"]["httpGet"]
     began = time.monotonic()
     os.kill(int(container.pid), signal.SIGTERM)
     port = pod.port(probe["port"])
     status = until(
-        lambda answer: answer == 503, lambda: ask(pods.ADDRESS, port, probe["path"], 1), 3
+        lambda result: result == 503, lambda: get(pods.ADDRESS, port, probe["path"], 1), 3
     )
-    tell(status == 503, f"after SIGTERM it is not ready: {status}")
-    code = container.end(patience)
-    took = f"after {time.monotonic() - began:.1f} s of {patience}"
-    tell(code == 0, f"it ends with exit code {code} {took}", container.log.read_text())
+    report(status == 503, f"after SIGTERM it is not ready: {status}")
+    code = container.end(limit)
+    took = f"after {time.monotonic() - began:.1f} s of {limit}"
+    report(code == 0, f"it ends with exit code {code} {took}", container.log.read_text())
 
 
 def main():
@@ -201,23 +201,23 @@ def main():
     # The node's address outlives the links to its containers.
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     subprocess.run(["ip", "address", "add", pods.NODE, "dev", "lo"], check=True)
-    # What a JVM gateway is told has always something without effect here.
-    code, said = once(pod, ["check", *(["--strict"] if pod.ours else [])])
-    tell(code == 0, f"`beegate check`: {said.strip().splitlines()[-1] if said else code}", said)
+    # A JVM gateway's settings always include some that have no effect here.
+    code, output = once(pod, ["check", *(["--strict"] if pod.ours else [])])
+    report(code == 0, f"`beegate check`: {said.strip().splitlines()[-1] if said else code}", output)
     if code != 0:
-        return tell(True, "end")
+        return report(True, "end")
     if not pod.ours:
-        print(said, file=sys.stderr)
+        print(output, file=sys.stderr)
     _, config = once(pod, ["--print-config"])
     broker(pod, config)
     container = Container(pod, [], folder / "pod.log")
     if probes(pod, container):
         ports(pod)
-        code, said = container.execute(pod.image["health"], pod.user)
-        tell(code == 0, f"HEALTHCHECK ends with {code}", said)
+        code, output = container.execute(pod.image["health"], pod.user)
+        report(code == 0, f"HEALTHCHECK ends with {code}", output)
         rights(pod, container)
         leave(pod, container)
-    return tell(True, "end")
+    return report(True, "end")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What a kubelet makes of a manifest's pod: its files, variables, user and rights."""
+"""Derives from a manifest's pod what a kubelet would: its files, variables, user and rights."""
 
 import os
 import re
@@ -29,7 +29,7 @@ class Pod:
         self.spec = self.template["spec"]
         self.container = self.spec["containers"][0]
         self.name = f"{self.deployment['metadata']['name']}-7d9c5b8f4-x2x7k"
-        # What the container says is stronger than what the pod says.
+        # The container's settings override the pod's.
         self.security = self.spec.get("securityContext", {})
         self.security |= self.container.get("securityContext", {})
         self.user = self.security.get("runAsUser", int(self.image["user"].split(":")[0]))
@@ -50,7 +50,7 @@ class Pod:
         return found[0].get("data", {}) if found else {}
 
     def links(self):
-        """What Kubernetes tells each pod of the services in its namespace, unless it is not to."""
+        """The service link variables that Kubernetes sets, unless they are disabled."""
         found = {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_PORT": "tcp://10.96.0.1:443"}
         if self.spec.get("enableServiceLinks") is False:
             return found
@@ -86,7 +86,7 @@ class Pod:
         return found
 
     def mounts(self):
-        """Makes the files of all volumes, and says where each belongs."""
+        """Creates the files of all volumes and returns their mounts."""
         volumes = {one["name"]: one for one in self.spec.get("volumes", [])}
         found = []
         for number, mount in enumerate(self.container.get("volumeMounts", [])):
@@ -100,26 +100,26 @@ class Pod:
                     (source / name).write_text(text)
             else:
                 source.chmod(0o777)
-            place = self.folder / "root" / mount["mountPath"].lstrip("/")
+            destination = self.folder / "root" / mount["mountPath"].lstrip("/")
             if part := mount.get("subPath"):
                 source = source / part
-                place.parent.mkdir(parents=True, exist_ok=True)
-                place.touch()
+                destination.parent.mkdir(parents=True, exist_ok=True)
+                destination.touch()
             else:
-                place.mkdir(parents=True, exist_ok=True)
+                destination.mkdir(parents=True, exist_ok=True)
             target = mount["mountPath"]
             found.append({"source": str(source), "target": target, "read_only": read_only})
         return found
 
     def hosts(self):
-        """Whoever is named as a broker is this node."""
+        """Resolves every broker name to this node."""
         text = str([self.container, self.of_kind("ConfigMap")])
         names = sorted(set(re.findall(r"([a-z][a-z0-9.-]*):26502", text)))
         lines = ["127.0.0.1 localhost", f"{ADDRESS} {self.name}", f"{NODE} {' '.join(names)}"]
         (self.folder / "root/etc/hosts").write_text("\n".join(lines) + "\n")
 
     def settings(self, arguments):
-        """What container.py is told to do."""
+        """The settings for container.py."""
         os.makedirs(self.folder / "root/etc", exist_ok=True)
         self.hosts()
         dropped = self.security.get("capabilities", {}).get("drop", [])

@@ -1,6 +1,6 @@
-"""Runs the systemd unit under a systemd of its own.
+"""Runs the systemd unit under a separate systemd instance.
 
-That one sees a copy of this machine's files, in which all changes are thrown away, and lives in
+That instance sees a copy of this machine's files, in which all changes are thrown away, and lives in
 namespaces and a control group that end with it. It starts nothing but our unit and what that needs.
 """
 
@@ -12,7 +12,7 @@ from pathlib import Path
 
 SYSTEMD = Path("/lib/systemd/systemd")
 # Longer than anything here takes, on a busy machine.
-PATIENCE = 30
+TIMEOUT = 30
 BOOT = """
 echo $$ > "$GROUP/cgroup.procs"
 exec unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child sh -ec '
@@ -26,7 +26,7 @@ exec unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child sh -ec
     install -D -m 644 "$UNIT" etc/systemd/system/beegate.service
     mkdir -p etc/beegate mnt/before
     mount -t proc proc proc
-    # What stands in there belongs to the whole machine.
+    # Its settings apply to the whole machine.
     mount --bind proc/sys proc/sys
     mount -o remount,bind,ro proc/sys
     mount -t sysfs -o ro sysfs sys
@@ -72,7 +72,7 @@ class Machine:
         self.process.kill()
         self.process.wait()
         # Control groups can go when their last process is gone, the innermost first.
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + TIMEOUT
         while self.group.exists() and time.monotonic() < end:
             for folder, _, _ in os.walk(self.group, topdown=False):
                 try:
@@ -94,8 +94,8 @@ class Machine:
         return done.returncode, done.stdout + done.stderr
 
     def until(self, wanted, *command):
-        """Repeats a command until its output has something; whether it came to that."""
-        end = time.monotonic() + PATIENCE
+        """Repeats a command until its output matches, and returns whether it did."""
+        end = time.monotonic() + TIMEOUT
         while time.monotonic() < end and self.process.poll() is None:
             if re.search(wanted, self.inside(*command)[1]):
                 return True
@@ -117,9 +117,9 @@ class Machine:
 def unified():
     """Where control groups of version 2 are."""
     for line in Path("/proc/mounts").read_text().splitlines():
-        _, place, kind, *_ = line.split()
+        _, mount_point, kind, *_ = line.split()
         if kind == "cgroup2":
-            return Path(place)
+            return Path(mount_point)
     raise OSError("there are no control groups of version 2")
 
 
@@ -131,21 +131,21 @@ def run(report, binary, unit, folder):
         machine.inside("systemctl", "start", "systemd-journald")
         machine.configure("[grpc]\nprot = 26500\n")
         code, _ = machine.inside("systemctl", "start", "beegate")
-        report(code != 0, "whoever starts it is told of a mistake in its configuration")
+        report(code != 0, "systemctl start fails if the configuration is invalid")
         machine.until("=(failed|auto-restart)", "systemctl", "show", "beegate", "-p", "SubState")
         state = machine.state()
         final = [state[name] for name in ("SubState", "ExecMainStatus", "NRestarts")]
-        what = "with a mistake in its configuration it is not started again"
+        what = "it is not restarted if the configuration is invalid"
         report(final == ["failed", "78", "0"], what, str(state))
         machine.configure("[grpc]\nport = 26500\n")
         code, said = machine.inside("systemctl", "start", "beegate")
-        report(code == 0, "it says when it serves", f"{said}\n{machine.journal()}")
+        report(code == 0, "it signals readiness", f"{said}\n{machine.journal()}")
         healthy = machine.until("^0$", "sh", "-c", "beegate health >/dev/null 2>&1; echo $?")
         report(healthy, "as a service it is ready", f"{machine.state()}\n{machine.journal()}")
         code, said = machine.inside("systemctl", "reload", "beegate")
         reloaded = machine.until("cause=SIGHUP", "journalctl", "--no-pager")
-        report(code == 0 and reloaded, "it reads its configuration again", said + machine.journal())
+        report(code == 0 and reloaded, "it reloads its configuration", said + machine.journal())
         machine.inside("systemctl", "stop", "beegate")
         state = machine.state()
         ended = (state["Result"], state["ExecMainStatus"]) == ("success", "0")
-        report(ended, "it is stopped in order", f"{state}\n{machine.journal()}")
+        report(ended, "it stops cleanly", f"{state}\n{machine.journal()}")

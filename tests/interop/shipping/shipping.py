@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-r"""Tries out what is shipped: the systemd unit, the Kubernetes manifest, the Dockerfile.
+r"""Tests the shipped files: the systemd unit, the Kubernetes manifest, the Dockerfile.
 
     BEEGATE_BINARY=target/release/beegate python3 tests/interop/shipping/shipping.py [MANIFEST]
 
 The unit runs under a systemd of its own. The manifest is decoded strictly; then its pod runs as a
 node of Kubernetes would run it, with the binary in a root folder made like the image, in front of
 an embedded broker in a network of its own. Needs root, Linux, Go, systemd, iproute2 and util-linux;
-what is missing is told.
+missing tools are reported.
 
-Another MANIFEST with one Deployment takes the place of ours; `-` is standard input. So the official
-chart is tried with our values, from its folder:
+Another MANIFEST with one Deployment replaces ours; `-` is standard input. To test the
+official chart with our values, run in its directory:
 
     helm template camunda . --values …/deploy/helm/values.yaml \
         --show-only 'templates/zeebe-gateway/*.yaml' | python3 …/shipping.py -
@@ -30,18 +30,18 @@ import service
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 UNIT = ROOT / "deploy/systemd/beegate.service"
-# What `systemd-analyze security` may say at most, times ten: 10 is "exposed", 100 the worst.
+# The maximum rating of `systemd-analyze security`, times ten: 10 is "exposed", 100 the worst.
 EXPOSURE = 12
 
-wrong = 0
+failures = 0
 count = 0
 
 
 def report(passed, what, details=""):
-    """One line of TAP; what is wrong is explained below it."""
-    global wrong, count
+    """Prints one line of TAP, followed by the details of a failure."""
+    global failures, count
     count += 1
-    wrong += not passed
+    failures += not passed
     print(f"{'ok' if passed else 'not ok'} {count} - {what}", flush=True)
     if not passed:
         for line in details.strip().splitlines()[-40:]:
@@ -49,7 +49,7 @@ def report(passed, what, details=""):
 
 
 def skip(why):
-    """Tells what cannot be done here. Where all must run, that is a failure."""
+    """Reports a skipped check, or a failure if all checks are required."""
     if os.environ.get("BEEGATE_INTEROP_REQUIRE") == "1":
         report(False, why, "BEEGATE_INTEROP_REQUIRE is set, so this is not skipped")
     else:
@@ -57,7 +57,7 @@ def skip(why):
 
 
 def missing(*programs):
-    """Tells which of these programs are not here, if any."""
+    """Reports and returns those of the programs that are not installed."""
     found = [name for name in programs if not shutil.which(name)]
     if found:
         skip(f"{' and '.join(found)} not installed")
@@ -65,22 +65,22 @@ def missing(*programs):
 
 
 def run(command, **more):
-    """Its exit code, and what it wrote to standard output and standard error."""
+    """Returns the exit code, standard output and standard error."""
     done = subprocess.run([str(part) for part in command], capture_output=True, text=True, **more)
     return done.returncode, done.stdout, done.stderr
 
 
 def unit(binary, folder):
-    """The unit is understood without a warning, shuts the service in, and lets it work."""
+    """Checks that the unit has no warnings, sandboxes the service, and runs it."""
     if missing("systemd-analyze"):
         return None
-    # The program must exist, and here it is not where the unit has it.
+    # The program must exist, but it is not installed at the unit's path.
     copy = folder / UNIT.name
     copy.write_text(UNIT.read_text().replace("/usr/local/bin/beegate", str(binary)))
     code, out, error = run(["systemd-analyze", "verify", "--man=no", copy])
-    # It may complain of other units of this machine, too.
+    # The output may also mention other units of this machine.
     complaints = [line for line in (out + error).splitlines() if UNIT.name in line]
-    report(code == 0 and not complaints, "systemd takes the unit", "\n".join(complaints) or error)
+    report(code == 0 and not complaints, "systemd accepts the unit", "\n".join(complaints) or error)
     offline = ["--offline=yes", "--no-pager", f"--threshold={EXPOSURE}"]
     code, out, error = run(["systemd-analyze", "security", *offline, copy])
     if "unrecognized option" in error:
@@ -99,7 +99,7 @@ def unit(binary, folder):
 
 
 def decoded(manifest):
-    """The objects of a manifest, or nothing when an API server would not take it."""
+    """The objects of a manifest, or None if an API server would reject it."""
     if missing("go"):
         return None
     cache = Path(os.environ.get("BEEGATE_CACHE") or Path.home() / ".cache/beegate")
@@ -114,18 +114,18 @@ def decoded(manifest):
         report(False, "the decoder is built", out + error)
         return None
     code, out, error = run([program], input=manifest)
-    report(code == 0, "the manifest is decoded strictly, and its names lead somewhere", error)
+    report(code == 0, "the manifest is decoded strictly, and its references resolve", error)
     return json.loads(out) if code == 0 else None
 
 
 def beside():
-    """The manifests for a place beside the official chart's pods: the second adds to the first."""
+    """The manifests for running beside the official chart's pods, in the order they are applied."""
     files = ("beegate.yaml", "orchestration.yaml", "orchestration-oidc.yaml")
     return "---\n".join((ROOT / "deploy/kubernetes" / file).read_text() for file in files)
 
 
 def orchestration(binary, folder):
-    """What stands beside the official chart holds together, and its configuration is valid."""
+    """Checks the manifests for the official chart, and each configuration in them."""
     objects = decoded(beside())
     if objects:
         configs = [found for found in objects if found["kind"] == "ConfigMap"]
@@ -137,7 +137,7 @@ def orchestration(binary, folder):
 
 
 def pod(objects, ours, binary, folder):
-    """The manifest's pod does what the manifest says of it."""
+    """Runs the manifest's pod and checks that it behaves as declared."""
     if os.geteuid() != 0:
         skip("only root can run the pod")
         return
@@ -150,7 +150,7 @@ def pod(objects, ours, binary, folder):
         return
     report(True, "the base image has all libraries that the binary needs")
     (folder / "node.json").write_text(json.dumps({"objects": objects, "ours": ours, "image": made}))
-    # All that is started in there ends with it.
+    # Every process started in the namespaces exits with it.
     apart = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     command = [*apart, sys.executable, HERE / "node.py", folder]
     node = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
@@ -165,7 +165,7 @@ def pod(objects, ours, binary, folder):
     finally:
         node.kill()
     if node.returncode != 0 or not ended:
-        report(False, "the pod was tried out to the end", f"exit code {node.returncode}")
+        report(False, "the pod was tested to the end", f"exit code {node.returncode}")
 
 
 def main():
@@ -175,7 +175,7 @@ def main():
     named = sys.argv[1] if len(sys.argv) > 1 else ROOT / "deploy/kubernetes/beegate.yaml"
     manifest = sys.stdin.read() if named == "-" else Path(named).read_text()
     with tempfile.TemporaryDirectory(prefix="beegate-shipping-") as folder:
-        # Others than root must get through to what is mounted from here.
+        # Users other than root must be able to reach the mounts in it.
         os.chmod(folder, 0o755)
         unit(binary, Path(folder))
         orchestration(binary, Path(folder))
@@ -183,8 +183,8 @@ def main():
         if objects:
             pod(objects, len(sys.argv) == 1, binary, Path(folder))
     print(f"1..{count}")
-    print(f"{count - wrong} passed, {wrong} failed")
-    sys.exit(1 if wrong else 0)
+    print(f"{count - wrong} passed, {failures} failed")
+    sys.exit(1 if failures else 0)
 
 
 if __name__ == "__main__":
