@@ -160,12 +160,6 @@ impl Authenticator {
         decision
     }
 
-    /// Whether the cluster, not beegate, is the authority on credentials.
-    #[must_use]
-    pub fn defers_to_cluster(&self) -> bool {
-        matches!(self.shared.method, Method::Cluster(_) | Method::Auto(_))
-    }
-
     /// Whether calls currently need credentials.
     #[must_use]
     pub fn is_enforcing(&self) -> bool {

@@ -75,12 +75,6 @@ impl Guard {
         }))
     }
 
-    /// Whether the cluster, not beegate, is the authority on credentials.
-    #[must_use]
-    pub fn defers_to_cluster(&self) -> bool {
-        self.authenticator.defers_to_cluster()
-    }
-
     /// Whether calls currently need credentials.
     #[must_use]
     pub fn is_enforcing(&self) -> bool {

@@ -26,6 +26,7 @@ use super::v2;
 use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_as};
 use crate::fleet::FleetQuery;
 use beegate_actors::gateway::{Gateway, SessionHandle};
+use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Command, CommandKind, Key, Route};
@@ -139,9 +140,10 @@ impl Call<'_> {
                 self.json(|fields| v2::topology::topology(&view, self.frontend.exact, fields))
             }
             Action::License => self.json(v2::topology::license),
-            Action::CurrentUser => {
-                self.json(|fields| v2::authentication::current_user(fields, self.caller))
-            }
+            Action::CurrentUser => match self.caller.lease().and_then(Lease::current_user) {
+                Some(body) => Ok(HttpResponse::Ok().content_type(media::JSON).body(body)),
+                None => self.json(|fields| v2::authentication::current_user(fields, self.caller)),
+            },
             Action::Fleet => self.fleet(),
             Action::OpenApi => {
                 let document = self.frontend.description.clone();

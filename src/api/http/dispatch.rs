@@ -29,9 +29,10 @@ use super::page;
 use super::problem::Problem;
 use super::router::Found;
 use super::unauthenticated;
-use crate::call::{self, Caller};
+use crate::call::{self, Caller, Guard};
 use crate::physical_tenant;
 use beegate_actors::gateway::{Gateway, Purpose, RequestBytes};
+use beegate_auth::Refusal;
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Key};
 use beegate_request_log::{
@@ -165,8 +166,7 @@ async fn guarded(
     if let Some(gateway) = &physical_tenant {
         note(|note| note.physical_tenant = Some(Arc::clone(gateway.group())));
     }
-    let open = matches!(&route, Route::Forwarded(_, target) if target.access == Access::Open);
-    let Some(guard) = frontend.guard.as_ref().filter(|_| !open) else {
+    let Some(guard) = frontend.guard.as_ref().filter(|_| !is_open(&route, frontend)) else {
         return serve(request, payload, frontend, &frontend.anonymous, physical_tenant, route)
             .await;
     };
@@ -174,7 +174,7 @@ async fn guarded(
     let caller = guard.caller(value, client(request, frontend), physical_tenant.as_ref()).await;
     let mut response = match caller {
         Ok(caller) => serve(request, payload, frontend, &caller, physical_tenant, route).await,
-        Err(_) if cluster_decides(&route).await => {
+        Err(refusal) if cluster_decides(&route, refusal).await => {
             serve(request, payload, frontend, &frontend.anonymous, physical_tenant, route).await
         }
         Err(refusal) => {
@@ -183,8 +183,21 @@ async fn guarded(
             response
         }
     };
-    unauthenticated::secure(&mut response);
+    if guard.is_enforcing() {
+        unauthenticated::secure(&mut response);
+    }
     response
+}
+
+/// Whether a request needs no credentials. From 8.8 on, status and license are public.
+fn is_open(route: &Route<'_>, frontend: &Frontend) -> bool {
+    match route {
+        Route::Forwarded(_, target) => target.access == Access::Open,
+        Route::Local(found) => {
+            let action = found.as_ref().map(|found| found.endpoint.action);
+            !frontend.exact && matches!(action, Some(Action::Status | Action::License))
+        }
+    }
 }
 
 async fn route<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> Result<Route<'a>, Problem> {
@@ -192,16 +205,19 @@ async fn route<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> Result<R
     let Some(forwarder) = &frontend.forwarder else { return Ok(Route::Local(found)) };
     // Anyone can send a cookie, so it replaces the gateway's authentication only if the cluster
     // checks it.
+    let enforcing = || frontend.guard.as_ref().is_some_and(Guard::is_enforcing);
     let session = forwarder.routes.is_browser_session(request)
-        && (frontend.guard.is_none() || Box::pin(forwarder.cluster_authenticates()).await);
+        && (!enforcing() || Box::pin(forwarder.cluster_authenticates()).await);
     let target = forwarder.routes.resolve(&frontend.router, request, found.as_ref(), session)?;
     Ok(target.map_or(Route::Local(found), |target| Route::Forwarded(forwarder, target)))
 }
 
 /// Whether a request that the gateway's authentication rejects is left to the cluster's.
-async fn cluster_decides(route: &Route<'_>) -> bool {
+async fn cluster_decides(route: &Route<'_>, refusal: Refusal) -> bool {
     let Route::Forwarded(forwarder, target) = route else { return false };
-    target.access == Access::Cluster && Box::pin(forwarder.cluster_authenticates()).await
+    // In mode `cluster`, a request without credentials may have a session or a public path.
+    let eligible = target.access == Access::Cluster || refusal == Refusal::NoAuthorization;
+    eligible && Box::pin(forwarder.cluster_authenticates()).await
 }
 
 /// Serves an authenticated request. `physical_tenant` is `None` for the default one. A panic becomes

@@ -1,4 +1,4 @@
-//! What the REST frontend has in common on all threads.
+//! The state that the REST frontend shares between threads.
 
 use std::io;
 use std::rc::Rc;
@@ -30,7 +30,8 @@ use beegate_model::ClusterView;
 use beegate_model::Frontend::Rest;
 use beegate_request_log::Client;
 
-/// The frontend as one thread holds it. Each request clones that, so the count of references is the thread's own.
+/// One thread's reference to the frontend. Requests clone the `Rc`, so threads share no reference
+/// count.
 pub(super) type LocalFrontend = Rc<Arc<Frontend>>;
 
 /// The frontend's parts. Immutable after the start.
@@ -40,27 +41,27 @@ pub(super) struct Frontend {
     pub(super) fleet: Fleet,
     pub(super) lifecycle: Lifecycle,
     pub(super) router: Router,
-    /// What stands before all paths.
+    /// The prefix of all paths.
     pub(super) base: BasePath,
     /// The OpenAPI document.
     pub(super) description: Bytes,
-    /// Who calls while nobody is asked who they are.
+    /// The caller of requests that are not authenticated.
     pub(super) anonymous: Arc<Caller>,
-    /// Who may call, if not everybody.
+    /// `None` without authentication.
     pub(super) guard: Option<Guard>,
-    /// Which web pages are clients.
+    /// The policy for requests from web pages.
     pub(super) pages: Pages,
-    /// Who may name the client of a request.
+    /// The proxies that are trusted to name a request's client.
     pub(super) proxies: Proxies,
-    /// Open requests of one connection.
+    /// Maximum number of open requests on one connection.
     pub(super) calls_max: usize,
-    /// Largest body, in bytes.
+    /// Maximum size of a body, in bytes.
     pub(super) body_max: usize,
     /// How long a client may take to send it.
     pub(super) body_timeout: Duration,
-    /// Bytes of variables after which an answer with jobs takes no more of them.
+    /// The bytes of variables after which a response with jobs accepts no more of them.
     pub(super) jobs_max: usize,
-    /// Answer exactly as the JVM gateway of 8.6 does (`compatibility.exact`).
+    /// Respond exactly as the JVM gateway of 8.6 does (`compatibility.exact`).
     pub(super) exact: bool,
     pub(super) id_pattern: IdPattern,
     /// `rest.keys`.
@@ -69,12 +70,12 @@ pub(super) struct Frontend {
     /// The proxy to the cluster's REST API, if `rest.reads_from` is set.
     pub(super) forwarder: Option<Forwarder>,
     pub(super) metrics: Arc<HttpMetrics>,
-    /// For the request log: the client of a request whose connection is not known.
+    /// The client in the request log for a request whose connection is unknown.
     pub(super) nobody: Arc<Client>,
 }
 
 impl Frontend {
-    /// The body of a request, if it has at most `limit` bytes; they are held in `bytes`.
+    /// Reads a body of at most `limit` bytes, and accounts for it in `bytes`.
     pub(super) async fn read(
         &self,
         headers: &HeaderMap,
@@ -85,15 +86,15 @@ impl Frontend {
         body::read(headers, payload, limit, self.body_timeout, bytes).await
     }
 
-    /// How keys stand in answers unless a client says so.
+    /// The form of keys in responses, unless a client requests another.
     pub(super) fn keys(&self, cluster: &ClusterView) -> KeyForm {
         media::default_keys(self.keys, cluster)
     }
 
-    /// The frontend of this gateway.
+    /// Creates the frontend.
     ///
     /// # Errors
-    /// When the document store cannot be opened, or certificates cannot be used.
+    /// The document store cannot be opened, or certificates cannot be loaded.
     pub(super) fn new(
         config: &Config,
         gateway: Gateway,
@@ -126,8 +127,8 @@ impl Frontend {
             body_timeout: config.abuse.body_timeout,
             jobs_max: config.grpc.max_message_size,
             exact,
-            // 8.6 has no strings, and what talks to the embedded broker was written for numbers.
             id_pattern: config.rest.id_pattern.clone(),
+            // 8.6 has no string keys, and clients of the embedded broker expect numbers.
             keys: match config.rest.keys {
                 _ if exact => Keys::Number,
                 Keys::Auto if config.embedded_broker() => Keys::Number,

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use bytes::Bytes;
 use http::{Method, StatusCode};
 
 use crate::client::{Client, FetchError};
@@ -42,13 +43,13 @@ impl Api {
         })
     }
 
-    /// Has the cluster verify an `authorization` header. Each physical tenant has its own users and
-    /// identity providers.
+    /// Has the cluster verify an `authorization` header, and returns its response parsed and raw.
+    /// Each physical tenant has its own users and identity providers.
     pub(super) async fn current_user(
         &self,
         authorization: &[u8],
         physical_tenant: Option<&str>,
-    ) -> Result<CurrentUser, Refusal> {
+    ) -> Result<(CurrentUser, Bytes), Refusal> {
         let prefix =
             physical_tenant.map(|id| format!("/physical-tenants/{id}")).unwrap_or_default();
         let path = format!("{prefix}/v2/authentication/me");
@@ -59,7 +60,7 @@ impl Api {
         &self,
         url: String,
         authorization: &[u8],
-    ) -> Result<Result<CurrentUser, Refusal>, FetchError> {
+    ) -> Result<Result<(CurrentUser, Bytes), Refusal>, FetchError> {
         let (status, body) = self.client.send(Method::GET, &url, Some(authorization)).await?;
         match status.as_u16() {
             200 => {}
@@ -75,7 +76,7 @@ impl Api {
             other => return Err(FetchError::Status(other)),
         }
         let user = serde_json::from_slice(&body);
-        user.map(Ok).map_err(|error| FetchError::Unusable(error.to_string()))
+        user.map(|user| Ok((user, body))).map_err(|error| FetchError::Unusable(error.to_string()))
     }
 
     /// Whether the caller has a permission on documents.

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::api::DocumentPermission;
 use super::probe::Protection;
 use super::verifier::{Cluster, Request};
@@ -28,6 +30,7 @@ pub struct Lease {
 struct Verified {
     request: Arc<Request>,
     identity: Identity,
+    current_user: Bytes,
     stale_at: Millis,
 }
 
@@ -55,9 +58,13 @@ impl Lease {
         let physical_tenant = physical_tenant.cloned();
         let request = Arc::new(Request { authorization, peer, physical_tenant });
         let decision = cluster.decide(&request).await;
-        let identity = decision.result?;
-        let verified =
-            Verified { request, identity: identity.clone(), stale_at: decision.stale_at };
+        let (identity, current_user) = decision.result?;
+        let verified = Verified {
+            request,
+            identity: identity.clone(),
+            current_user,
+            stale_at: decision.stale_at,
+        };
         Ok((identity, Self { cluster: Arc::clone(cluster), verified: Some(verified) }))
     }
 
@@ -65,7 +72,7 @@ impl Lease {
     /// resolves them differently. In the last case brokers would still apply the old groups.
     pub async fn revoked(self) -> Refusal {
         let Self { cluster, verified } = self;
-        let Some(Verified { request, identity, mut stale_at }) = verified else {
+        let Some(Verified { request, identity, mut stale_at, .. }) = verified else {
             let mut protection = cluster.protection.clone();
             let secured = protection.wait_for(|found| *found == Some(Protection::Secured)).await;
             return secured.map_or(Refusal::ClusterUnavailable, |_| Refusal::NoAuthorization);
@@ -74,11 +81,17 @@ impl Lease {
             tokio::time::sleep(cluster.clock.until(stale_at).max(RECHECK_MIN)).await;
             let decision = cluster.decide(&request).await;
             match decision.result {
-                Ok(current) if current == identity => stale_at = decision.stale_at,
+                Ok((current, _)) if current == identity => stale_at = decision.stale_at,
                 Ok(_) => return Refusal::Changed,
                 Err(refusal) => return refusal,
             }
         }
+    }
+
+    /// The cluster's response to `GET /v2/authentication/me`; `None` for an anonymous caller.
+    #[must_use]
+    pub fn current_user(&self) -> Option<Bytes> {
+        self.verified.as_ref().map(|verified| verified.current_user.clone())
     }
 
     /// Whether the cluster grants the caller a permission on documents.

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use ring::hmac;
 use ring::rand::SystemRandom;
 use tokio::runtime::Handle;
@@ -47,7 +48,8 @@ pub(super) struct Request {
 /// The outcome of a check.
 #[derive(Clone)]
 pub(super) struct Decision {
-    pub(super) result: Result<Identity, Refusal>,
+    /// The caller, and the body of the cluster's response.
+    pub(super) result: Result<(Identity, Bytes), Refusal>,
     /// When it must be checked again, in monotonic time.
     pub(super) stale_at: Millis,
 }
@@ -214,7 +216,7 @@ impl Cluster {
             let started = self.clock.now();
             let result = self.check(&request).await;
             let ttl = match &result {
-                Ok(Identity { expires: Some(at), .. }) => self.ttl.min(*at - clock::wall()),
+                Ok((Identity { expires: Some(at), .. }, _)) => self.ttl.min(*at - clock::wall()),
                 Ok(_) => self.ttl,
                 Err(_) => self.ttl.min(REFUSAL_TTL),
             };
@@ -244,9 +246,9 @@ impl Cluster {
         None
     }
 
-    async fn check(&self, request: &Request) -> Result<Identity, Refusal> {
+    async fn check(&self, request: &Request) -> Result<(Identity, Bytes), Refusal> {
         let physical_tenant = request.physical_tenant.as_deref();
-        let user = self.api.current_user(&request.authorization, physical_tenant).await?;
+        let (user, body) = self.api.current_user(&request.authorization, physical_tenant).await?;
         // The cluster has just verified this token, so its claims can be trusted.
         let claims = bearer_token(&request.authorization).map(Claims::verified_elsewhere);
         let claims = claims.transpose()?;
@@ -259,6 +261,7 @@ impl Cluster {
             tenants.push(DEFAULT_TENANT.to_owned());
         }
         let name = subject.username.as_deref().or(subject.client_id.as_deref()).map(Arc::from);
-        Ok(Identity { name, subject: subject.into(), tenants: Some(tenants.into()), expires })
+        let (subject, tenants) = (subject.into(), Some(tenants.into()));
+        Ok((Identity { name, subject, tenants, expires }, body))
     }
 }

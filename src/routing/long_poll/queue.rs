@@ -1,7 +1,7 @@
-//! The scheduler's state for one job type and set of tenants.
+//! The scheduler's state for one job type, set of tenants and caller.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
 
 use super::parked::Parked;
@@ -21,6 +21,8 @@ pub struct QueueKey {
     /// Before the tenants, so that all queues of a type are neighbours.
     pub(super) job_type: Arc<str>,
     pub(super) tenant_ids: Arc<[String]>,
+    /// Hash of the caller's authorization.
+    caller: u64,
 }
 
 impl QueueKey {
@@ -28,7 +30,15 @@ impl QueueKey {
     #[must_use]
     pub fn new(job_type: &str, tenant_ids: &[String]) -> Self {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(job_type);
-        Self { hash, job_type: job_type.into(), tenant_ids: tenant_ids.into() }
+        Self { hash, job_type: job_type.into(), tenant_ids: tenant_ids.into(), caller: 0 }
+    }
+
+    /// Restricts the queue to one caller. Brokers skip the jobs that a caller is not permitted to
+    /// activate, so an empty response to one caller says nothing about another.
+    #[must_use]
+    pub fn for_caller(self, authorization: &impl Hash) -> Self {
+        let caller = BuildHasherDefault::<DefaultHasher>::new().hash_one(authorization);
+        Self { caller, ..self }
     }
 }
 

@@ -513,3 +513,16 @@ fn queues_are_bounded_and_evicted() {
     assert_eq!(outputs(|out| polls.handle_timeout(Millis(10_005), out)), []);
     assert_eq!(polls.queues(), 0);
 }
+
+#[test]
+fn an_empty_response_to_one_caller_does_not_starve_another() {
+    let mut polls = scheduler(1);
+    for caller in ["without permission", "with permission"] {
+        let queue = queue("t").for_caller(&caller);
+        let new = NewPoll { queue, ..poll(1, Wait::For(Millis(60_000))) };
+        let out = outputs(|out| _ = polls.arrive(new, Millis(0), out).unwrap());
+        assert_eq!(respond_all_empty(&mut polls, out, 1), 1, "{caller}");
+    }
+    let out = outputs(|out| polls.notified("t", &[], Millis(2), out));
+    assert_eq!(respond_all_empty(&mut polls, out, 3), 2, "one request for each caller");
+}

@@ -103,6 +103,8 @@ fn the_cluster_decides_who_may_call() {
         let checks = api.cluster(|cluster| cluster.checks);
         assert_eq!(whole.outcome(None).await, REFUSED);
         assert_eq!(api.cluster(|cluster| cluster.checks), checks, "nothing to check");
+        let anonymous = Request::new("POST", "/v2/setup/user").json("{}").send(whole.rest).await;
+        assert_eq!(anonymous.status, 201, "the cluster's public paths stay public");
         assert_eq!(whole.get_as(ME, &demo()).await.json()["displayName"], "From the cluster");
     });
 }

@@ -207,7 +207,8 @@ impl JobActivation {
             return out;
         }
         let config = self.parts.shared.config();
-        let queue = QueueKey::new(&request.job_type, &request.tenant_ids);
+        let queue = QueueKey::new(&request.job_type, &request.tenant_ids)
+            .for_caller(&request.authorization);
         let wait = wait(&config.long_polling, request.request_timeout_ms);
         let new = NewPoll { queue, terms: terms(&request), max_jobs: request.max_jobs, wait };
         match self.polls.arrive(new, self.now(), &mut out) {

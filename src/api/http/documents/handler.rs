@@ -20,6 +20,7 @@ use super::super::json::{Object, Style, object, request};
 use super::super::library;
 use super::super::media;
 use super::super::problem::{Problem, Violations};
+use super::super::unauthenticated;
 use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError};
 use super::failure::Failure;
 use super::metadata::{Expiry, Metadata};
@@ -27,6 +28,7 @@ use super::store::Draft;
 use super::upload::{self, Uploaded};
 use crate::call::Caller;
 use beegate_actors::gateway::Purpose;
+use beegate_auth::DocumentPermission;
 use beegate_config::KeyForm;
 
 use super::store::Store;
@@ -72,6 +74,7 @@ pub(in crate::http) async fn respond(
     action: DocumentAction,
     id: Option<&str>,
 ) -> HttpResponse {
+    let caller = &caller.for_local_data();
     let call = Call { request, frontend, caller, store: &frontend.documents };
     match call.run(payload, action, id).await {
         Ok(response) => response,
@@ -97,6 +100,7 @@ impl Call<'_> {
         let given = query.map_err(|_| Problem::bad_request("Failed to read request"))?.into_inner();
         let id = id.map(decoded).transpose()?.unwrap_or_default();
         self.check_store(given.store_id.as_deref(), action)?;
+        self.check_permission(action).await?;
         let tenant = given.tenant_id.as_deref();
         match action {
             DocumentAction::Create => {
@@ -118,6 +122,23 @@ impl Call<'_> {
             }
             DocumentAction::Link => Err(self.link(payload).await),
         }
+    }
+
+    /// If the cluster verified the caller, requires the permission that its own store would.
+    async fn check_permission(&self, action: DocumentAction) -> Result<(), Problem> {
+        let Some(lease) = self.caller.lease() else { return Ok(()) };
+        let (permission, name) = match action {
+            DocumentAction::Create | DocumentAction::CreateBatch | DocumentAction::Link => {
+                (DocumentPermission::Create, "CREATE")
+            }
+            DocumentAction::Read => (DocumentPermission::Read, "READ"),
+            DocumentAction::Delete => (DocumentPermission::Delete, "DELETE"),
+        };
+        if lease.permits(permission).await.map_err(unauthenticated::problem)? {
+            return Ok(());
+        }
+        let detail = format!("Unauthorized to perform operation '{name}' on resource 'DOCUMENT'");
+        Err(Problem::new(StatusCode::FORBIDDEN, "FORBIDDEN", detail))
     }
 
     /// Checks that `storeId` names this store. The JVM gateway responds with 500 to a read from an
