@@ -7,7 +7,9 @@ const KEPT = 'beegate-token';
 /** What a request carries, if there is a token. */
 export function proof() {
   const token = sessionStorage.getItem(KEPT);
-  return token ? { authorization: `Bearer ${token}` } : {};
+  if (!token) return {};
+  const isPassword = 'passwords' in $('token').dataset && token.includes(':');
+  return { authorization: isPassword ? `Basic ${btoa(token)}` : `Bearer ${token}` };
 }
 
 /** Whether the page waits for one. */

@@ -26,7 +26,7 @@ def report(passed, what, details=""):
     print(json.dumps([bool(passed), what, details]), flush=True)
 
 
-def get(host, port, path, timeout):
+def fetch(host, port, path, timeout):
     """Returns the status of the response, or the error."""
     connection = http.client.HTTPConnection(host, port, timeout=timeout)
     try:
@@ -116,7 +116,7 @@ def broker(pod, config):
     log = (pod.folder / "broker.log").open("w")
     environment = {"PATH": os.environ["PATH"]}
     subprocess.Popen(command, stdout=log, stderr=log, cwd=pod.folder, env=environment)
-    status = until(succeeded, lambda: get(pods.NODE, 9600, "/ready", 1))
+    status = until(succeeded, lambda: fetch(pods.NODE, 9600, "/ready", 1))
     if not succeeded(status):
         raise RuntimeError((pod.folder / "broker.log").read_text())
 
@@ -131,8 +131,9 @@ def probes(pod, container):
         port, timeout = pod.port(get["port"]), probe.get("timeoutSeconds", 1)
         allowed = probe.get("periodSeconds", 10) * probe.get("failureThreshold", 3)
         limit = allowed if kind == "startupProbe" else TIMEOUT
-        status = until(settled, lambda: get(pods.ADDRESS, port, get["path"], timeout), limit)
-        report(succeeded(status), f"{kind}: {port}{get['path']} says {status}", container.log.read_text())
+        status = until(settled, lambda: fetch(pods.ADDRESS, port, get["path"], timeout), limit)
+        what = f"{kind}: {port}{get['path']} returns {status}"
+        report(succeeded(status), what, container.log.read_text())
         if not succeeded(status):
             return False
     return True
@@ -154,7 +155,7 @@ def ports(pod):
     annotations = pod.template["metadata"].get("annotations", {})
     if "prometheus.io/path" in annotations:
         port, path = (annotations[f"prometheus.io/{name}"] for name in ("port", "path"))
-        status = get(pods.ADDRESS, int(port), path, 5)
+        status = fetch(pods.ADDRESS, int(port), path, 5)
         report(status == 200, f"Prometheus scrapes {port}{path}, which returns {status}")
 
 
@@ -187,7 +188,7 @@ def leave(pod, container):
     os.kill(int(container.pid), signal.SIGTERM)
     port = pod.port(probe["port"])
     status = until(
-        lambda result: result == 503, lambda: get(pods.ADDRESS, port, probe["path"], 1), 3
+        lambda result: result == 503, lambda: fetch(pods.ADDRESS, port, probe["path"], 1), 3
     )
     report(status == 503, f"after SIGTERM it is not ready: {status}")
     code = container.end(limit)
@@ -203,7 +204,8 @@ def main():
     subprocess.run(["ip", "address", "add", pods.NODE, "dev", "lo"], check=True)
     # A JVM gateway's settings always include some that have no effect here.
     code, output = once(pod, ["check", *(["--strict"] if pod.ours else [])])
-    report(code == 0, f"`beegate check`: {said.strip().splitlines()[-1] if said else code}", output)
+    verdict = output.strip().splitlines()[-1] if output else code
+    report(code == 0, f"`beegate check`: {verdict}", output)
     if code != 0:
         return report(True, "end")
     if not pod.ours:

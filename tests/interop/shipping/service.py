@@ -107,8 +107,8 @@ class Machine:
 
     def state(self):
         wanted = "ActiveState,SubState,Result,ExecMainStatus,NRestarts"
-        said = self.inside("systemctl", "show", "beegate", "-p", wanted)[1]
-        return dict(line.split("=", 1) for line in said.splitlines() if "=" in line)
+        output = self.inside("systemctl", "show", "beegate", "-p", wanted)[1]
+        return dict(line.split("=", 1) for line in output.splitlines() if "=" in line)
 
     def journal(self):
         return self.inside("journalctl", "--no-pager")[1]
@@ -138,13 +138,13 @@ def run(report, binary, unit, folder):
         what = "it is not restarted if the configuration is invalid"
         report(final == ["failed", "78", "0"], what, str(state))
         machine.configure("[grpc]\nport = 26500\n")
-        code, said = machine.inside("systemctl", "start", "beegate")
-        report(code == 0, "it signals readiness", f"{said}\n{machine.journal()}")
+        code, output = machine.inside("systemctl", "start", "beegate")
+        report(code == 0, "it signals readiness", f"{output}\n{machine.journal()}")
         healthy = machine.until("^0$", "sh", "-c", "beegate health >/dev/null 2>&1; echo $?")
         report(healthy, "as a service it is ready", f"{machine.state()}\n{machine.journal()}")
-        code, said = machine.inside("systemctl", "reload", "beegate")
+        code, output = machine.inside("systemctl", "reload", "beegate")
         reloaded = machine.until("cause=SIGHUP", "journalctl", "--no-pager")
-        report(code == 0 and reloaded, "it reloads its configuration", said + machine.journal())
+        report(code == 0 and reloaded, "it reloads its configuration", output + machine.journal())
         machine.inside("systemctl", "stop", "beegate")
         state = machine.state()
         ended = (state["Result"], state["ExecMainStatus"]) == ("success", "0")

@@ -183,7 +183,7 @@ def main():
         if objects:
             pod(objects, len(sys.argv) == 1, binary, Path(folder))
     print(f"1..{count}")
-    print(f"{count - wrong} passed, {failures} failed")
+    print(f"{count - failures} passed, {failures} failed")
     sys.exit(1 if failures else 0)
 
 
