@@ -166,12 +166,16 @@ async fn guarded(
     if let Some(gateway) = &physical_tenant {
         note(|note| note.physical_tenant = Some(Arc::clone(gateway.group())));
     }
-    let Some(guard) = frontend.guard.as_ref().filter(|_| !is_open(&route, frontend)) else {
+    let open = matches!(&route, Route::Forwarded(_, target) if target.access == Access::Open);
+    let Some(guard) = frontend.guard.as_ref().filter(|_| !open) else {
         return serve(request, payload, frontend, &frontend.anonymous, physical_tenant, route)
             .await;
     };
     let value = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
-    let caller = guard.caller(value, client(request, frontend), physical_tenant.as_ref()).await;
+    let caller = match is_public(&route) && !frontend.exact {
+        true => Ok(Arc::clone(&frontend.anonymous)),
+        false => guard.caller(value, client(request, frontend), physical_tenant.as_ref()).await,
+    };
     let mut response = match caller {
         Ok(caller) => serve(request, payload, frontend, &caller, physical_tenant, route).await,
         Err(refusal) if cluster_decides(&route, refusal).await => {
@@ -189,15 +193,10 @@ async fn guarded(
     response
 }
 
-/// Whether a request needs no credentials. From 8.8 on, status and license are public.
-fn is_open(route: &Route<'_>, frontend: &Frontend) -> bool {
-    match route {
-        Route::Forwarded(_, target) => target.access == Access::Open,
-        Route::Local(found) => {
-            let action = found.as_ref().map(|found| found.endpoint.action);
-            !frontend.exact && matches!(action, Some(Action::Status | Action::License))
-        }
-    }
+/// Whether a served endpoint needs no credentials: status and license, as from 8.8 on.
+fn is_public(route: &Route<'_>) -> bool {
+    let Route::Local(Some(found)) = route else { return false };
+    matches!(found.endpoint.action, Action::Status | Action::License)
 }
 
 async fn route<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> Result<Route<'a>, Problem> {

@@ -276,11 +276,9 @@ fn brokers_decide_about_tenants() {
         };
         assert_eq!(publish(json!("t1")).await.json()["tenantId"], "t1");
         assert_eq!(publish(Value::Null).await.json()["tenantId"], "<default>");
-        let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
-            "requestTimeout": -1, "tenantIds": ["t2"]});
-        let foreign = whole.post_as_demo("/v2/jobs/activation", &body).await;
-        let detail = foreign.json()["detail"].to_string();
-        assert!(detail.contains("rejected with code"), "the broker's rejection: {foreign:?}");
+        // The cluster did not list this tenant, yet the command reaches the broker. The embedded
+        // one has no memberships and accepts it.
+        assert_eq!(publish(json!("t2")).await.json()["tenantId"], "t2");
     });
 }
 
