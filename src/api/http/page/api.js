@@ -1,6 +1,6 @@
 // The client of the REST API that is served on the same port as this page.
 
-import { demand, proof } from './token.js';
+import { showLogin, authHeaders } from './token.js';
 
 const TIMEOUT = 15000;
 const ROOT = new URL('../v2/', import.meta.url);
@@ -16,12 +16,12 @@ export class HttpError extends Error {
 }
 
 function httpError(status, problem) {
-  if (status === 401) demand();
+  if (status === 401) showLogin();
   return new HttpError(status, problem.detail ?? problem.title ?? `HTTP status ${status}`);
 }
 
 async function call(method, path, { body, signal, accept = 'application/json' } = {}) {
-  const headers = { accept, ...proof() };
+  const headers = { accept, ...authHeaders() };
   if (typeof body === 'string') headers['content-type'] = 'application/json';
   const deadline = AbortSignal.timeout(TIMEOUT);
   const request = { method, headers, body, cache: 'no-store', signal: signal ? AbortSignal.any([signal, deadline]) : deadline };
@@ -68,7 +68,7 @@ export function getXml(path, signal) {
     request.responseType = 'document';
     request.overrideMimeType('text/xml');
     request.timeout = TIMEOUT;
-    for (const [name, value] of Object.entries(proof())) request.setRequestHeader(name, value);
+    for (const [name, value] of Object.entries(authHeaders())) request.setRequestHeader(name, value);
     request.onload = () => {
       if (request.status !== 200) reject(httpError(request.status, {}));
       else if (request.responseXML) resolve(request.responseXML);

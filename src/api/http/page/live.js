@@ -1,7 +1,7 @@
 // Live updates: reloads the view a few seconds after each response, while the tab is visible.
 
 import { $, text, tone } from './dom.js';
-import { isDemanded, login } from './token.js';
+import { isLoginVisible, login } from './token.js';
 
 const INTERVAL = 3000;
 
@@ -39,7 +39,7 @@ export async function reload() {
   showStatus(problem);
   // Poll a slow gateway less often.
   const took = performance.now() - began;
-  if (changes && !paused && !isDemanded()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
+  if (changes && !paused && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
 }
 
 function describe({ status, message }) {
@@ -48,11 +48,11 @@ function describe({ status, message }) {
 }
 
 function showStatus(problem) {
-  const lost = problem !== null && !isDemanded();
+  const lost = problem !== null && !isLoginVisible();
   document.documentElement.classList.toggle('stale', lost);
   $('lost').hidden = !lost;
   if (lost) text($('lost'), describe(problem));
-  if (isDemanded()) tone($('link'), 'warn', 'token needed');
+  if (isLoginVisible()) tone($('link'), 'warn', 'token needed');
   else if (lost) tone($('link'), 'bad', problem.status ? 'error' : 'no response');
   else tone($('link'), paused ? 'warn' : 'good', paused ? 'paused' : 'live');
 }
