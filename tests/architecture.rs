@@ -12,7 +12,19 @@ use std::path::{Path, PathBuf};
 /// A folder, a crate that it depends on, and the items of that crate that it may import.
 const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     ("api/", "beegate_actors", &["gateway", "Gateway", "SessionHandle"]),
-    ("api/", "beegate_auth", &["Authenticator", "Identity", "Refusal", "StartError"]),
+    (
+        "api/",
+        "beegate_auth",
+        &[
+            "Access",
+            "Authenticator",
+            "DocumentPermission",
+            "Identity",
+            "Lease",
+            "Refusal",
+            "StartError",
+        ],
+    ),
     ("api/", "beegate_wire", &["record", "msgpack", "DecodeError"]),
     ("auth/core/", "crate", &["core"]),
     ("auth/core/", "beegate_runtime", &[]),

@@ -15,8 +15,8 @@ use rustls::{
     SignatureScheme,
 };
 
+use super::crypto::provider;
 use super::material::{self, Material, Part, Problem};
-use super::provider;
 use super::server::CertResolver;
 use super::watch::{Contents, Files, Loaded, Reloading, TlsError};
 use beegate_config as config;

@@ -11,6 +11,7 @@
 //! affects open connections. Private keys are never logged.
 
 mod cluster;
+mod crypto;
 mod material;
 mod pem;
 mod principal;
@@ -30,10 +31,6 @@ pub use server::{HANDSHAKE_TIMEOUT, ServerTls};
 pub use trust::client;
 pub use watch::TlsError;
 
-use std::sync::{Arc, LazyLock};
-
-use rustls::crypto::CryptoProvider;
-
 use beegate_config::Config;
 
 /// Validates all configured files as a start would, without keeping them.
@@ -50,11 +47,4 @@ pub fn check(config: &Config) -> Result<(), Vec<TlsError>> {
         errors.extend(client("rest.reads_ca_file", &config.rest.reads_ca_file).err());
     }
     if errors.is_empty() { Ok(()) } else { Err(errors) }
-}
-
-/// The process-wide cryptography provider.
-fn provider() -> Arc<CryptoProvider> {
-    static PROVIDER: LazyLock<Arc<CryptoProvider>> =
-        LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));
-    Arc::clone(&PROVIDER)
 }

@@ -8,8 +8,8 @@ use rustls::sign::{CertifiedKey, SigningKey};
 use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 use x509_parser::revocation_list::CertificateRevocationList;
 
+use super::crypto::provider;
 use super::pem::{self, PemError};
-use super::provider;
 
 /// A problem with a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

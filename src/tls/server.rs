@@ -13,8 +13,8 @@ use rustls::server::{
 use rustls::sign::CertifiedKey;
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
+use super::crypto::provider;
 use super::material::{self, Material, Part, Problem};
-use super::provider;
 use super::watch::{Contents, Files, Reloading, TlsError};
 use beegate_config::{self as config, ClientCertificates};
 

@@ -10,7 +10,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::ServerConnection;
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 
-use super::{ClusterTls, ServerTls, check, principal, provider};
+use super::crypto::provider;
+use super::{ClusterTls, ServerTls, check, principal};
 use beegate_config::{ClientCertificates, Config};
 use beegate_model::PrincipalSource;
 use certificates::{Authority, Issued};

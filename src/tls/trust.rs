@@ -3,8 +3,9 @@
 
 use rustls::{ClientConfig, RootCertStore};
 
+use super::crypto::provider;
+use super::material;
 use super::watch::{FILE_MAX, TlsError, read};
-use super::{material, provider};
 
 /// Trusts the authorities in `ca_file`, which the setting `key` names, or the system's where that is empty.
 ///
