@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use beegate::actors::gateway::{Gateway, Shutdown};
-use beegate::config::Config;
+use beegate::config::{Config, Keys};
 use beegate::model::{BrokerId, RecordType, RejectionType, ValueType};
 use beegate::net::{Handlers, Listener, Message as Inbound, Responder, ServeOptions};
 use beegate::wire::Address;
@@ -51,6 +51,7 @@ impl Cluster {
         let broker = start_broker(&received, &stop).await;
         let mut config = crate::whole::config();
         config.rest.reads_from = vec![start_rest_api(&received).await];
+        config.rest.keys = Keys::String;
         (config.multi_tenancy.enabled, config.multi_tenancy.open) = (true, true);
         // Only a request's own timeout can end it while a test runs.
         config.cluster.request_timeout = Duration::from_secs(3600);
