@@ -47,7 +47,7 @@ pub struct Dispatch(pub Ticket);
 pub struct Bounced {
     /// The command.
     pub ticket: Ticket,
-    /// ReturnReason this attempt failed.
+    /// Why this attempt failed.
     pub error: GatewayError,
 }
 

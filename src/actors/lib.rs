@@ -1,13 +1,12 @@
 //! The gateway's actors. Frontends use them through the [`gateway`] facade.
 //!
 //! ```text
-//! frontend ─▶ SessionHandle ─▶ Dispatcher ─▶ LeaderConnection[p] ─▶ broker leading p
-//!    ▲          │ (admits)        ▲  ▲               │
-//!    └── response, straight from the request table ──┘
-//!               ▼                 │  │
-//!            Session ─▶ JobActivation└── ClusterView ── Topology ◀── gossip
+//! frontend ─▶ SessionHandle ── commands ─────────────▶ Dispatcher ─▶ LeaderConnection ─▶ broker
+//!                  └─ polls ─▶ Session ─▶ JobActivation ──┘  ▲
+//!                                                            └── ClusterView ── Topology ◀─ gossip
 //! ```
 //!
+//! A response goes straight from the leader connection to its caller.
 //! `docs/development/architecture.md` lists the actors, their threads and their restart policies.
 //!
 //! Each partition group other than the default one has its own dispatchers, leader connections, job

@@ -52,7 +52,7 @@ struct CommandForm<'a> {
     authorization: &'a [u8],
 }
 
-/// ReturnReason a message from another gateway cannot be decoded.
+/// Why a message from another gateway cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RelayError {
     /// Another version of beegate wrote it.

@@ -24,7 +24,7 @@ pub struct Returned {
     pub index: usize,
     /// Its retry backoff. Zero for a job that another poll can deliver.
     pub pause: Millis,
-    /// ReturnReason this job can never be delivered. If set, the job loses one retry.
+    /// Why this job can never be delivered. If set, the job loses one retry.
     pub fault: Option<String>,
 }
 

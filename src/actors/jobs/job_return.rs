@@ -13,7 +13,7 @@ use beegate_wire::record::{AuthInfo, JobBatchRecord, JobRecord, Record};
 /// The error message if the client is gone (command-api §4.1).
 pub const NOT_SENT: &str = "Failed to send activated jobs to client";
 
-/// ReturnReason jobs are returned.
+/// Why jobs are returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReturnReason {
     /// The client left before they were sent, or no poll was left to take them.

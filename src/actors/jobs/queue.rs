@@ -17,7 +17,7 @@ use beegate_error::GatewayError;
 #[derive(Clone, Copy, Debug)]
 pub struct CallerLeft;
 
-/// ReturnReason a session ended a poll or job stream.
+/// Why a session ended a poll or job stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EndReason {
     /// The caller's credentials are no longer valid.
@@ -87,7 +87,7 @@ impl DeliveryQueue {
         self.lock().cancelled
     }
 
-    /// ReturnReason the session ended the call, if it did.
+    /// Why the session ended the call, if it did.
     pub fn end_reason(&self) -> Option<EndReason> {
         self.lock().reason.clone()
     }

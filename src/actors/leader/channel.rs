@@ -56,7 +56,7 @@ struct State {
     wake: Notify,
     keep_alive: RefCell<KeepAlive>,
     sequence: Cell<i64>,
-    /// ReturnReason it closed.
+    /// Why it closed.
     ended: OnceCell<String>,
 }
 

@@ -20,7 +20,7 @@ use beegate_routing::health::{End, PING_AFTER};
 use beegate_routing::{Concurrency, versions};
 use beegate_runtime::clock::iso_duration;
 
-/// ReturnReason a connection is no longer used.
+/// Why a connection is no longer used.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ending<'a> {
     /// It closed, with this cause.

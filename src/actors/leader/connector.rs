@@ -1,4 +1,4 @@
-//! What leader connections need in order to connect, and the hints that they report.
+//! The settings of leader connections, and the hints that they report to the topology.
 
 use std::fmt;
 use std::sync::Arc;

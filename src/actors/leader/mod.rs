@@ -83,7 +83,7 @@ enum State {
 struct Retiring {
     end: Millis,
     connection: OpenConnection,
-    /// ReturnReason that broker is no longer the leader.
+    /// Why that broker is no longer the leader.
     cause: String,
 }
 

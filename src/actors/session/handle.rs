@@ -326,7 +326,7 @@ impl JobDeliveries {
         self.queue.try_next()
     }
 
-    /// ReturnReason the session ended the call, if it did. A stream reports this to its client. A poll just
+    /// Why the session ended the call, if it did. A stream reports this to its client. A poll just
     /// ends, because clients drop the jobs of a failed poll, and the next one gets the error.
     #[must_use]
     pub fn end_reason(&self) -> Option<EndReason> {
