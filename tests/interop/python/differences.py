@@ -1,6 +1,7 @@
-"""What a replay leaves out, and where beegate answers otherwise on purpose. See replay.py."""
+"""Scenarios that the replay skips, and responses where beegate differs on purpose. See replay.py.
+"""
 
-# Scenarios that need gateways of another setup.
+# Scenarios that need a differently configured gateway.
 SUITES = {
     "grpc/20-multitenancy-without-identity": "multitenancy",
     "rest/20-multitenancy-without-identity": "multitenancy",
@@ -12,26 +13,26 @@ SUITES = {
 
 # Scenarios that are never replayed, with the reason.
 NOT_REPLAYED = {
-    "grpc/23-overload": "no sequence: hard_times.py compares it",
-    "rest/23-overload": "no sequence: hard_times.py compares it",
+    "grpc/23-overload": "not a sequence: hard_times.py compares it",
+    "rest/23-overload": "not a sequence: hard_times.py compares it",
     "grpc/24-broker-lost": "kills the broker: hard_times.py compares it",
     "rest/24-broker-lost": "kills the broker: hard_times.py compares it",
 }
 
-# Exchange → (reason, the part of beegate's answer that must be so).
+# Exchange → (reason, the expected part of beegate's response).
 _TOO_LARGE = (
     "no body over rest.max_body_size is read; the JVM gateway reads all of it and refuses it later",
     {"status": 413},
 )
-_LIMIT_NAMED = ("the answer names the limit", {"status": 413})
+_LIMIT_NAMED = ("the response names the limit", {"status": 413})
 OTHERWISE: dict = {
     "rest/02-deployments/larger than 4 MB": _LIMIT_NAMED,
     "rest/03-process-instances/requestTimeout is ignored: the gateway default of 15 s applies": (
-        "requestTimeout counts, as in gRPC", {"status": 504}
+        "requestTimeout applies, as in gRPC", {"status": 504}
     ),
     "rest/14-size-limits/multipart over 4 MiB": _LIMIT_NAMED,
     "grpc/08-fail-job-incident/update timeout negative": (
-        "the embedded broker meets a job's deadline at once, not with the next second",
+        "the embedded broker times a job out at its deadline, not at the next full second",
         {"code": "FAILED_PRECONDITION"},
     ),
     "rest/01-get/status (8.8)": ("served, as in 8.8", {"status": 204, "body_text": ""}),
@@ -41,16 +42,16 @@ OTHERWISE: dict = {
     ),
     "rest/01-get/swagger": ("no Swagger UI is served", {"status": 404}),
     "rest/02-deployments/multipart without boundary": (
-        "it is the client's fault, not the server's",
+        "this is a client error, not a server error",
         {"status": 400},
     ),
     "rest/04-bad-input/wrong accept": (
-        "browsers get a page of our own",
+        "browsers get beegate's web page",
         {"status": 406, "headers": {"accept": "application/json, application/problem+json",
                                     "content-type": "text/html;charset=UTF-8"}},
     ),
     "rest/04-bad-input/vendor content type": (
-        "bodies of the types of 8.7 are read, and this one lacks what is required",
+        "the media types of 8.7 are accepted, and this body lacks required fields",
         {"status": 400},
     ),
     "rest/04-bad-input/huge body (5 MB of variables)": _TOO_LARGE,
@@ -59,28 +60,28 @@ OTHERWISE: dict = {
         {"status": 404},
     ),
     "rest/09-documents/content of that document": (
-        "a stored document can be read; the JVM gateway makes its store anew for every request",
+        "a stored document can be read; the JVM gateway recreates its store for every request",
         {"status": 200, "body_text": "hello"},
     ),
     "rest/09-documents/create with metadata part without content type": (
-        "other formats than JSON are not read", {"status": 415}
+        "only JSON is accepted", {"status": 415}
     ),
     "rest/09-documents/get unknown store": (
-        "it is the client's fault, not the server's", {"status": 400}
+        "this is a client error, not a server error", {"status": 400}
     ),
     "rest/09-documents/link no expiry": (
-        "the member is named; the JVM gateway names a parameter of its code", {"status": 400}
+        "the error names the field; the JVM gateway names a Java parameter", {"status": 400}
     ),
     "rest/11-admin/patch authorization bad enum": (
-        "nothing of it is supported, so nothing of it is read",
+        "the endpoint is not supported, so the body is not parsed",
         {"status": 400},
     ),
     "rest/14-size-limits/5 MB of variables: rejected by the broker": _TOO_LARGE,
     "rest/14-size-limits/string longer than 20,000,000 characters: rejected by the JSON parser":
         _TOO_LARGE,
-    "rest/11-admin/create user": ("users can be made, as in 8.8", {"status": 201}),
+    "rest/11-admin/create user": ("users can be created, as in 8.8", {"status": 201}),
 } | {
-    f"rest/01-get/query {name}": ("the embedded broker answers searches", {"status": status})
+    f"rest/01-get/query {name}": ("the embedded broker serves searches", {"status": status})
     for name, status in (
         ("search is off by default", 200),
         ("user tasks search", 200),
@@ -95,54 +96,54 @@ OTHERWISE: dict = {
     )
 } | {
     f"rest/20-multitenancy-without-identity/{name}": (
-        "recorded with a database that was down; exactly as in 8.6 there are no searches",
+        "recorded while the database was down; strict 8.6 mode has no searches",
         {"status": status},
     )
     for name, status in (
         ("query enabled, database down: process instances", 404),
-        # The path is that of a task, for another method.
+        # The path matches a user task route that has a different method.
         ("query enabled, database down: user tasks", 405),
         ("query enabled, database down: incident by key", 404),
         ("query enabled, bad sort", 404),
     )
 }
 
-# Members of REST bodies that later versions have and 8.6 has not: (member, reason).
+# Fields of REST bodies that were added after 8.6: (field, reason).
 ADDED = {
-    "jobKey": "jobs carry their key under the name of 8.8, too",
-    "kind": "jobs tell whether a listener wants them, as in 8.8",
-    "listenerEventType": "jobs tell of which event, as in 8.8",
-    "decisionEvaluationKey": "evaluations carry their key under the name of 8.8, too",
-    "userTask": "jobs tell which user task a listener's is about, as in 8.8",
+    "jobKey": "jobs also have their key under its 8.8 name",
+    "kind": "jobs report whether they belong to a listener, as in 8.8",
+    "listenerEventType": "jobs report the listener's event type, as in 8.8",
+    "decisionEvaluationKey": "evaluations also have their key under its 8.8 name",
+    "userTask": "listener jobs include their user task, as in 8.8",
     "tags": "jobs and new instances have tags, as in 8.8",
     "businessId": "jobs and new instances have a business id, as in 8.9",
     "rootProcessInstanceKey": "jobs name the root of their instance, as in 8.9",
     "priority": "jobs have a priority, as in 8.10",
     "physicalTenantId": "jobs name their physical tenant, as in 8.10",
     "decisionEvaluationInstanceKey": "evaluated decisions have a key, as in 8.8",
-    "decisionDefinitionType": "evaluated decisions tell their type, as in 8.8",
+    "decisionDefinitionType": "evaluated decisions report their type, as in 8.8",
     "clusterId": "the topology has a cluster id, as in 8.9",
-    "lastCompletedChangeId": "the topology tells the last change, as in 8.8",
+    "lastCompletedChangeId": "the topology reports the last change, as in 8.8",
     "brokerId": "brokers have an id with their zone, as in 8.10",
-    "state": "partitions tell how far a broker has joined, as in 8.10",
-    "expiresAt": "the licence tells when it ends, as in 8.8",
-    "isCommercial": "the licence tells what it is for, as in 8.8",
-    "camunda.document.type": "documents carry their type under the name of 8.7, too",
+    "state": "partitions report the state of each replica, as in 8.10",
+    "expiresAt": "the licence reports its expiry, as in 8.8",
+    "isCommercial": "the licence reports whether it is commercial, as in 8.8",
+    "camunda.document.type": "documents also have their type under its 8.7 name",
     "contentHash": "documents carry their hash, as in 8.7",
 }
 
-# How the embedded broker says that it lacks something.
+# Matches the embedded broker's errors for unsupported features.
 EMBEDDED_LACKS = r"[Tt]he embedded broker|currently not supported"
 
-# Texts that are of each gateway's own: (reason, what to leave out of both, what stands for it).
+# Messages that differ between the gateways: (reason, pattern to mask in both, replacement).
 TEXTS: list = [
     (
-        "where a JSON document is wrong is told in words of the parser; the JVM gateway's are Java's",
+        "each JSON parser describes the location of a syntax error differently",
         r"\n at (\[Source: REDACTED .*; line: (\d+), column: \d+\]|line: (\d+), column: \d+: .*)",
         r"\n at line \2\3",
     ),
     (
-        "a member that is null is named; the JVM gateway tells of its NullPointerException",
+        "the error names the null field; the JVM gateway reports a NullPointerException",
         r"^(Cannot invoke \".*|[\w.\[\]]+ must not be null)$",
         "(a member is null)",
     ),

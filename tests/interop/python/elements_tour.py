@@ -1,7 +1,7 @@
-"""Plays every element that the embedded broker runs: deploys tests/interop/resources/elements and compares
-what each process leaves behind.
+"""Runs every element that the embedded broker supports: deploys tests/interop/resources/elements
+and checks the result of each process.
 
-The address comes from the environment: BEEGATE_TOUR_REST. Needs no Python package.
+BEEGATE_TOUR_REST is the gateway's address. Needs no Python package.
 """
 
 import json
@@ -20,7 +20,7 @@ PATIENCE = 40
 
 passed = 0
 over = threading.Event()
-# What workers saw, and whoever waits for it.
+# The jobs that workers received, and the condition used to wait for them.
 seen: list[tuple] = []
 
 
@@ -53,12 +53,12 @@ def deploy() -> None:
     ]
     body = b"".join(parts) + f"--{edge}--\r\n".encode()
     deployed = call("POST", "/v2/deployments", body, f"multipart/form-data; boundary={edge}")["deployments"]
-    # A file of decisions counts twice: the decision and its requirements.
+    # A DMN file counts twice: the decision and its requirements.
     check(len(deployed) == 13, "processes, decisions and a form are deployed together", deployed)
 
 
 def start(process: str, **variables):
-    """The variables that a process instance ends with, for which this waits in a thread of its own."""
+    """Waits in a separate thread for the final variables of a process instance."""
     result = {}
     body = {"processDefinitionId": process, "variables": variables, "awaitCompletion": True,
             "requestTimeout": PATIENCE * 1000}
@@ -80,7 +80,7 @@ def start(process: str, **variables):
 
 
 def work(job_type: str, act) -> None:
-    """Takes jobs of a type until the tour is over."""
+    """Handles jobs of a type until the tour ends."""
     body = {"type": job_type, "timeout": 30_000, "maxJobsToActivate": 10, "requestTimeout": 1_000}
 
     def loop() -> None:
@@ -132,7 +132,7 @@ def tasks() -> None:
     publish("elements-receive", order, received=1)
     ended("tasks of every kind", doubled=140, size="small", service="service", send="send",
           script="script", rule="rule", approved=True, received=1)
-    check(("listener", "native") in seen, "a task listener hears of the completion", seen)
+    check(("listener", "native") in seen, "a task listener is notified of the completion", seen)
 
 
 def gateways() -> None:
@@ -142,8 +142,8 @@ def gateways() -> None:
     for key in (order, f"{order}-2"):
         publish("elements-first", key)
     ended = {"left": 1, "right": 2, "winner": "message"}
-    small("gateways with one way of several", way="small", a=True, **ended)
-    large("gateways with all ways", way="large", a=True, b=True, **ended)
+    small("gateways that take one of several paths", way="small", a=True, **ended)
+    large("gateways that take all paths", way="large", a=True, b=True, **ended)
 
 
 def events() -> None:
@@ -159,9 +159,9 @@ def boundaries() -> None:
     task = until("a watched task", lambda: call("POST", "/v2/user-tasks/search", watched)["items"])[0]
     scope = f"/v2/element-instances/{task['processInstanceKey']}/variables"
     call("PUT", scope, {"variables": {"overtaken": True}})
-    ended("boundary events and what ends throw", timed=True, called=True, alarmed=True, overtaken=True,
+    ended("boundary events and throwing end events", timed=True, called=True, alarmed=True, overtaken=True,
           reported="report")
-    check(("listener", "watched") in seen, "a task listener hears that a condition ends its task", seen)
+    check(("listener", "watched") in seen, "a task listener is notified when a condition cancels its task", seen)
 
 
 def scopes() -> None:
@@ -171,7 +171,7 @@ def scopes() -> None:
     until("the event sub-process", lambda: call("POST", "/v2/message-subscriptions/search", waits)["items"])
     publish("elements-more", order)
     publish("elements-goes-on", order)
-    ended("processes in processes", square=144, doubles=[2, 4, 6], turns=["a", "b", None], chosen=True,
+    ended("nested processes", square=144, doubles=[2, 4, 6], turns=["a", "b", None], chosen=True,
           saved=True, more=True)
 
 

@@ -1,9 +1,9 @@
-"""Load for a fleet of gateways behind a balancer, of which one is killed and all are replaced.
+"""Load for a fleet behind a load balancer, while one gateway is killed and all are replaced.
 
-A line `kill` on standard input comes just before a gateway is killed; the end of the input ends the
-load. What a killed gateway had in flight may fail with UNAVAILABLE; everything else must not, and no job
-may be lost: those that it held come back when their time is over, so they may come twice. How streams end
-is not judged within 20 s of a kill.
+A `kill` line on standard input announces that a gateway is about to be killed; end of input stops
+the load. Calls in flight on the killed gateway may fail with UNAVAILABLE. No other call may fail,
+and no job may be lost. Jobs that the killed gateway held return after their timeout, so they may be
+delivered twice. Stream errors are ignored for 20 s after a kill.
 """
 
 import asyncio
@@ -18,11 +18,11 @@ from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 GRPC = os.environ["BEEGATE_TOUR_GRPC"]
 TYPE = f"fleet-{uuid.uuid4().hex[:8]}"
-# Jobs of a gateway that was killed come back after this time.
+# Jobs held by a killed gateway return after this timeout.
 LOCK_MS = 5_000
-# Calls that began so long after a kill went to a connection that was broken already.
+# Calls that start within this many seconds of a kill may use an already broken connection.
 KILL_WINDOW = 1.0
-# One connection each, as if each were a process of its own.
+# One connection per channel, as if each client were a separate process.
 OWN = [("grpc.use_local_subchannel_pool", 1)]
 PROCESS = f"""<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -43,18 +43,18 @@ class Load:
         self.calls: dict[str, int] = {}
         self.created: set[int] = set()
         self.done: set[int] = set()
-        # Completions whose answer died with a gateway.
+        # Completions whose response was lost with a gateway.
         self.perhaps: set[int] = set()
         self.seen: dict[int, int] = {}
         self.streamed_after_kill = 0
-        # Jobs of streams are completed beside each other: one after the other they would wait in the
-        # client until their time is over.
+        # Streamed jobs are completed concurrently. Otherwise they would queue in the client until
+        # they time out.
         self.completing: set[asyncio.Task] = set()
         self.forgiven: list[str] = []
         self.failed: list[str] = []
 
     def judge(self, name: str, began: float, error: grpc.aio.AioRpcError) -> bool:
-        """Notes a failure; whether a killed gateway explains it."""
+        """Records a failure and returns whether a killed gateway explains it."""
         text = f"{name}: {error.code().name} {error.details()}"
         explained = error.code() == grpc.StatusCode.UNAVAILABLE and any(
             began < kill + KILL_WINDOW and time.monotonic() > kill for kill in self.killed
@@ -88,7 +88,7 @@ class Load:
         except grpc.aio.AioRpcError as error:
             again = self.seen[job.processInstanceKey] > 1
             if error.code() == grpc.StatusCode.NOT_FOUND and again:
-                # It came a second time, and the first one was completed.
+                # This is a redelivery, and the first delivery was completed.
                 self.done.add(job.processInstanceKey)
             elif self.judge("complete", began, error):
                 self.perhaps.add(job.processInstanceKey)
@@ -128,7 +128,7 @@ class Load:
                 call.cancel()
                 raise
             except grpc.aio.AioRpcError as error:
-                # A stream lives long: it may have begun at any time before the kill.
+                # Streams are long-lived, so this one may have started at any time before the kill.
                 if not any(time.monotonic() - kill < 20 for kill in self.killed):
                     self.judge("stream", began, error)
 
@@ -162,7 +162,7 @@ async def main() -> None:
     load.running = False
     await asyncio.gather(*tasks)
     deadline = time.monotonic() + 40
-    # A completion whose answer was lost, and whose job does not come again, was executed.
+    # If a completion's response was lost and its job is not redelivered, the completion succeeded.
     while load.created - load.done - load.perhaps and time.monotonic() < deadline:
         await load.poll_once(stubs[0], 500)
     for stream in streams:

@@ -1,4 +1,6 @@
-"""A gateway under comparison: sends recorded requests over gRPC and REST, returns plain answers."""
+"""The gateway under test: sends recorded gRPC and REST requests and returns responses as plain
+data.
+"""
 
 import base64
 import http.client
@@ -18,13 +20,13 @@ from recordings import content, fill
 ROOT = Path(__file__).resolve().parents[3]
 SERVICE = "gateway_protocol.Gateway"
 STREAMING = {"ActivateJobs", "StreamActivatedJobs"}
-# What a transport adds; it is not the gateway's answer.
+# Headers added by the transport, which are not part of the gateway's response.
 TRANSPORT_HEADERS = {"date", "keep-alive", "content-length", "transfer-encoding", "connection"}
 BOUNDARY = "boundary-of-the-replay"
 
 
 def descriptors():
-    """The public contract, as protoc reads it."""
+    """The public protocol definition, compiled by protoc."""
     pool = descriptor_pool.DescriptorPool()
     with tempfile.TemporaryDirectory() as folder:
         out = os.path.join(folder, "set")
@@ -59,7 +61,7 @@ def status_descriptor() -> descriptor_pb2.FileDescriptorProto:
 
 
 def reason_descriptor() -> descriptor_pb2.FileDescriptorProto:
-    """What beegate says in the details of RESOURCE_EXHAUSTED."""
+    """The message that beegate puts in the details of RESOURCE_EXHAUSTED."""
     file = descriptor_pb2.FileDescriptorProto(
         name="error_details.proto", package="google.rpc", syntax="proto3",
         dependency=["google/protobuf/duration.proto"],
@@ -82,7 +84,7 @@ def reason_descriptor() -> descriptor_pb2.FileDescriptorProto:
 
 
 def newer_fields() -> set:
-    """(message, field) of what the contract has since 8.8; a gateway of 8.6 knows nothing of it."""
+    """The (message, field) pairs added in 8.8 or later, which an 8.6 gateway does not have."""
     found, inside = set(), []
     for line in (ROOT / "proto" / "gateway.proto").read_text().splitlines():
         opened = re.match(r"\s*(?:message|oneof|enum|service) (\w+) ", line)
@@ -115,7 +117,7 @@ class Gateway:
         self.channel.close()
 
     def version(self, token: str) -> str:
-        """What it says of itself in its topology; most ask for no token, and ignore one."""
+        """The version in the gateway's topology. Gateways that need no token ignore it."""
         metadata = [["authorization", f"Bearer {token}"]]
         answer = self.call({"rpc": "Topology", "request": {}, "metadata": metadata}, {})
         return answer["response"]["gatewayVersion"]
@@ -176,7 +178,7 @@ class Gateway:
         return answer
 
     def decoded(self, message: bytes, kind) -> dict:
-        """The fields that the contract of 8.6 has, sorted: they have no order on the wire."""
+        """The fields of the 8.6 protocol, sorted because they have no order on the wire."""
         plain = json_format.MessageToDict(
             message_factory.GetMessageClass(kind).FromString(message),
             always_print_fields_with_no_presence=True, preserving_proto_field_name=True,
@@ -232,7 +234,7 @@ class Gateway:
 
 
 def with_bytes(value, known: dict):
-    """A request with content objects as the base64 that proto3 JSON has for bytes."""
+    """The request with content objects encoded as base64, as proto3 JSON requires for bytes."""
     if isinstance(value, dict):
         if any(name.startswith("$") for name in value):
             return base64.b64encode(content(value, known)).decode()

@@ -1,9 +1,9 @@
-"""What clients see while brokers are overloaded, and after the only broker was killed: the recordings that are
-no sequences of requests and answers but shapes of answers.
+"""Checks the errors that clients get while brokers are overloaded and after the only broker is
+killed. These recordings hold response shapes, not sequences of requests and responses.
 
-Addresses come from the environment as for the replay; beegate answers exactly as 8.6 here.
-BEEGATE_HARD_TIMES says which: `overload` limits the requests of the brokers through beegate's admin
-endpoints (BEEGATE_TOUR_ADMIN) and takes the limit away again; `lost` kills the process
+Addresses come from the same environment variables as for the replay; beegate runs in strict 8.6
+mode. BEEGATE_HARD_TIMES selects the case: `overload` sets a request limit on the brokers through
+beegate's admin endpoints (BEEGATE_TOUR_ADMIN) and removes it afterwards; `lost` kills the process
 BEEGATE_HARD_TIMES_BROKER.
 """
 
@@ -23,17 +23,17 @@ from judging import SLACK_SECONDS, expectation, recorded_form, substituted
 from recordings import match, scenarios
 
 CALLERS = 30
-# Commands are done so quickly that two seldom meet.
+# Commands finish so quickly that two rarely overlap.
 MEET_WITHIN = 90
-# A broker that vanished is dropped after a probe failed and nobody heard of it for 10 s.
+# An unreachable broker is removed after a failed probe and 10 s of silence.
 LEAVES_WITHIN = 60
 JOB_TYPE = "hard-times"
-# Exists on partition 1, or not; nobody is there to say which.
+# A key on partition 1. Whether it exists does not matter, because no broker is left to respond.
 ANY_KEY = str((1 << 51) + 1)
 
-# Texts in which beegate names the partition and its leader, as TEXTS for the replay.
+# Messages in which beegate names the partition and its leader; same format as TEXTS.
 OWN = [
-    ("a connection that ended", r"^(Connection ).*( was closed)$", r"\1\2"),
+    ("a closed connection", r"^(Connection ).*( was closed)$", r"\1\2"),
     ("the same over REST", r"(?<=may not be safe to retry): Connection .* was closed$", ""),
     ("a partition without leader", r"(?<=connection error with one of the brokers): .*$", ""),
 ]
@@ -59,7 +59,7 @@ def title(area: str, step: dict) -> str:
 
 
 def shaped(area: str, step: dict, answer: dict) -> dict:
-    """The recorded part of an answer, without which partition it was and texts of our own."""
+    """The recorded part of a response, with the partition and beegate's own messages masked."""
     form = recorded_form(area, copy.deepcopy(answer), step["expect"])
     form = unpacked(form)
     form = substituted(form, r"(?<=partition ')\d+", "N")
@@ -69,7 +69,7 @@ def shaped(area: str, step: dict, answer: dict) -> dict:
 
 
 def unpacked(value):
-    """Details as the recordings write them: a status in an envelope."""
+    """Error details in the recordings' format: a status in an envelope."""
     if isinstance(value, dict):
         if value.get("@type", "").endswith("google.rpc.Status"):
             status = {name: unpacked(item) for name, item in value.items() if name != "@type"}
@@ -88,7 +88,7 @@ def wanted(area: str, step: dict) -> dict:
 
 
 def side_by_side(calls: list) -> list:
-    """The results of functions that run at the same time."""
+    """Runs functions concurrently and returns their results."""
     results: list = [None] * len(calls)
 
     def one(at: int) -> None:
@@ -127,7 +127,7 @@ def overload(gateway: Gateway) -> None:
 
 
 def press(gateway: Gateway, area: str, step: dict) -> None:
-    """Until the recorded answer was met; no other refusal may come before it."""
+    """Repeats requests until the recorded response occurs. Any other rejection is a failure."""
     expected, other, refused = wanted(area, step), [], []
     until = time.monotonic() + MEET_WITHIN
     while time.monotonic() < until:
@@ -156,7 +156,7 @@ def timed(gateway: Gateway, area: str, step: dict) -> tuple:
 
 
 def completed(step: dict) -> dict:
-    """The recordings leave requests out that do not matter."""
+    """The recordings omit requests that do not matter."""
     variables = {"jobType": JOB_TYPE}
     defaults = {
         "CreateProcessInstanceWithResult": {
@@ -177,7 +177,7 @@ def completed(step: dict) -> dict:
 
 
 def compare(gateway: Gateway, steps: list) -> None:
-    """Performs all at the same time; answers and times must be as recorded."""
+    """Sends all requests concurrently; responses and durations must match the recording."""
     results = side_by_side([lambda s=s: timed(gateway, *s) for s in steps])
     for (area, step), result in zip(steps, results):
         what = title(area, step)
@@ -211,14 +211,16 @@ def lost(gateway: Gateway) -> None:
     os.kill(int(os.environ["BEEGATE_HARD_TIMES_BROKER"]), signal.SIGKILL)
     waiting.join(timeout=10)
     time.sleep(0.2)
-    check(not waiting.is_alive(), "calls in flight end with the connection")
+    check(not waiting.is_alive(), "calls in flight fail when the connection closes")
     compare(gateway, refused)
     await_departure(gateway)
     compare(gateway, later)
 
 
 def await_jobs(gateway: Gateway, count: int) -> None:
-    """Until so many instances have reached their job: their callers wait for the result."""
+    """Waits until `count` instances have reached their job, so their callers are awaiting the
+    result.
+    """
     request = {"type": JOB_TYPE, "worker": "w", "timeout": "600000", "maxJobsToActivate": 10,
                "requestTimeout": "2000"}
     deadline, found = time.monotonic() + 30, 0

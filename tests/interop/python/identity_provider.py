@@ -1,16 +1,16 @@
-"""A stand-in for Keycloak and Camunda Identity: the keys of one realm, its discovery, tenants.
+"""A mock of Keycloak and Camunda Identity: keys and discovery for one realm, and tenants.
 
     identity_provider.py PORT
 
-Its key is the first of tests/keys. Whoever shows it a token of the user `good` may work for the
-tenants `t1` and `<default>`; for all others it fails. Gateways find it with
+It uses the first key in tests/keys. A token of the user `good` has access to the tenants `t1` and
+`<default>`; the lookup fails for all other users. Configure gateways with
 
     CAMUNDA_IDENTITY_ISSUERBACKENDURL=http://127.0.0.1:PORT/realm
     CAMUNDA_IDENTITY_BASEURL=http://127.0.0.1:PORT
     CAMUNDA_IDENTITY_AUDIENCE=zeebe-api
 
-`tokens` makes those that the recordings name. The standard library signs with RSA well enough for
-keys that everybody knows.
+`tokens` creates the tokens that the recordings refer to. RSA signing uses only the standard
+library, which is good enough for public test keys.
 """
 
 import base64
@@ -26,7 +26,7 @@ AUDIENCE = "zeebe-api"
 USER = "good"
 TENANTS = [{"tenantId": "t1", "name": "Tenant 1"}, {"tenantId": "<default>", "name": "Default"}]
 HOUR = 3600
-# The DER of SHA-256's name, which PKCS #1 signs together with the digest.
+# The DER-encoded identifier of SHA-256, which PKCS #1 signs together with the digest.
 SHA256 = bytes.fromhex("3031300d060960864801650304020105000420")
 
 
@@ -60,7 +60,7 @@ class Key:
 
 
 def der(data: bytes) -> list:
-    """What DER says: integers, sequences as lists, everything else as bytes."""
+    """Decodes DER: integers as integers, sequences as lists, everything else as bytes."""
     found, at = [], 0
     while at < len(data):
         tag, size, at = data[at], data[at + 1], at + 2
@@ -88,7 +88,7 @@ def signer() -> Key:
 
 
 def tokens() -> dict:
-    """The tokens of the recordings, by their names."""
+    """The tokens used by the recordings, by name."""
     now = int(time.time())
     claims = {"sub": USER, "aud": AUDIENCE, "exp": now + HOUR}
     good, other = signer(), "test-only-rsa-2.pk8"

@@ -1,4 +1,4 @@
-"""Compares what beegate answered to a recorded request with the recorded answer, and counts what came of it."""
+"""Compares beegate's responses with the recorded ones and counts the outcomes."""
 
 import copy
 import json
@@ -7,12 +7,12 @@ import re
 from differences import ADDED, EMBEDDED_LACKS, OTHERWISE, TEXTS
 from recordings import fill, masked, match, unnamed
 
-# How much longer or shorter than the recorded one a measured answer may take.
+# How far the duration of a timed request may differ from the recording.
 SLACK_SECONDS = 2.0
 
 
 class Tally:
-    """What became of the exchanges."""
+    """The outcomes of the exchanges."""
 
     def __init__(self) -> None:
         self.lacking = 0
@@ -37,7 +37,7 @@ def expectation(step: dict) -> dict:
 
 
 def recorded_form(area: str, answer: dict, expected: dict) -> dict:
-    """The part of an answer that was recorded."""
+    """The part of a response that was recorded."""
     form = {name: value for name, value in answer.items() if name != "trailers"}
     if area == "grpc":
         if "status_details" not in expected:
@@ -78,7 +78,7 @@ def judge(area: str, where: str, exchange: tuple, known: dict, tally: Tally) -> 
         told = [f"{path}: recorded {short(is_)}, beegate {short(ours_)}" for path, is_, ours_ in wrong]
         tally.fail(where, "\n    ".join(told))
     elif mistimed:
-        tally.fail(where, f"took {took:.1f} s, recorded were {recorded_seconds:.1f} s")
+        tally.fail(where, f"took {took:.1f} s, but {recorded_seconds:.1f} s in the recording")
     else:
         tally.equal += 1
         for reason in texts:
@@ -86,20 +86,20 @@ def judge(area: str, where: str, exchange: tuple, known: dict, tally: Tally) -> 
 
 
 def otherwise(where: str, form: dict, wrong: list | bool, tally: Tally) -> None:
-    """An exchange that is listed must differ, and as the list says."""
+    """Checks that an exchange listed as different differs in the listed way."""
     tally.used.add(where)
     reason, wanted = OTHERWISE[where]
     other = match(wanted, {name: form.get(name) for name in wanted})
     if other:
-        tally.fail(where, f"differs on purpose ({reason}), but not like this: {other}")
+        tally.fail(where, f"differs on purpose ({reason}), but not as expected: {other}")
     elif not wrong:
-        tally.fail(where, f"no longer differs ({reason}): take it off the list")
+        tally.fail(where, f"no longer differs ({reason}): remove it from the list")
     else:
         tally.otherwise.append((where, reason))
 
 
 def without_own_texts(answer: dict, expected: dict) -> tuple:
-    """Reasons for what is each gateway's own, and both without it."""
+    """Masks gateway-specific content; returns the reasons and both masked responses."""
     reasons = []
     for name, reason in ADDED.items():
         bare = without_member(answer, name)
@@ -123,13 +123,14 @@ def without_member(value, name: str):
 
 
 def lacks(answer: dict) -> bool:
-    """Whether the embedded broker says that it cannot do this."""
+    """Whether the embedded broker reports the feature as unsupported."""
     return re.search(EMBEDDED_LACKS, json.dumps(answer)) is not None
 
 
 def plain(answer: dict) -> dict:
-    """The answer with sets in order. The JVM gateway lists brokers as it found them, the files of a
-    multipart form and allowed methods by their hashes."""
+    """The response with unordered collections sorted. The JVM gateway lists brokers in discovery
+    order, and multipart files and allowed methods in hash order.
+    """
     allowed = answer.get("headers", {}).get("allow")
     if allowed:
         answer["headers"]["allow"] = ", ".join(sorted(re.split(r",\s*", allowed)))
@@ -144,7 +145,7 @@ def plain(answer: dict) -> dict:
 
 
 def substituted(value, pattern: str, mask: str):
-    """The value with a mask for every text that fits the pattern."""
+    """The value with every match of the pattern masked."""
     if isinstance(value, dict):
         return {name: substituted(item, pattern, mask) for name, item in value.items()}
     if isinstance(value, list):

@@ -1,6 +1,6 @@
-"""The tour that Camunda's own Python client takes through the REST API of a running gateway.
+"""Tests the REST API of a running gateway with Camunda's Python client.
 
-The client reads each answer strictly: it fails where a member is missing, or a key is a number.
+The client parses responses strictly: it fails if a field is missing or a key is a number.
 BEEGATE_TOUR_REST is the gateway's URL.
 """
 
@@ -71,12 +71,12 @@ def order(client: CamundaClient) -> None:
     jobs = take(client, "charge-card")
     mine = [job for job in jobs if job.process_instance_key == created.process_instance_key]
     check(len(mine) == 1 and is_key(mine[0].job_key), "its job")
-    check(mine[0].user_task is None and mine[0].tags == [], "which is no listener's")
+    check(mine[0].user_task is None and mine[0].tags == [], "it is not a listener job")
     client.fail_job(
         job_key=mine[0].job_key, data=models.JobFailRequest(retries=2, error_message="again")
     )
     again = [job for job in take(client, "charge-card") if job.job_key == mine[0].job_key]
-    check(len(again) == 1 and again[0].retries == 2, "failed, it comes again")
+    check(len(again) == 1 and again[0].retries == 2, "a failed job is activated again")
     for job in jobs:
         client.complete_job(job_key=job.job_key, data=models.JobCompletionRequest())
     published = client.publish_message(
@@ -104,7 +104,7 @@ def decision(client: CamundaClient) -> None:
 
 
 def batches(client: CamundaClient) -> None:
-    """Three orders are canceled by one call, then forgotten by another."""
+    """One call cancels three orders, and another deletes them."""
     number = f"batch-{uuid.uuid4()}"
     variables = {"orderId": number, "amount": 1}
     mine = {"variables": [{"name": "orderId", "value": f'"{number}"'}]}
@@ -126,13 +126,13 @@ def batches(client: CamundaClient) -> None:
         data=models.ProcessInstanceCancellationBatchOperationRequest.from_dict({"filter": mine})
     ))
     check((canceled.operations_total_count, canceled.operations_completed_count) == (3, 3),
-          "a batch operation cancels what a filter finds")
+          "a batch operation cancels the instances that match a filter")
     found = client.search_batch_operation_items(
         data=models.BatchOperationItemSearchQuery.from_dict(
             {"filter": {"batchOperationKey": canceled.batch_operation_key}}
         )
     )
-    check([item.state for item in found.items] == ["COMPLETED"] * 3, "and tells of each item")
+    check([item.state for item in found.items] == ["COMPLETED"] * 3, "and reports each item")
     deleted = over(client.delete_process_instances_batch_operation(
         data=models.ProcessInstanceDeletionBatchOperationRequest.from_dict({"filter": mine})
     ))
@@ -170,7 +170,7 @@ def statistics(client: CamundaClient) -> None:
 
 
 def searches(client: CamundaClient) -> None:
-    """Every search that asks for everything: the client would fail at a member that is missing."""
+    """Runs every search without a filter. The client fails if a field is missing."""
     for name in sorted(dir(client)):
         search = getattr(client, name)
         needed = inspect.Parameter.empty

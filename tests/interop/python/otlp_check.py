@@ -1,8 +1,8 @@
-"""What a gateway sends to a collector of OpenTelemetry, read with the official messages of OTLP.
+"""Validates the spans that a gateway exports against the official OTLP messages.
 
-Listens as a collector, makes calls over gRPC and REST, and wants their spans: every export must be
-an ExportTraceServiceRequest in which nothing is unknown. Addresses come from the environment:
-BEEGATE_TOUR_GRPC, BEEGATE_TOUR_REST, and BEEGATE_OTLP_PORT, to which the gateway sends.
+Acts as an OpenTelemetry collector, makes gRPC and REST calls, and expects their spans. Every export
+must be an ExportTraceServiceRequest without unknown fields. Addresses come from the environment:
+BEEGATE_TOUR_GRPC, BEEGATE_TOUR_REST, and BEEGATE_OTLP_PORT, to which the gateway exports.
 """
 
 import base64
@@ -53,7 +53,7 @@ class Collector(BaseHTTPRequestHandler):
 
 
 def as_protobuf(node):
-    """OTLP writes ids in hexadecimal, where the JSON of protobuf has base64; all else is alike."""
+    """Converts ids from OTLP's hexadecimal to the base64 of protobuf JSON; nothing else differs."""
     if isinstance(node, dict):
         ids = {n: base64.b64encode(bytes.fromhex(node[n])).decode() for n in IDS if n in node}
         return {name: ids.get(name) or as_protobuf(value) for name, value in node.items()}
@@ -65,7 +65,7 @@ def spans() -> list[Span]:
     for path, kind, body in list(exports):
         assert (path, kind) == ("/v1/traces", "application/json"), (path, kind)
         told = json.dumps(as_protobuf(json.loads(body)))
-        # Strict: a member that the schema does not know is an error.
+        # Strict parsing: an unknown field is an error.
         request = Parse(told, ExportTraceServiceRequest(), ignore_unknown_fields=False)
         for resource in request.resource_spans:
             names = {one.key: one.value.string_value for one in resource.resource.attributes}
@@ -105,23 +105,23 @@ def main() -> None:
     collector.shutdown()
     by_trace: dict[int, list[Span]] = {}
     for span in spans():
-        check(len(span.trace_id) == 16 and len(span.span_id) == 8, f"{span.name}: ids have their length")
+        check(len(span.trace_id) == 16 and len(span.span_id) == 8, f"{span.name}: ids have the right length")
         check(0 < span.start_time_unix_nano <= span.end_time_unix_nano, f"{span.name} ends after it began")
         by_trace.setdefault(int.from_bytes(span.trace_id), []).append(span)
-    check(sorted(by_trace) == [1, 2, 3], "every call has its trace, and no other is told of")
+    check(sorted(by_trace) == [1, 2, 3], "every call has a trace, and no other trace is exported")
     for number, kind, name in [(1, "rpc.method", "Topology"), (2, "rpc.method", "CompleteJob"),
                                (3, "http.route", "/v2/topology")]:
         root = [s for s in by_trace[number] if s.parent_span_id.hex() == PARENT]
         check(len(root) == 1 and root[0].kind == Span.SPAN_KIND_SERVER, f"{name} is a server span")
         attributes = {one.key: one.value for one in root[0].attributes}
         check(attributes[kind].string_value == name, f"{name} is in {kind}")
-    check(by_trace[3][0].trace_state == "vendor=1", "the trace's state is passed on")
+    check(by_trace[3][0].trace_state == "vendor=1", "the trace state is propagated")
     job = {span.name: span for span in by_trace[2]}
-    check("queue" in job and "broker" in job, "a command has spans of its queue and its broker")
+    check("queue" in job and "broker" in job, "a command has a queue span and a broker span")
     root = next(s for s in by_trace[2] if s.parent_span_id.hex() == PARENT)
-    check(all(job[n].parent_span_id == root.span_id for n in ("queue", "broker")), "within the call's")
+    check(all(job[n].parent_span_id == root.span_id for n in ("queue", "broker")), "both are within the call's span")
     code = {one.key: one.value.int_value for one in root.attributes}["rpc.grpc.status_code"]
-    check(code == 5 and root.status.code == Status.STATUS_CODE_UNSET, "NOT_FOUND is no server's fault")
+    check(code == 5 and root.status.code == Status.STATUS_CODE_UNSET, "NOT_FOUND is not a server error")
     partition = {one.key: one.value.int_value for one in job["broker"].attributes}
     check(partition["zeebe.partition"] == 1, "the broker's span names the partition")
 

@@ -1,6 +1,6 @@
-"""Recorded exchanges: loading them, filling their placeholders, matching answers against them.
+"""Loads recorded exchanges, fills their placeholders and matches responses against them.
 
-The format is described beside the recordings, in tests/vectors/grpc/FORMAT.md.
+The format is described in tests/vectors/grpc/FORMAT.md.
 """
 
 import json
@@ -38,7 +38,7 @@ def scenarios(area: str):
 
 
 def exchanges(steps: list):
-    """The single exchanges among steps, those that run side by side included."""
+    """The individual exchanges in a list of steps, including concurrent ones."""
     for step in steps:
         if "expect" in step:
             yield step
@@ -46,7 +46,7 @@ def exchanges(steps: list):
 
 
 def fill(value, known: dict):
-    """The value with what is known in place of `{{name}}`; the other placeholders stay."""
+    """The value with known `{{name}}` placeholders substituted; other placeholders remain."""
     if isinstance(value, str):
         whole = re.fullmatch(r"\{\{(\w+)\}\}", value)
         if whole and whole[1] in known:
@@ -62,7 +62,7 @@ def fill(value, known: dict):
 
 
 def content(value, known: dict) -> bytes:
-    """The bytes that a content object or a text stands for."""
+    """The bytes that a content object or a string represents."""
     if isinstance(value, str):
         return str(fill(value, known)).encode()
     if "$file" in value:
@@ -90,7 +90,7 @@ def pick(answer, path: str):
 
 
 def match(expected, actual, path: str = "") -> list:
-    """Where an answer is not what was recorded, with both values."""
+    """The paths at which a response differs from the recording, with both values."""
     if expected == actual:
         return []
     if isinstance(expected, str) and "{{" in expected:
@@ -130,7 +130,7 @@ def matches_text(expected: str, actual) -> bool:
 
 
 def masked(expected, actual):
-    """The answer with the recording's placeholders in place of what varies."""
+    """The response with variable parts replaced by the recording's placeholders."""
     if isinstance(expected, str) and "{{" in expected:
         return expected if matches_text(expected, actual) else actual
     if isinstance(expected, dict) and isinstance(actual, dict):
@@ -148,13 +148,13 @@ def masked(expected, actual):
 VOLATILE = [
     (re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|\+00:00)"), "{{time}}"),
     (re.compile(r"command-api-\S+ to \S+ timed"), "command-api-{{partition}} to {{address}} timed"),
-    # The JVM gateway takes off what passed before it asked: some milliseconds, now and then.
+    # The JVM gateway subtracts the time elapsed before it sent the request, sometimes a few ms.
     (re.compile(r"timed out in PT0\.2[5-9]\d?S"), "timed out in PT0.3S"),
 ]
 
 
 def unnamed(value, known: dict):
-    """The answer with `{{name}}` in place of every value captured under that name."""
+    """The response with every captured value replaced by its `{{name}}`."""
     if isinstance(value, dict):
         return {name: unnamed(item, known) for name, item in value.items()}
     if isinstance(value, list):

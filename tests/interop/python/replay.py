@@ -1,12 +1,12 @@
-"""Replays every recorded exchange against beegate, and compares the answers with the recorded ones.
+"""Replays every recorded exchange against beegate and compares the responses.
 
-The recordings are of a gateway and brokers of 8.6.0. BEEGATE_TOUR_GRPC and BEEGATE_TOUR_REST are beegate's
-addresses; the embedded broker is behind. BEEGATE_REPLAY_SUITE is what the gateway is set up for: `plain`,
-`multitenancy`, `identity` (with identity_provider.py) or `no-brokers`. Arguments name scenarios (`grpc/03`);
-without any, all of the suite run.
+The recordings come from a gateway and brokers of version 8.6.0. BEEGATE_TOUR_GRPC and
+BEEGATE_TOUR_REST are the addresses of a beegate with the embedded broker. BEEGATE_REPLAY_SUITE
+names the gateway's configuration: `plain`, `multitenancy`, `identity` (with identity_provider.py)
+or `no-brokers`. Arguments select scenarios (`grpc/03`); by default the whole suite runs.
 
-What differs on purpose stands in differences.py with its reason and what is expected of beegate; what the
-embedded broker lacks is counted.
+Intended differences are listed in differences.py with a reason and the expected response. Exchanges
+that the embedded broker does not support are counted.
 """
 
 import os
@@ -22,9 +22,9 @@ from judging import Tally, judge, lacks
 from recordings import exchanges, pick, scenarios
 
 OTHER_SUITE = "it belongs to another suite"
-# How often a scenario is tried whose outcome depends on a guess.
+# Attempts for a scenario whose outcome depends on a guessed key.
 ATTEMPTS = 4
-# Keys are guessed there, which other traffic on the partition can spoil.
+# These scenarios guess keys, and other traffic on the partition can make a guess wrong.
 GUESSES = {"rest/12-user-task-lifecycle"}
 
 
@@ -49,7 +49,7 @@ class Run:
             self.broken = error
 
     def lacked(self) -> bool:
-        """Whether the embedded broker could not do something that the rest needs."""
+        """Whether later steps depend on a feature that the embedded broker does not support."""
         return any(lacks(answer) for _, answer, _ in self.answers) or lacks(str(self.broken))
 
     def step(self, step: dict) -> None:
@@ -106,7 +106,7 @@ def compare(area: str, scenario: dict, gateway: Gateway, tally: Tally) -> None:
     seen: dict = {}
     if run.broken and run.lacked():
         count = sum(1 for _ in exchanges(scenario["steps"]))
-        tally.skipped[title] = (count, "it needs what the embedded broker lacks")
+        tally.skipped[title] = (count, "it needs a feature that the embedded broker does not support")
         return
     if run.broken:
         tally.fail(title, f"{type(run.broken).__name__}: {run.broken}")
@@ -157,12 +157,12 @@ def main(names: list) -> int:
 
 
 def check_lists(suite: str, tally: Tally) -> None:
-    """Everything listed was met: a list that outlives its reason hides the next difference."""
+    """Checks that every listed difference occurred. A stale entry would hide a new difference."""
     for where in OTHERWISE:
         title = "/".join(where.split("/")[:2])
         served = SUITES.get(title, "plain") == suite and title not in tally.skipped
         if served and where not in tally.used:
-            tally.fail(where, "is listed, but was not met: take it off the list")
+            tally.fail(where, "is listed but did not occur: remove it from the list")
 
 
 def report(tally: Tally, total: int) -> int:
@@ -173,12 +173,12 @@ def report(tally: Tally, total: int) -> int:
     for where, reason in tally.otherwise:
         print(f"differs on purpose: {where}: {reason}")
     for reason, places in tally.texts.items():
-        print(f"text of its own in {len(places)} exchanges: {reason}")
+        print(f"gateway-specific content in {len(places)} exchanges: {reason}")
     skipped = sum(count for count, _ in tally.skipped.values())
     elsewhere = sum(count for count, reason in tally.skipped.values() if reason == OTHER_SUITE)
     done = tally.equal + len(tally.otherwise) + tally.lacking
     if tally.lacking:
-        print(f"{tally.lacking} exchanges are what the embedded broker says that it lacks")
+        print(f"{tally.lacking} exchanges are not supported by the embedded broker")
     print(
         f"{total} recorded exchanges: {tally.equal} equal, {len(tally.otherwise)} differ on purpose, "
         f"{skipped - elsewhere} not replayed, {elsewhere} of other suites, {len(tally.failed)} failed",

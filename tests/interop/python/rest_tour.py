@@ -1,4 +1,4 @@
-"""The tour that curl takes through the REST API of a running gateway.
+"""Tests the REST API of a running gateway with curl.
 
 Addresses come from the environment: BEEGATE_TOUR_REST, BEEGATE_TOUR_MONITORING, BEEGATE_TOUR_ADMIN
 (URLs; the last may be empty). Needs no Python package.
@@ -29,7 +29,7 @@ def check(condition: bool, what: str) -> None:
 
 
 def curl(*arguments: str) -> tuple[int, str, object]:
-    """Status, content type and body (parsed where it is JSON)."""
+    """Returns the status, content type and body (parsed if it is JSON)."""
     done = subprocess.run(
         ["curl", "-sS", "--max-time", "40", "-w", "\n%{http_code} %{content_type}", *arguments],
         capture_output=True, text=True, check=True,
@@ -52,7 +52,7 @@ def call(method: str, path: str, body=None):
 def activate(job_type: str, **more):
     body = {"type": job_type, "timeout": 10_000, "maxJobsToActivate": 1, "requestTimeout": 10_000}
     status, _, answer = call("POST", "/v2/jobs/activation", body | more)
-    check(status == 200, f"activation of {job_type} answers 200")
+    check(status == 200, f"activation of {job_type} returns 200")
     return answer["jobs"]
 
 
@@ -89,7 +89,7 @@ def order_by_curl() -> None:
                         {"retries": 1, "errorMessage": "once more", "retryBackOff": 0})
     check(status == 204, "a job is failed")
     insure = take(order, "insure-parcel")
-    check(insure["retries"] == 1, "it comes back with its retries")
+    check(insure["retries"] == 1, "it is activated again with the remaining retries")
     call("POST", f"/v2/jobs/{key(insure)}/completion", {})
     status, _, message = call(
         "POST", "/v2/messages/publication",
@@ -97,14 +97,14 @@ def order_by_curl() -> None:
          "variables": {"signedBy": "Grace"}},
     )
     check(status == 200 and message["messageKey"] > 0, "a message is published")
-    # The timer after the message lasts a second; then the instance ends by itself.
+    # The timer after the message lasts one second; then the instance completes.
     path = f"/v2/element-instances/{created['processInstanceKey']}/variables"
     deadline = time.monotonic() + 20
     while time.monotonic() < deadline and call("PUT", path, {"variables": {"seen": 1}})[0] == 204:
         time.sleep(0.1)
     path = f"/v2/process-instances/{created['processInstanceKey']}/cancellation"
     status, _, problem = call("POST", path)
-    check(status == 404 and problem["title"] == "NOT_FOUND", "the instance ran to its end")
+    check(status == 404 and problem["title"] == "NOT_FOUND", "the instance completed")
 
 
 def key(job) -> int:
@@ -123,7 +123,7 @@ def take(order: str, job_type: str):
 
 
 def result_by_curl() -> None:
-    """awaitCompletion needs a second client for the job, so curl runs beside us."""
+    """awaitCompletion needs a second client for the job, so curl runs in the background."""
     waiting = subprocess.Popen(
         ["curl", "-sS", "--max-time", "30", "-X", "POST", f"{REST}/v2/process-instances",
          "-H", "Content-Type: application/json",
@@ -134,7 +134,7 @@ def result_by_curl() -> None:
     job = take("awaited", "one-task-job")
     call("POST", f"/v2/jobs/{key(job)}/completion", {"variables": {"answer": 42}})
     answer = json.loads(waiting.communicate(timeout=30)[0])
-    check(answer["variables"]["answer"] == 42, "awaitCompletion answers with the result")
+    check(answer["variables"]["answer"] == 42, "awaitCompletion returns the result")
 
 
 def problems() -> None:
@@ -152,13 +152,13 @@ def problems() -> None:
                               "-H", "Content-Type: application/json", "-d", "{not json")
     check(status == 400 and problem["detail"] == "Failed to read request", "malformed JSON is a 400")
     status, _, _ = call("POST", "/v2/jobs/1/completion", {})
-    check(status == 503, "a key of no partition cannot be delivered")
+    check(status == 503, "a key of an unknown partition cannot be routed")
     status, _, _ = call("GET", "/v2/no-such-path")
     check(status == 404, "an unknown path is a 404")
 
 
 def documents() -> None:
-    """What is stored can be read again, other than with the JVM gateway 8.6.0."""
+    """Stored documents can be read back, unlike with the JVM gateway 8.6.0."""
     content = ROOT / "tests" / "interop" / "resources" / "parallel.bpmn"
     status, _, stored = curl("-X", "POST", f"{REST}/v2/documents", "-F", f"file=@{content}",
                              "-F", 'metadata={"customProperties":{"a":1}};type=application/json')
@@ -166,7 +166,7 @@ def documents() -> None:
     path = f"{REST}/v2/documents/{stored['documentId']}"
     status, kind, read = curl(path)
     check(status == 200 and kind == "application/octet-stream", "its content is served")
-    check(read == content.read_text(), "and is what was stored")
+    check(read == content.read_text(), "and matches the upload")
     check(curl("-X", "DELETE", path)[0] == 204 and curl(path)[0] == 404, "until it is deleted")
     status, _, batch = curl("-X", "POST", f"{REST}/v2/documents/batch",
                             "-F", f"files=@{content}", "-F", f"files=@{content}")
@@ -174,7 +174,7 @@ def documents() -> None:
 
 
 def newer_clients() -> None:
-    """What clients of 8.7 and 8.8 ask for besides, and HTTP/2 without TLS."""
+    """Additional features that 8.7 and 8.8 clients use, and HTTP/2 without TLS."""
     strings = "application/vnd.camunda.api.keys.string+json"
     status, kind, created = curl(
         "-X", "POST", f"{REST}/v2/process-instances", "-H", "Content-Type: application/json",
@@ -205,7 +205,7 @@ def operators_view() -> None:
         kinds = {actor["kind"] for actor in actors}
         check(
             {"dispatcher", "leader-connection", "topology", "job-activation"} <= kinds,
-            f"every kind of actor is shown, {sorted(kinds)}",
+            f"every kind of actor is listed, {sorted(kinds)}",
         )
         check(all(a["restarts"] == {"panic": 0, "error": 0} for a in actors), "none was restarted")
         status, _, cluster = curl(f"{ADMIN}/cluster")

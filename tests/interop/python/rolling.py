@@ -1,8 +1,8 @@
-"""Load for a rolling restart: unary calls, polling workers and job streams through a balancer.
+"""Load for a rolling restart: unary calls, polling workers and job streams through a load balancer.
 
-Runs until its standard input ends, then waits until every instance's job is completed. Channels and
-calls are plain grpcio with its default settings: no retry policy, no wait for ready. Whatever fails is
-printed, and is a failure: gRPC itself repeats only what never reached a gateway.
+Runs until standard input closes, then waits until every instance's job is completed. Channels and
+calls use grpcio's defaults: no retry policy, no wait for ready. Every failed call is printed and
+fails the run; gRPC itself only retries calls that never reached a gateway.
 """
 
 import asyncio
@@ -18,13 +18,13 @@ from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
 GRPC = os.environ["BEEGATE_TOUR_GRPC"]
-# host:port of REST, if requests go there, too, and the address that all connections come from.
+# The optional host:port for REST requests, and the source address of all connections.
 REST = os.environ.get("BEEGATE_TOUR_REST_ADDRESS")
 SOURCE = os.environ.get("BEEGATE_TOUR_SOURCE")
 TYPE = f"rolling-{uuid.uuid4().hex[:8]}"
-# Longer than the suite runs: a job that is lost is not seen again.
+# Longer than the suite runs, so a lost job never reappears.
 LOCK_MS = 1_800_000
-# One connection each, as if each were a process of its own.
+# One connection per channel, as if each client were a separate process.
 OWN = [("grpc.use_local_subchannel_pool", 1)]
 PROCESS = f"""<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -68,7 +68,7 @@ class Load:
     async def complete(self, stub, key: int) -> None:
         if await self.unary("complete", stub.CompleteJob, pb.CompleteJobRequest(jobKey=key)):
             if key in self.completed:
-                self.failed.append(f"job {key} came twice")
+                self.failed.append(f"job {key} was delivered twice")
             self.completed.add(key)
 
     async def poll_once(self, stub, wait_ms: int) -> None:
@@ -88,7 +88,7 @@ class Load:
             await self.poll_once(stub, 2_000)
 
     def rest(self) -> None:
-        """Creates instances over connections of their own, and looks at the cluster over one that is kept."""
+        """Creates instances over new connections, and queries the cluster over a persistent one."""
         source = (SOURCE, 0) if SOURCE else None
         kept = http.client.HTTPConnection(REST, timeout=20, source_address=source)
         while self.running:
@@ -131,7 +131,8 @@ class Load:
 
 
 async def relay() -> str:
-    """Passes connections on from SOURCE, which grpcio cannot be told; gives back where it listens."""
+    """Relays connections from SOURCE, since grpcio cannot bind to it. Returns the listen address.
+    """
     host, port = GRPC.split(":")
 
     async def copy(reader, writer) -> None:
@@ -183,7 +184,8 @@ async def main() -> None:
     await asyncio.get_running_loop().run_in_executor(None, sys.stdin.read)
     load.running = False
     await asyncio.gather(*tasks)
-    # Streams go on: what they were sent waits for its turn in them, and comes to nobody else.
+    # Streams stay open: jobs already pushed to them are queued there, and no other worker gets
+    # them.
     deadline = time.monotonic() + 30
     while len(load.completed) < load.created and time.monotonic() < deadline:
         await load.poll_once(stubs[0], 500)

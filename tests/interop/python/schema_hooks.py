@@ -1,20 +1,20 @@
-"""What schemathesis must not take for a failure, and what it must not wait for (docs/development/testing.md).
+"""Schemathesis hooks that allow expected errors and disable waiting (docs/development/testing.md).
 
-The embedded broker says of what it lacks that it lacks it, with 501; a random key names a partition
-that does not exist, which is 503. Any other 5xx fails, and so does an answer that took too long.
+The embedded broker returns 501 for unsupported features, and a random key names a partition that
+does not exist, which gives 503. Any other 5xx is a failure, and so is a slow response.
 """
 
 import schemathesis
 
-# Documented failures of something behind the gateway.
+# Documented upstream failures.
 EXPECTED = {501, 503}
-# Seconds. Nobody waits for anything here, see `before_call`.
+# In seconds. No request waits here; see `before_call`.
 PATIENCE = 5.0
 
 
 @schemathesis.check
 def no_server_error(ctx, response, case) -> None:
-    """No 5xx but those that say why, as problem documents."""
+    """Allows only the expected 5xx statuses, as problem documents."""
     status = response.status_code
     if status < 500:
         return
@@ -27,7 +27,7 @@ def no_server_error(ctx, response, case) -> None:
 
 @schemathesis.check
 def answers_at_once(ctx, response, case) -> None:
-    """Nothing that was asked here takes long."""
+    """Checks that the response was not slow."""
     assert response.elapsed < PATIENCE, f"it took {response.elapsed:.1f} s"
 
 

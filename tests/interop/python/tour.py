@@ -1,7 +1,7 @@
-"""The tour that pyzeebe, a client nobody here wrote, takes through a running gateway.
+"""Tests a running gateway with pyzeebe, a third-party client.
 
-Addresses come from the environment: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_EMBEDDED (the admin
-URL of the embedded broker, of several with commas between, or empty where others are behind). Every step is
+Addresses come from the environment: BEEGATE_TOUR_GRPC (host:port) and BEEGATE_TOUR_EMBEDDED
+(comma-separated admin URLs of the embedded brokers, or empty for other brokers). Every step is
 checked; the first failure ends the tour with a message and exit code 1.
 """
 
@@ -29,7 +29,7 @@ passed = 0
 
 
 def check(condition: bool, what: str) -> None:
-    """Counts a fact that holds, ends the tour at one that does not."""
+    """Counts a passing check, or ends the tour if it fails."""
     global passed
     if not condition:
         raise AssertionError(what)
@@ -38,7 +38,7 @@ def check(condition: bool, what: str) -> None:
 
 
 async def eventually(what: str, probe, seconds: float = 20.0):
-    """Waits until probe() gives something true."""
+    """Waits until probe() returns a truthy value."""
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline:
         found = probe()
@@ -52,7 +52,7 @@ async def eventually(what: str, probe, seconds: float = 20.0):
 
 
 class Seen:
-    """What the workers saw, for the steps to check."""
+    """The jobs that the workers received, for the steps to check."""
 
     def __init__(self) -> None:
         self.charged: list[dict] = []
@@ -109,7 +109,7 @@ async def topology_and_deployment(client: ZeebeClient, stub: GatewayStub) -> Non
     partitions = {p.partition_id for b in topology.brokers for p in b.partitions}
     check(partitions == set(range(1, topology.partitions_count + 1)), "every partition is known")
     health = await client.healthcheck()
-    check(health.status == 1, "the health service says SERVING")
+    check(health.status == 1, "the health service reports SERVING")
     deployed = await client.deploy_resource(
         ROOT / "docs" / "tour" / "order.bpmn",
         RESOURCES / "one_task.bpmn",
@@ -161,7 +161,7 @@ async def default_flow_and_error(client: ZeebeClient, seen: Seen) -> None:
     rejected = await client.run_process_with_result(
         "order", {"orderId": f"order-{uuid.uuid4()}", "amount": 5, "card": "stolen"}, timeout=30_000
     )
-    check("charged" not in rejected.variables, "a thrown error left through its boundary event")
+    check("charged" not in rejected.variables, "a thrown error was caught by its boundary event")
 
 
 async def parallel(client: ZeebeClient, seen: Seen) -> None:
@@ -170,7 +170,7 @@ async def parallel(client: ZeebeClient, seen: Seen) -> None:
         done.variables == {"branch_a": True, "branch_b": True},
         "the parallel gateway waited for both branches",
     )
-    check(len(set(seen.branches)) == len(seen.branches), "no job was handed out twice")
+    check(len(set(seen.branches)) == len(seen.branches), "no job was delivered twice")
 
 
 async def failing_job_and_incident(client: ZeebeClient, stub: GatewayStub, seen: Seen) -> None:
@@ -179,10 +179,10 @@ async def failing_job_and_incident(client: ZeebeClient, stub: GatewayStub, seen:
     check(seen.retries == [1], "it had the one retry of its definition")
     if EMBEDDED:
         incident = await eventually(
-            "an incident is shown", lambda: find_incident(instance.process_instance_key)
+            "an incident is listed", lambda: find_incident(instance.process_instance_key)
         )
         check(incident["error_message"] == "the backend is down", "it has the worker's message")
-    check(seen.flaky_attempts == 1, "a job without retries is not handed out")
+    check(seen.flaky_attempts == 1, "a job without retries is not activated")
     seen.incident_fixed = True
     await stub.UpdateJobRetries(pb.UpdateJobRetriesRequest(jobKey=seen.failed_job, retries=1))
     if EMBEDDED:
@@ -193,15 +193,15 @@ async def failing_job_and_incident(client: ZeebeClient, stub: GatewayStub, seen:
         )
     else:
         await eventually("the incident is resolved", lambda: guess_incident(stub, seen.failed_job))
-    await eventually("its job is handed out again", lambda: seen.recovered)
+    await eventually("its job is activated again", lambda: seen.recovered)
     await eventually(
-        "the instance ran to its end after the incident was resolved",
+        "the instance completed after the incident was resolved",
         lambda: is_gone(stub, instance.process_instance_key),
     )
 
 
 async def is_gone(stub: GatewayStub, instance_key: int) -> bool:
-    """Whether an instance is no more: nothing else can be asked of it without changing it."""
+    """Whether an instance no longer exists. Any other request about it would change it."""
     try:
         await stub.SetVariables(
             pb.SetVariablesRequest(elementInstanceKey=instance_key, variables="{}")
@@ -214,9 +214,10 @@ async def is_gone(stub: GatewayStub, instance_key: int) -> bool:
 
 
 async def guess_incident(stub: GatewayStub, job_key: int) -> bool:
-    """Resolves the first incident after a job. No client can read its key, but keys are counted up
-    on a partition, so it is one of the next; all others are refused as unknown. Whoever calls this
-    again finds one that came after its key was tried."""
+    """Resolves the first incident after a job. Clients cannot read its key, but keys are sequential
+    within a partition, so it is one of the next few; the others are rejected as unknown. Call this
+    again to find an incident that was created after its key was tried.
+    """
     for key in range(job_key + 1, job_key + 50):
         try:
             await stub.ResolveIncident(pb.ResolveIncidentRequest(incidentKey=key))
@@ -256,7 +257,7 @@ async def errors(client: ZeebeClient) -> None:
     except AssertionError:
         raise
     except Exception:  # noqa: BLE001 - any refusal will do, the codes are tested elsewhere
-        check(True, "cancelling an unknown instance is refused")
+        check(True, "cancelling an unknown instance is rejected")
     check(instance.process_instance_key > 0, "instances have keys")
 
 
