@@ -1,4 +1,4 @@
-//! A Java that is new enough for the vendor's client libraries.
+//! Finds a Java that is new enough for the vendor's client libraries.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,15 +7,15 @@ use anyhow::{Context, Result};
 
 const JAVA_MIN: u32 = 17;
 
-/// `JAVA_HOME` of a Java that is new enough.
+/// The `JAVA_HOME` of a Java that is new enough.
 ///
 /// # Errors
-/// Says what was looked at when there is none.
+/// None was found. The error lists the locations checked.
 pub fn home() -> Result<PathBuf> {
     home_since(JAVA_MIN)
 }
 
-/// The same of one that is at least this new.
+/// The `JAVA_HOME` of a Java of at least this version.
 ///
 /// # Errors
 /// As [`home`].
@@ -35,7 +35,7 @@ pub fn home_since(minimum: u32) -> Result<PathBuf> {
         .with_context(|| format!("no Java {minimum} or newer among {candidates:?}"))
 }
 
-/// The home of the `java` that a shell would run.
+/// The home directory of the `java` on `PATH`.
 fn java_on_path() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     let java = std::env::split_paths(&path)

@@ -1,4 +1,4 @@
-//! The suites in front of three embedded brokers, each a process of its own.
+//! Runs the suites against three embedded brokers, each in a separate process.
 
 use std::time::Duration;
 
@@ -13,12 +13,12 @@ use crate::gateway::{self, Behind, Gateway};
 
 /// Not the ports of `cluster up`: a developer's cluster may be running.
 const PORTS: u16 = 28500;
-/// A gateway must carry traffic this long after its start.
+/// A gateway must serve traffic within this time of starting.
 const JOIN_LIMIT: Duration = Duration::from_secs(2);
 const MEMBER: &str = "beegate-interop";
 
-/// Starts a cluster, takes the tours through a gateway in front of it, asks what its brokers saw, and has
-/// gateways come and go.
+/// Starts a cluster, runs the tours through a gateway, checks the brokers' membership logs, and
+/// then restarts gateways.
 pub fn run(options: &[&str]) -> Result<()> {
     let (tours, libraries) = (Tours::prepare()?, Libraries::prepare()?);
     let binary = gateway::build()?;
@@ -45,11 +45,11 @@ pub fn run(options: &[&str]) -> Result<()> {
     cluster.stop()
 }
 
-/// Every broker saw the gateway come, and none lost it.
+/// Checks that every broker added the gateway and none removed it.
 fn check_membership(cluster: &Cluster) -> Result<()> {
     for node in 0..cluster.shape.brokers {
         let log = std::fs::read_to_string(cluster.broker_log(node))?;
-        // The gateway in the same process tells of its members, too.
+        // The gateway in the same process also logs membership changes.
         let of_broker = |line: &&str| line.contains("broker::member]");
         let count = |event: &str| {
             let text = format!("event={event} id={MEMBER} ");
@@ -59,6 +59,6 @@ fn check_membership(cluster: &Cluster) -> Result<()> {
         ensure!(added == 1, "broker {node}: {MEMBER} was added {added} times, not once");
         ensure!(removed == 0, "broker {node}: {MEMBER} was removed {removed} times");
     }
-    println!("a member at all brokers the whole time");
+    println!("the gateway stayed a member at all brokers");
     Ok(())
 }

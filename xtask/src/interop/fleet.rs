@@ -1,5 +1,5 @@
-//! Three gateways of a fleet behind HAProxy: they know each other, one is
-//! killed and comes back, all are replaced, and clients notice as little as possible.
+//! A fleet of three gateways behind HAProxy. They discover each other, one is killed and restarted,
+//! and all are replaced, with minimal impact on clients.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -15,11 +15,11 @@ use crate::gateway::{self, Behind, Gateway, Ports, ask};
 
 /// Gateways of the fleet.
 const SIZE: usize = 3;
-/// Load before, between and after what happens to gateways.
+/// The duration of load before, between and after the restarts.
 const PAUSE: Duration = Duration::from_secs(2);
-/// Members of a cluster on two busy cores see each other come and go by then.
+/// The time limit for membership changes to propagate on two busy cores.
 const NEWS: Duration = Duration::from_secs(30);
-/// Long enough for the balancer to notice that a gateway leaves.
+/// Long enough for the load balancer to notice that a gateway is draining.
 const SETTINGS: &[&str] = &[
     "fleet.cluster_id=interop",
     "drain.delay=4s",
@@ -29,7 +29,8 @@ const SETTINGS: &[&str] = &[
     "rest.proxy_protocol=accept",
 ];
 
-/// Only this, in front of the embedded broker or of brokers that run, by their internal addresses.
+/// Runs only this suite, against the embedded broker or the running brokers at these internal
+/// addresses.
 pub fn alone(brokers: &[&str]) -> Result<()> {
     let (tours, binary) = (Tours::prepare()?, gateway::build()?);
     if let [brokers] = brokers {
@@ -57,9 +58,10 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     let places = (0..SIZE).map(|_| Ports::free()).collect::<Result<Vec<_>>>()?;
     let mut gateways =
         (0..SIZE).map(|place| start(place, places[place])).collect::<Result<Vec<_>>>()?;
-    let found =
-        xtask::until("three gateways that know each other", NEWS, || knows(&gateways, SIZE))?;
-    println!("three gateways know each other after {:.1} s", found.as_secs_f64());
+    let found = xtask::until("three gateways that have discovered each other", NEWS, || {
+        knows(&gateways, SIZE)
+    })?;
+    println!("three gateways discovered each other after {:.1} s", found.as_secs_f64());
     agree(&gateways)?;
     let (balancer, [port, _]) = Proxy::haproxy("fleet", &places)?;
     let mut load = Load::start(&mut tours.script("fleet.py"), port)?;
@@ -68,20 +70,20 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     load.tell("kill")?;
     gateways[0].kill()?;
     let rest = &gateways[1..];
-    let left = xtask::until("two gateways that do without the killed one", NEWS, || {
+    let left = xtask::until("two gateways that have removed the killed one", NEWS, || {
         knows(rest, SIZE - 1)
     })?;
-    println!("nobody is sent to the killed gateway after {:.1} s", left.as_secs_f64());
+    println!("no client is directed to the killed gateway after {:.1} s", left.as_secs_f64());
     agree(rest)?;
     gateways[0] = start(0, places[0])?;
     xtask::until("the fleet", NEWS, || knows(&gateways, SIZE))?;
     std::thread::sleep(PAUSE);
 
     for (place, ports) in places.iter().enumerate() {
-        // Its ports are those of the one before, so it is replaced, not doubled.
+        // It reuses its predecessor's ports, so it replaces that entry instead of adding one.
         let old = gateways.remove(place);
         let took = old.stop()?;
-        println!("a gateway ended within {:.1} s of SIGTERM", took.as_secs_f64());
+        println!("a gateway exited within {:.1} s of SIGTERM", took.as_secs_f64());
         gateways.insert(place, start(place, *ports)?);
         xtask::until("the fleet", NEWS, || knows(&gateways, SIZE))?;
         std::thread::sleep(PAUSE);
@@ -92,15 +94,15 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     xtask::side_by_side(gateways, Gateway::stop).map(drop)
 }
 
-/// What a gateway tells of the fleet.
+/// A gateway's view of the fleet.
 fn fleet(port: u16, query: &str) -> Result<Value> {
     let path = format!("/cluster/gateways{query}");
     let (status, body) = ask("GET", port, &path, Duration::from_secs(5))?;
-    ensure!(status == 200, "{path} was answered with {status}: {body}");
-    serde_json::from_str(&body).with_context(|| format!("{path} was answered with {body}"))
+    ensure!(status == 200, "{path} returned {status}: {body}");
+    serde_json::from_str(&body).with_context(|| format!("{path} returned {body}"))
 }
 
-/// Whether each of these gateways sends clients to all of them and to nobody else.
+/// Whether each of these gateways directs clients to exactly these gateways.
 fn knows(gateways: &[Gateway], count: usize) -> Result<bool> {
     let mut expected: Vec<String> =
         gateways.iter().map(|gateway| format!("127.0.0.1:{}", gateway.grpc)).collect();

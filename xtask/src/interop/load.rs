@@ -1,4 +1,4 @@
-//! A script with real clients that call without pause, while something happens to gateways.
+//! A script that runs real clients continuously while gateways are stopped or killed.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -8,14 +8,14 @@ use anyhow::{Context, Result, ensure};
 
 use crate::root;
 
-/// It runs until its input ends.
+/// The running script, which stops when its input closes.
 pub(super) struct Load {
     child: Child,
     output: BufReader<ChildStdout>,
 }
 
 impl Load {
-    /// Starts it for the gateways behind this port, and waits until it calls.
+    /// Starts the script against this port, and waits until it makes calls.
     pub(super) fn start(script: &mut Command, grpc: u16) -> Result<Self> {
         script.current_dir(root()).env("BEEGATE_TOUR_GRPC", format!("127.0.0.1:{grpc}"));
         let mut child = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
@@ -25,13 +25,13 @@ impl Load {
         Ok(load)
     }
 
-    /// Gives it a line, and waits until it has taken note.
+    /// Sends the script a line, and waits for its acknowledgement.
     pub(super) fn tell(&mut self, line: &str) -> Result<()> {
         writeln!(self.child.stdin.as_mut().context("no input")?, "{line}")?;
         self.expect("noted")
     }
 
-    /// Ends it when all that was created is done.
+    /// Stops the script once all created instances are done.
     ///
     /// # Errors
     /// A call failed, or a job was lost.
@@ -47,14 +47,14 @@ impl Load {
     fn expect(&mut self, wanted: &str) -> Result<()> {
         let mut line = String::new();
         self.output.read_line(&mut line)?;
-        ensure!(line.trim_end() == wanted, "the load said {line:?}, not `{wanted}`");
+        ensure!(line.trim_end() == wanted, "the load script printed {line:?}, not `{wanted}`");
         Ok(())
     }
 }
 
 impl Drop for Load {
     fn drop(&mut self) {
-        // An error means that it has ended.
+        // An error means that it has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }

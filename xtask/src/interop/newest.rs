@@ -1,5 +1,5 @@
-//! Camunda's clients that are made from the API of 8.9 and 8.10. They read each answer strictly and want keys
-//! as strings, so they have a gateway of their own.
+//! Camunda's clients generated from the 8.9 and 8.10 APIs. They parse responses strictly and expect
+//! keys as strings, so they get a separate gateway.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,13 +11,13 @@ use super::tours::{Target, environment, point, script};
 use crate::gateway::{Behind, Gateway};
 use crate::{cache, run};
 
-/// The Python client: a virtual environment for each version, and what is in it.
+/// The virtual environment and requirements for each version of the Python client.
 const PYTHONS: [(&str, &str); 2] = [
     ("orchestration-9", "orchestration-9-requirements.txt"),
     ("orchestration-10", "orchestration-10-requirements.txt"),
 ];
 
-/// Installs the clients and has them take their tours.
+/// Installs the clients and runs their tours.
 pub fn check(libraries: &Libraries, binary: &Path) -> Result<()> {
     let installed = |(name, wanted): (&str, &str)| Ok(environment(name, wanted)?.join("python"));
     let pythons: Vec<PathBuf> = PYTHONS.into_iter().map(installed).collect::<Result<_>>()?;

@@ -1,4 +1,4 @@
-//! The exporter to a real OpenSearch, while both are stopped and killed.
+//! Tests the exporter against a real OpenSearch, while both are stopped and killed.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,17 +14,17 @@ use crate::gateway::{self, Behind, Gateway, ask};
 use crate::{cache, ports, root, run, skipped};
 
 const PATIENCE: Duration = Duration::from_secs(120);
-/// A search gives at most 10,000 documents.
+/// A search returns at most 10,000 documents.
 const INSTANCES: usize = 50;
 const MODELS: [&str; 3] = [
     "docs/tour/order.bpmn",
     "tests/interop/resources/one_task.bpmn",
     "tests/interop/process-test/resources/order.bpmn",
 ];
-/// Anybody but root, for whom OpenSearch does not run.
+/// An unprivileged user, because OpenSearch refuses to run as root.
 const NOBODY: &str = "65534";
 
-/// Runs it where there is an OpenSearch, or a micromamba that brings one.
+/// Runs the suite if OpenSearch is installed or micromamba can install it.
 pub fn alone() -> Result<()> {
     let home = home();
     if skipped(home.as_ref().map_err(|error| anyhow::anyhow!("{error:#}")))? {
@@ -56,7 +56,7 @@ pub fn alone() -> Result<()> {
     runtime.block_on(work(&gateway))?;
     server.kill()?;
     runtime.block_on(work(&gateway))?;
-    // Half of it waits, and nobody takes it before the next start.
+    // Half of the records are pending, and are not exported before the next start.
     gateway.kill()?;
     let mut gateway = start()?;
     server.start()?;
@@ -70,7 +70,7 @@ pub fn alone() -> Result<()> {
     Ok(())
 }
 
-/// Starts instances of each process, and completes what jobs there are.
+/// Starts instances of each process, and completes the available jobs.
 async fn work(gateway: &Gateway) -> Result<()> {
     let address = format!("http://127.0.0.1:{}", gateway.grpc);
     let mut client = GatewayClient::connect(address).await?;
@@ -95,7 +95,7 @@ async fn work(gateway: &Gateway) -> Result<()> {
                 variables,
                 ..Default::default()
             };
-            // Another partition may hear of the process a moment later.
+            // Other partitions may receive the process a moment later.
             let began = Instant::now();
             while let Err(error) = client.create_process_instance(request.clone()).await {
                 ensure!(began.elapsed() < PATIENCE, "{error}");
@@ -123,7 +123,7 @@ async fn work(gateway: &Gateway) -> Result<()> {
     Ok(())
 }
 
-/// Waits until the server has each record of the file, and nothing else.
+/// Waits until the server has exactly the records in the file.
 fn compare(server: &Server, file: &Path) -> Result<()> {
     let began = Instant::now();
     loop {
@@ -140,7 +140,7 @@ fn compare(server: &Server, file: &Path) -> Result<()> {
                 let found = found.get(kind).map_or(0, BTreeMap::len);
                 eprintln!("{kind}: {found} documents of {}", expected.len());
             }
-            bail!("the server has something else than the file");
+            bail!("the server's documents differ from the file");
         }
         std::thread::sleep(Duration::from_millis(500));
     }
@@ -184,7 +184,7 @@ impl Server {
         );
         std::fs::write(config.join("opensearch.yml"), text)?;
         let options = std::fs::read_to_string(config.join("jvm.options"))?;
-        // These write where the programs are.
+        // These options write to the installation directory.
         let is_ours = |line: &&str| !["logs/", "HeapDumpPath"].iter().any(|it| line.contains(it));
         let options: Vec<&str> = options.lines().filter(is_ours).collect();
         std::fs::write(config.join("jvm.options"), options.join("\n"))?;
@@ -213,7 +213,7 @@ impl Server {
             ensure!(began.elapsed() < PATIENCE, "no OpenSearch; see opensearch.log in the cache");
             std::thread::sleep(Duration::from_millis(200));
         }
-        println!("OpenSearch answers after {:.0} s", began.elapsed().as_secs_f64());
+        println!("OpenSearch responds after {:.0} s", began.elapsed().as_secs_f64());
         Ok(())
     }
 
@@ -225,7 +225,7 @@ impl Server {
         Ok(())
     }
 
-    /// What is found by the aliases that dashboards use.
+    /// The documents found through the aliases that dashboards use.
     fn documents(&self, expected: &Documents) -> Result<Documents> {
         ask("POST", self.port, "/_refresh", PATIENCE)?;
         let mut all = Documents::new();
@@ -250,7 +250,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // An error only means that it has ended.
+        // An error only means that it has already exited.
         self.kill().ok();
     }
 }
@@ -268,7 +268,7 @@ fn home() -> Result<PathBuf> {
         install.args(["create", "-y", "-q", "-c", "conda-forge", "-p"]).arg(&prefix);
         run(install.arg("opensearch")).context("OpenSearch is installed by micromamba")?;
     }
-    // It looks for this one, which the package lacks.
+    // OpenSearch needs this directory, which the package lacks.
     std::fs::create_dir_all(home.join("plugins"))?;
     Ok(home)
 }

@@ -1,5 +1,5 @@
-//! Two gateways behind HAProxy, then behind nginx, with the configurations that we ship: one gateway is
-//! stopped under the load of real clients, and both must know the clients' own addresses.
+//! Two gateways behind HAProxy and then nginx, with the shipped configurations. One gateway is
+//! stopped under load from real clients, and both must see the clients' source addresses.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -12,14 +12,14 @@ use super::tours::Tours;
 use crate::gateway::{self, Behind, Gateway, Ports};
 use crate::{cache, ports, root, skipped};
 
-/// Where clients come from; the proxies come from 127.0.0.1.
+/// The clients' source address; the proxies connect from 127.0.0.1.
 const SOURCE: &str = "127.0.0.9";
-/// Long enough for HAProxy to notice that a gateway leaves.
+/// Long enough for HAProxy to notice that a gateway is draining.
 const SETTINGS: [&str; 8] = [
     "drain.delay=4s",
     "drain.timeout=20s",
     "proxies.trusted=127.0.0.1",
-    // Behind HAProxy, and by the balancers' own admission without: behind nginx.
+    // `accept` makes the PROXY header optional, so these settings work behind both proxies.
     "grpc.proxy_protocol=accept",
     "rest.proxy_protocol=accept",
     "access_log.enabled=true",
@@ -30,7 +30,7 @@ const SETTINGS: [&str; 8] = [
 const PAUSE: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Only this, in front of an embedded broker.
+/// Runs only this suite, against an embedded broker.
 pub fn alone() -> Result<()> {
     let tours = Tours::prepare()?;
     let binary = gateway::build()?;
@@ -40,7 +40,7 @@ pub fn alone() -> Result<()> {
     gateway.stop().map(drop)
 }
 
-/// Both proxies, in front of gateways of the brokers with these internal addresses.
+/// Tests both proxies, with gateways connected to the brokers at these internal addresses.
 pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     if skipped(program("haproxy"))? || skipped(program("nginx"))? {
         return Ok(());
@@ -58,7 +58,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     let (haproxy, ports) = Proxy::haproxy("proxies", &[first.ports(), second.ports()])?;
     through(tours, ports, first)?;
     drop(haproxy);
-    // Each knows who the clients of both surfaces were, by the header of their connections.
+    // Each gateway got the addresses of its gRPC and REST clients from the PROXY header.
     for name in ["1", "2"] {
         for frontend in ["grpc", "rest"] {
             seen(name, frontend, &format!(" peer={SOURCE}:"))?;
@@ -78,7 +78,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// Load through a proxy's two ports, while a gateway behind it is stopped.
+/// Sends load through a proxy's two ports while a gateway behind it is stopped.
 fn through(tours: &Tours, [grpc, rest]: [u16; 2], leaving: Gateway) -> Result<()> {
     let more = [
         ("BEEGATE_TOUR_REST_ADDRESS", format!("127.0.0.1:{rest}")),
@@ -87,7 +87,7 @@ fn through(tours: &Tours, [grpc, rest]: [u16; 2], leaving: Gateway) -> Result<()
     let load = Load::start(tours.script("rolling.py").envs(more), grpc)?;
     std::thread::sleep(PAUSE * 2);
     let took = leaving.stop()?;
-    println!("a gateway ended within {:.1} s of SIGTERM", took.as_secs_f64());
+    println!("a gateway exited within {:.1} s of SIGTERM", took.as_secs_f64());
     std::thread::sleep(PAUSE);
     load.end()
 }
@@ -96,7 +96,7 @@ fn access_log(name: &str) -> Result<PathBuf> {
     Ok(cache()?.join(format!("interop-proxies-{name}-access.log")))
 }
 
-/// Whether a gateway's access log has an entry of this frontend with that.
+/// Checks that a gateway's access log has an entry for this frontend that contains `wanted`.
 fn seen(name: &str, frontend: &str, wanted: &str) -> Result<()> {
     let (file, frontend) = (access_log(name)?, format!("frontend={frontend} "));
     let began = Instant::now();
@@ -113,7 +113,7 @@ fn seen(name: &str, frontend: &str, wanted: &str) -> Result<()> {
     }
 }
 
-/// Where a program of the system is; such as these are not on everybody's path.
+/// Locates a system program, which may not be on the user's `PATH`.
 pub(super) fn program(name: &str) -> Result<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::env::split_paths(&path).chain(["/usr/sbin".into()]);
@@ -121,7 +121,7 @@ pub(super) fn program(name: &str) -> Result<PathBuf> {
     found.with_context(|| format!("{name} is not installed"))
 }
 
-/// A running proxy, stopped when the value goes.
+/// A running proxy, stopped on drop.
 pub(super) struct Proxy(Child);
 
 impl Proxy {
@@ -191,17 +191,18 @@ impl Proxy {
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        // In order, so that no process of its own is left behind; an error means that it has ended.
+        // Stop gracefully so that no child process is left behind. An error means that it has
+        // already exited.
         Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status().ok();
         self.0.wait().ok();
     }
 }
 
 fn two_ports() -> Result<[u16; 2]> {
-    ports::free(2)?.try_into().map_err(|_| anyhow::anyhow!("two ports were asked for"))
+    ports::free(2)?.try_into().map_err(|_| anyhow::anyhow!("expected two ports"))
 }
 
-/// The shipped file with these texts in the place of others, each of which must be there.
+/// The shipped file with these substitutions applied. Each string to replace must occur in it.
 fn substituted(shipped: &str, name: &str, pairs: &[(String, String)]) -> Result<PathBuf> {
     let mut text = std::fs::read_to_string(root().join(shipped))?;
     for (shown, own) in pairs {

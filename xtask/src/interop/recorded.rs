@@ -1,4 +1,4 @@
-//! The exchanges recorded with 8.6.0, replayed against the release binary and its embedded broker.
+//! Replays the exchanges recorded with 8.6.0 against the release binary and its embedded broker.
 
 use std::path::{Path, PathBuf};
 use std::process::Child;
@@ -10,15 +10,15 @@ use super::tours::{Target, Tours, url};
 use crate::gateway::{self, Behind, Gateway, get};
 use crate::{cache, ports, root};
 
-/// A provider that does not answer after this time never will.
+/// The startup timeout of the identity provider.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Only this.
+/// Runs only this suite.
 pub fn alone() -> Result<()> {
     run(&Tours::prepare()?, &gateway::build()?)
 }
 
-/// Each suite against a gateway that is set up as the recorded one was.
+/// Runs each suite against a gateway configured like the recorded one.
 pub fn run(tours: &Tours, binary: &Path) -> Result<()> {
     let suites = [plain, multitenancy, no_brokers, identity, hard_times];
     xtask::side_by_side(suites, |suite| suite(tours, binary)).map(drop)
@@ -63,7 +63,7 @@ fn identity(tours: &Tours, binary: &Path) -> Result<()> {
     })
 }
 
-/// What was recorded of a broker that has too much to do, and of one that is lost.
+/// Checks the recordings of an overloaded broker and of a lost one.
 fn hard_times(tours: &Tours, binary: &Path) -> Result<()> {
     let mut broker = Gateway::start(binary, Behind::Embedded, &[], log("broker")?)?;
     let contact = [format!("127.0.0.1:{}", broker.internal)];
@@ -75,7 +75,7 @@ fn hard_times(tours: &Tours, binary: &Path) -> Result<()> {
     gateway.stop().map(drop)
 }
 
-/// A stand-in for an identity provider, stopped when the value goes.
+/// A mock identity provider, stopped on drop.
 struct Provider {
     child: Child,
     port: u16,
@@ -89,7 +89,7 @@ impl Provider {
         let provider = Self { child, port };
         let began = Instant::now();
         while !get(port, "/realm/.well-known/openid-configuration").is_ok_and(|code| code == 200) {
-            ensure!(began.elapsed() < PATIENCE, "the provider does not answer on port {port}");
+            ensure!(began.elapsed() < PATIENCE, "the provider does not respond on port {port}");
             std::thread::sleep(Duration::from_millis(50));
         }
         Ok(provider)
@@ -98,7 +98,7 @@ impl Provider {
 
 impl Drop for Provider {
     fn drop(&mut self) {
-        // An error means that it has ended.
+        // An error means that it has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }

@@ -13,17 +13,17 @@ use super::tours::Tours;
 use crate::cache;
 use crate::gateway::{self, Behind, Gateway, get};
 
-/// Between two looks of the balancer at who is ready, as a readiness probe has it.
+/// The interval of the load balancer's readiness probe.
 const LOOK: Duration = Duration::from_millis(250);
 /// Enough for the balancer to notice.
 const SETTINGS: &[&str] = &["drain.delay=1s", "drain.timeout=20s"];
 /// Load before, between and after restarts.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Gateways as the balancer knows them: ports of gRPC and monitoring.
+/// The load balancer's backends: gRPC and monitoring ports.
 type Backends = Arc<Mutex<Vec<(u16, u16)>>>;
 
-/// Only this, in front of brokers that run already, by their internal addresses.
+/// Runs only this suite, against the running brokers at these internal addresses.
 pub fn alone(brokers: &str) -> Result<()> {
     let brokers: Vec<String> = brokers.split(',').map(str::to_owned).collect();
     run(&Tours::prepare()?, &gateway::build()?, &brokers)
@@ -46,7 +46,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
         let old = std::mem::replace(&mut gateways[round % 2], new);
         *lock(&backends) = known(&gateways);
         let took = old.stop()?;
-        println!("a gateway ended within {:.1} s of SIGTERM", took.as_secs_f64());
+        println!("a gateway exited within {:.1} s of SIGTERM", took.as_secs_f64());
         std::thread::sleep(PAUSE);
     }
     load.end()?;
@@ -57,7 +57,7 @@ fn lock(backends: &Backends) -> std::sync::MutexGuard<'_, Vec<(u16, u16)>> {
     backends.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Forwards each new connection to a gateway that is ready, in turn; gives back the port.
+/// Forwards new connections round robin to ready gateways, and returns the listening port.
 fn balance(backends: Backends) -> Result<u16> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).context("a port for the balancer")?;
     let port = listener.local_addr()?.port();
@@ -76,7 +76,7 @@ fn balance(backends: Backends) -> Result<u16> {
         for (turn, client) in listener.incoming().flatten().enumerate() {
             let ready = lock(&ready);
             let Some((grpc, _)) = ready.get(turn % ready.len().max(1)) else { continue };
-            // A gateway that is gone costs the client a connection, as with any balancer.
+            // If the gateway is down, the client loses the connection, as with any load balancer.
             let Ok(server) = TcpStream::connect(("127.0.0.1", *grpc)) else { continue };
             drop(ready);
             if let Err(error) = join(client, server) {
@@ -87,7 +87,7 @@ fn balance(backends: Backends) -> Result<u16> {
     Ok(port)
 }
 
-/// Copies both ways until both ended.
+/// Copies data in both directions until both are closed.
 pub(super) fn join(client: TcpStream, server: TcpStream) -> std::io::Result<()> {
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;

@@ -1,4 +1,4 @@
-//! Spans, as a program reads them that has the official messages of OpenTelemetry.
+//! Validates exported spans against the official OpenTelemetry messages.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use super::tours::{Target, Tours, point};
 use crate::gateway::{Behind, Gateway};
 use crate::{cache, ports, run};
 
-/// Starts a gateway that sends spans to the script, which makes the calls for them.
+/// Starts a gateway that exports spans to the script, which also makes the traced calls.
 pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
     let port = ports::free(1)?.into_iter().sum::<u16>();
     let endpoint = format!("tracing.otlp_endpoint=http://127.0.0.1:{port}");

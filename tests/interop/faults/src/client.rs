@@ -10,7 +10,7 @@ use tonic::{Request, Status, Streaming};
 
 use crate::load::touching;
 
-/// Where the partition sits in a key.
+/// The bit offset of the partition id in a key.
 const PARTITION_SHIFT: u32 = 51;
 
 /// The partition that an entity lives on.
@@ -18,7 +18,7 @@ pub fn partition_of(key: i64) -> i32 {
     i32::try_from(key >> PARTITION_SHIFT).expect("13 bits fit")
 }
 
-/// A client with a connection of its own, shared by its clones.
+/// A client with its own connection, which its clones share.
 #[derive(Clone)]
 pub struct Client {
     inner: GatewayClient<Channel>,
@@ -34,7 +34,7 @@ impl Client {
         Ok(Self { inner: GatewayClient::new(channel) })
     }
 
-    /// The same with a flow-control window of so many bytes for each stream.
+    /// Connects with the given flow-control window per stream, in bytes.
     pub async fn connect_with_window(port: u16, window: u32) -> Result<Self> {
         let endpoint = Endpoint::from_shared(format!("http://127.0.0.1:{port}"))?
             .initial_stream_window_size(window);
@@ -63,7 +63,7 @@ impl Client {
         self.inner.set_variables(within(touching(key), deadline)).await.map(drop)
     }
 
-    /// Creates an instance that ends at once.
+    /// Creates an instance that completes immediately.
     pub async fn create_tick(&mut self, deadline: Duration) -> Result<(), Status> {
         let request = pb::CreateProcessInstanceRequest {
             bpmn_process_id: "faults-tick".to_owned(),
@@ -78,7 +78,7 @@ impl Client {
         self.create_work_with(job_type, 0).await
     }
 
-    /// The same with so many bytes of variables.
+    /// Like `create_work`, with variables of the given size in bytes.
     pub async fn create_work_with(&mut self, job_type: &str, bytes: usize) -> Result<i64, Status> {
         let request = pb::CreateProcessInstanceRequest {
             bpmn_process_id: "faults-work".to_owned(),
@@ -91,7 +91,7 @@ impl Client {
         Ok(created.into_inner().process_instance_key)
     }
 
-    /// Asks for jobs; the answers come in pieces.
+    /// Activates jobs; the responses are streamed.
     pub async fn poll(
         &mut self,
         job_type: &str,
@@ -126,7 +126,7 @@ impl Client {
         Ok(self.inner.stream_activated_jobs(request).await?.into_inner())
     }
 
-    /// Publishes a message that nobody waits for.
+    /// Publishes a message that has no subscription.
     pub async fn publish(&mut self, correlation_key: &str) -> Result<(), Status> {
         let request = pb::PublishMessageRequest {
             name: "soak".to_owned(),

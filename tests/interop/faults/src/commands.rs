@@ -1,4 +1,4 @@
-//! Faults under a load of commands: what becomes of requests when a leader goes.
+//! Faults under command load: how requests behave when a leader is lost.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,21 +15,21 @@ use crate::verdict::Verdicts;
 const RATE: u32 = 10;
 /// Load before the fault, for comparison.
 const BEFORE: Duration = Duration::from_secs(4);
-/// How long a broker is away.
+/// How long a broker is down.
 const AWAY: Duration = Duration::from_secs(4);
-/// How far a broker's ports move.
+/// The offset added to a moved broker's ports.
 const MOVED_BY: u16 = 500;
 /// Load after the recovery.
 const AFTER: Duration = Duration::from_secs(2);
-/// A broker that is back is found by then.
+/// The time limit for discovering a restarted broker.
 const RECOVERY: Duration = Duration::from_secs(30);
-/// What no request to a healthy partition may take, and no pause in creations may last: a request
-/// that waits for a dead leader takes 10 to 15 s.
+/// The limit for a request to a healthy partition and for a pause in creations. A request that
+/// waits for a dead leader takes 10 to 15 s.
 const UNTOUCHED: Duration = Duration::from_secs(3);
-/// A gateway gives up after 15 s by itself; nothing may hang longer.
+/// The gateway times out after 15 s, so no request may hang longer.
 const HANGING: Duration = Duration::from_secs(17);
 
-/// Plays all of them that are wanted.
+/// Runs the selected cases.
 pub async fn play(stage: &mut Stage, options: &Options, verdicts: &mut Verdicts) {
     let pause = Duration::from_secs(if options.short { 15 } else { 60 });
     for (name, in_short) in
@@ -49,9 +49,9 @@ pub async fn play(stage: &mut Stage, options: &Options, verdicts: &mut Verdicts)
     }
 }
 
-/// A leader ends by a signal and comes back.
+/// A leader is terminated by a signal and restarted.
 async fn gone(stage: &Stage, signal: &str, verdicts: &mut Verdicts) -> Result<()> {
-    verdicts.begin(&format!("a leader gets SIG{signal} and comes back"));
+    verdicts.begin(&format!("a leader gets SIG{signal} and restarts"));
     let (victim, affected) = stage.victim()?;
     let load = Load::start(stage, RATE);
     tokio::time::sleep(BEFORE).await;
@@ -65,7 +65,7 @@ async fn gone(stage: &Stage, signal: &str, verdicts: &mut Verdicts) -> Result<()
     Ok(())
 }
 
-/// Partitions move to another broker and home again; no process ends, so no command may fail.
+/// Partitions move to another broker and back. No process exits, so no command may fail.
 async fn handed_over(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     verdicts.begin("partitions are handed over");
     let (victim, affected) = stage.victim()?;
@@ -87,7 +87,7 @@ async fn handed_over(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
         tokio::time::sleep(Duration::from_millis(50)).await;
         leaders = stage.cluster.leaders();
     }
-    verdicts.check("rebalancing brings them home", home(&leaders), &format!("{leaders:?}"));
+    verdicts.check("rebalancing moves them back", home(&leaders), &format!("{leaders:?}"));
     let samples = recover(load, &fault).await?;
     let figures = check_samples(&samples, &fault, verdicts);
     let failures = figures.affected.failures() + figures.creates.failures();
@@ -112,9 +112,9 @@ async fn stop_and_go(stage: &Stage, pause: Duration, verdicts: &mut Verdicts) ->
     Ok(())
 }
 
-/// A broker comes back under its id at other ports, as it does when its machine is replaced.
+/// A broker restarts with the same id on other ports, as when its machine is replaced.
 async fn moved(stage: &mut Stage, verdicts: &mut Verdicts) -> Result<()> {
-    verdicts.begin("a broker comes back at another address");
+    verdicts.begin("a broker restarts at another address");
     let (node, _) = stage.victim()?;
     for (step, by) in [("away", MOVED_BY), ("back", 0)] {
         println!("  broker {node} moves {step}");
@@ -132,15 +132,15 @@ async fn moved(stage: &mut Stage, verdicts: &mut Verdicts) -> Result<()> {
     Ok(())
 }
 
-/// Does the harm and notes when it was done.
+/// Injects the fault and records its time.
 fn strike(load: &Load, affected: &[i32], harm: impl FnOnce() -> Result<()>) -> Result<Fault> {
     let at = load.now();
     harm()?;
-    println!("  struck the leader of {affected:?}");
+    println!("  injected a fault into the leader of {affected:?}");
     Ok(Fault { at, affected: BTreeSet::from_iter(affected.iter().copied()) })
 }
 
-/// Waits until the partitions are served again, and ends the load a little later.
+/// Waits until the partitions are served again, and stops the load shortly after.
 async fn recover(load: Load, fault: &Fault) -> Result<Vec<Sample>> {
     let affected: Vec<i32> = fault.affected.iter().copied().collect();
     let served = load.wait_until_served(&affected, fault.at, RECOVERY).await;
@@ -149,12 +149,12 @@ async fn recover(load: Load, fault: &Fault) -> Result<Vec<Sample>> {
     served.map(|()| samples)
 }
 
-/// Prints the figures and asserts what holds in every case.
+/// Prints the statistics and runs the checks common to all cases.
 fn check_samples(samples: &[Sample], fault: &Fault, verdicts: &mut Verdicts) -> Figures {
     let figures = Figures::of(samples, fault);
     figures::print(&figures);
     let Figures { affected, others, creates } = &figures;
-    // Where everything is slow already, it is not for the fault.
+    // If requests were already slow, the fault is not the cause.
     let bound = UNTOUCHED.max(others.p99_before * 5);
     verdicts.check(
         "no keyed command to another partition failed",
@@ -167,7 +167,7 @@ fn check_samples(samples: &[Sample], fault: &Fault, verdicts: &mut Verdicts) -> 
         &format!("{} ms, bound {} ms", ms(others.longest), ms(bound)),
     );
     verdicts.check(
-        "creations moved on",
+        "creations continued",
         creates.pause < bound,
         &format!("a pause of {} ms, bound {} ms", ms(creates.pause), ms(bound)),
     );

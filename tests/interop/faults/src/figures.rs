@@ -1,4 +1,4 @@
-//! What a run of the load tells.
+//! Statistics of a load run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,31 +7,32 @@ use tonic::Code;
 
 use crate::load::{Kind, Sample};
 
-/// When what happened, since the load began, and to which partitions.
+/// The time of a fault, relative to the start of the load, and the partitions it affected.
 #[derive(Clone, Debug)]
 pub struct Fault {
-    /// When it struck.
+    /// When the fault was injected.
     pub at: Duration,
-    /// Partitions whose leader it struck.
+    /// Partitions whose leader was affected.
     pub affected: BTreeSet<i32>,
 }
 
-/// What became of one group of requests.
+/// The outcomes of one group of requests.
 #[derive(Clone, Debug, Default)]
 pub struct Group {
-    /// Answered well.
+    /// The number of successful requests.
     pub ok: usize,
     /// Failed, by code and message.
     pub failed: BTreeMap<(String, String), usize>,
     /// The longest request.
     pub longest: Duration,
-    /// 99 of 100 took no longer before the fault.
+    /// The 99th percentile of latency before the fault.
     pub p99_before: Duration,
-    /// And after it.
+    /// The 99th percentile of latency after the fault.
     pub p99_after: Duration,
-    /// From the fault to the first answer to a request sent after it; the slowest partition counts.
+    /// The time from the fault to the first success of a request sent after it, on the slowest
+    /// partition.
     pub first_success: Option<Duration>,
-    /// The longest time after the fault without a good answer.
+    /// The longest time after the fault without a successful response.
     pub pause: Duration,
 }
 
@@ -58,7 +59,7 @@ impl Group {
         group
     }
 
-    /// How many failed.
+    /// The number of failed requests.
     pub fn failures(&self) -> usize {
         self.failed.values().sum()
     }
@@ -74,19 +75,19 @@ impl Group {
     }
 }
 
-/// What a fault meant for requests.
+/// The effect of a fault on requests.
 #[derive(Clone, Debug)]
 pub struct Figures {
     /// Keyed commands to partitions that lost their leader.
     pub affected: Group,
-    /// Keyed commands to the others.
+    /// Keyed commands to the other partitions.
     pub others: Group,
     /// Creations.
     pub creates: Group,
 }
 
 impl Figures {
-    /// Sorts samples by what the fault meant for them.
+    /// Groups samples by how the fault affected them.
     pub fn of(samples: &[Sample], fault: &Fault) -> Self {
         let group = |wanted: &dyn Fn(Kind) -> bool| -> Vec<&Sample> {
             samples.iter().filter(|sample| wanted(sample.kind)).collect()
@@ -125,7 +126,7 @@ fn longest_pause(samples: &[&Sample], at: Duration) -> Duration {
     ends.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
 
-/// The time that 99 of 100 requests did not exceed.
+/// The 99th percentile of latency.
 fn p99(samples: &[&Sample]) -> Duration {
     let mut times: Vec<Duration> = samples.iter().map(|sample| sample.took).collect();
     times.sort_unstable();
@@ -145,7 +146,7 @@ fn code_name(code: Code) -> String {
     name
 }
 
-/// Prints them, and what the failures said.
+/// Prints the statistics and the error messages.
 pub fn print(figures: &Figures) {
     let Figures { affected, others, creates } = figures;
     let first = affected.first_success.map_or("never".to_owned(), ms);

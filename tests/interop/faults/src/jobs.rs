@@ -1,5 +1,5 @@
-//! Jobs through beegate: woken polls, streams that outlive brokers, clients that
-//! vanish, a gateway that comes back under its old name.
+//! Job delivery cases: waking long polls, streams that outlive brokers, clients that disconnect,
+//! and a gateway that restarts with the same member id.
 
 mod gone;
 mod streams;
@@ -17,25 +17,25 @@ use crate::stage::Stage;
 use crate::verdict::Verdicts;
 use worker::Ledger;
 
-/// Job timeouts are longer than any case: what comes back comes back because it was given back.
+/// Longer than any case, so a job only reappears if the gateway yielded it.
 const JOB_TIMEOUT: Duration = Duration::from_secs(1800);
-/// How long a parked poll waits. A poll that nobody wakes finds the job after the probe interval of
+/// The long-poll timeout. Without a notification, a poll finds the job after the probe interval of
 /// 10 s.
 const POLL: Duration = Duration::from_secs(40);
-/// From the creation's answer to the job at the parked client.
+/// The time limit from the creation's response until the parked client has the job.
 const WAKE: Duration = Duration::from_secs(1);
-/// For a parked poll to have asked every partition and settled.
+/// Time for a poll to query every partition and park.
 const SETTLE: Duration = Duration::from_millis(1500);
 
-/// Plays all of them that are wanted.
+/// Runs the selected cases.
 pub async fn play(stage: &Stage, options: &Options, verdicts: &mut Verdicts) {
     let ledger = Ledger::default();
     let mut played = false;
     for (name, title) in [
         ("jobs-wake", "a parked poll is woken"),
-        ("jobs-gone", "clients that vanish or do not read"),
+        ("jobs-gone", "clients that disconnect or do not read"),
         ("jobs-stream", "a job stream outlives a broker"),
-        ("jobs-ghost", "a gateway is killed and comes back under its name"),
+        ("jobs-ghost", "a gateway is killed and restarts with the same member id"),
     ] {
         if !options.wants(name, true) {
             continue;
@@ -61,13 +61,13 @@ pub async fn play(stage: &Stage, options: &Options, verdicts: &mut Verdicts) {
     }
 }
 
-/// A type that no earlier run left jobs of.
+/// A job type that no earlier run used.
 pub fn fresh_type(name: &str) -> String {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     format!("{name}-{}", now.map(|since| since.as_millis()).unwrap_or_default())
 }
 
-/// A poll waits, a job is created: how long until the client has it?
+/// Measures how long a waiting poll takes to receive a newly created job.
 async fn wake(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result<()> {
     const ROUNDS: usize = 9;
     let job_type = fresh_type("wake");
@@ -96,7 +96,7 @@ async fn wake(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result
     }
     times.sort_unstable();
     creations.sort_unstable();
-    // One more command goes to the broker in between, so its present speed counts.
+    // Waking takes one more broker command, so the bound depends on the broker's current latency.
     let (median, longest) = (times[ROUNDS / 2], times[ROUNDS - 1]);
     let bound = WAKE + creations[ROUNDS / 2] * 3;
     verdicts.check(

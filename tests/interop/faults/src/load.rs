@@ -1,6 +1,7 @@
-//! The load: so many requests per second on each partition and as many instance creations, whether earlier requests have been answered or not.
+//! An open-loop load: a fixed rate of requests to each partition and the same rate of instance
+//! creations, whether or not earlier requests have completed.
 //!
-//! Every request ends in exactly one sample; one that outlives its deadline is a sample, too.
+//! Every request produces exactly one sample, even if it exceeds its deadline.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -14,33 +15,33 @@ use tonic::{Code, Status};
 use crate::client::{Client, partition_of};
 use crate::stage::Stage;
 
-/// What the client grants: more than the 15 s after which a gateway gives up by itself.
+/// The client's deadline, longer than the gateway's own timeout of 15 s.
 pub const CLIENT_DEADLINE: Duration = Duration::from_secs(20);
 
-/// What was asked for.
+/// The kind of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A command for an entity of this partition.
     Keyed(i32),
-    /// An instance, on whatever partition the gateway likes.
+    /// An instance creation, on a partition that the gateway chooses.
     Create,
 }
 
-/// One request and what became of it.
+/// One request and its outcome.
 #[derive(Clone, Debug)]
 pub struct Sample {
-    /// What was asked for.
+    /// The kind of request.
     pub kind: Kind,
-    /// When, since the load began.
+    /// When it was sent, relative to the start of the load.
     pub start: Duration,
-    /// Until the answer.
+    /// The latency.
     pub took: Duration,
-    /// Nothing, or code and message.
+    /// The code and message, if it failed.
     pub failure: Option<(Code, String)>,
 }
 
 impl Sample {
-    /// When the answer came, since the load began.
+    /// When the response arrived, relative to the start of the load.
     pub fn end(&self) -> Duration {
         self.start + self.took
     }
@@ -48,7 +49,7 @@ impl Sample {
 
 type Samples = Arc<Mutex<Vec<Sample>>>;
 
-/// A load under way.
+/// A running load.
 pub struct Load {
     began: Instant,
     samples: Samples,
@@ -57,7 +58,7 @@ pub struct Load {
 }
 
 impl Load {
-    /// Begins: `rate` requests per second for each partition and for creations.
+    /// Starts `rate` requests per second for each partition and for creations.
     pub fn start(stage: &Stage, rate: u32) -> Self {
         let (stop, stopped) = tokio::sync::watch::channel(false);
         let mut load = Self {
@@ -110,7 +111,7 @@ impl Load {
         }
     }
 
-    /// Stops, waits for the answers that are due, and returns all samples.
+    /// Stops, waits for outstanding responses, and returns all samples.
     pub async fn finish(mut self) -> Vec<Sample> {
         self.stop.send_replace(true);
         while let Some(joined) = self.pacers.join_next().await {
@@ -130,8 +131,8 @@ struct Pacer {
 }
 
 impl Pacer {
-    /// Sends at a fixed rate; requests it fell behind with are sent at once. Returns what is still
-    /// under way.
+    /// Sends at a fixed rate and catches up immediately if it falls behind. Returns the requests
+    /// still in flight.
     async fn run(self, rate: u32, mut stopped: tokio::sync::watch::Receiver<bool>) -> JoinSet<()> {
         let mut ticks = tokio::time::interval(Duration::from_secs(1) / rate);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
@@ -162,7 +163,7 @@ impl Pacer {
             let failure = match answer {
                 Ok(Ok(())) => None,
                 Ok(Err(status)) => Some((status.code(), status.message().to_owned())),
-                Err(_) => Some((Code::Unknown, "no answer even after the deadline".to_owned())),
+                Err(_) => Some((Code::Unknown, "no response even after the deadline".to_owned())),
             };
             let took = began.elapsed() - start;
             let sample = Sample { kind, start, took, failure };
@@ -171,7 +172,7 @@ impl Pacer {
     }
 }
 
-/// A check after the fault: one command per partition, each answered well.
+/// Checks after the fault that one command to each partition succeeds.
 pub async fn probe(stage: &Stage) -> Result<(), Status> {
     let mut client = stage.client();
     for &key in stage.anchors().values() {
@@ -185,7 +186,7 @@ pub async fn probe(stage: &Stage) -> Result<(), Status> {
     client.create_tick(CLIENT_DEADLINE).await
 }
 
-/// The request that touches an entity: it writes, and leaves nothing behind that grows.
+/// A request that writes to an entity without growing its state.
 pub fn touching(key: i64) -> pb::SetVariablesRequest {
     pb::SetVariablesRequest {
         element_instance_key: key,

@@ -1,7 +1,7 @@
-//! The fault suite and the soak: `cargo xtask faults` and `cargo xtask soak`.
+//! The fault suite and the soak test: `cargo xtask faults` and `cargo xtask soak`.
 //!
-//! Three embedded brokers run as processes of their own, with beegate in front. They are killed, stopped and
-//! moved, and partitions change their leader, while beegate carries a load.
+//! Three embedded brokers run as separate processes behind beegate. They are killed, stopped and
+//! moved, and partitions change leaders, while beegate is under load.
 
 mod client;
 mod commands;
@@ -21,10 +21,10 @@ use anyhow::{Context, Result, bail};
 use stage::Stage;
 use verdict::Verdicts;
 
-/// What the words on the command line ask for.
+/// Command-line options.
 #[derive(Debug)]
 pub struct Options {
-    /// What CI runs: fewer cases, and shorter ones.
+    /// The CI mode, with fewer and shorter cases.
     pub short: bool,
     only: Option<String>,
     minutes: u64,
@@ -48,7 +48,7 @@ impl Options {
         Ok(options)
     }
 
-    /// Whether a case is wanted.
+    /// Whether a case is selected.
     pub fn wants(&self, name: &str, in_short: bool) -> bool {
         match &self.only {
             Some(only) => name.starts_with(only.as_str()),
@@ -88,7 +88,7 @@ async fn faults(options: &Options) -> Result<()> {
     jobs::play(&stage, options, &mut verdicts).await;
     membership::play(&stage, options, &mut verdicts).await;
     if options.wants("overload", true) {
-        verdicts.begin("brokers that have too much to do");
+        verdicts.begin("overloaded brokers");
         let done = overload::play(&stage, &mut verdicts).await;
         done.unwrap_or_else(|error| verdicts.broke(&error));
     }

@@ -1,4 +1,4 @@
-//! Membership: joining through any one of them, leaving, and two of one name.
+//! Membership cases: joining through any broker, leaving, and duplicate member ids.
 
 use std::time::{Duration, Instant};
 
@@ -10,14 +10,15 @@ use crate::figures::ms;
 use crate::stage::{Stage, start_beegate};
 use crate::verdict::Verdicts;
 
-/// The promise: joined within 2 s. Starting the process on a busy machine is part of it.
+/// A gateway must join within 2 s, including process startup on a busy machine.
 const JOIN: Duration = Duration::from_secs(2);
-/// A member that says goodbye is dropped at once; one that just goes, after 10 s and more.
+/// A member that leaves gracefully is removed immediately; one that crashes, after 10 s or more.
 const LEAVE: Duration = Duration::from_secs(5);
-/// Both hear of each other with the next gossip or sync, at the latest after the sync interval.
+/// The two gateways discover each other with the next gossip or sync, at the latest after the sync
+/// interval.
 const CONFLICT: Duration = Duration::from_secs(30);
 
-/// Plays all of them that are wanted.
+/// Runs the selected cases.
 pub async fn play(stage: &Stage, options: &Options, verdicts: &mut Verdicts) {
     if !options.wants("membership", false) {
         return;
@@ -52,7 +53,7 @@ fn join(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     Ok(())
 }
 
-/// SIGTERM: everybody drops the member at once, without suspecting it first.
+/// After SIGTERM, all members remove the gateway immediately, without suspecting it first.
 fn leave(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let id = "faults-leaver";
     let setting = format!("cluster.member_id={id}");
@@ -85,7 +86,8 @@ fn leave(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     Ok(())
 }
 
-/// Two gateways of one name: at least one of them says so, with the setting to change.
+/// Of two gateways with the same member id, at least one reports the conflict and names the setting
+/// to change.
 fn twins(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let setting = ["cluster.member_id=faults-twin"];
     let first = start_beegate(&stage.cluster, "faults-twin-1", &setting)?;
@@ -95,7 +97,7 @@ fn twins(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let seen =
         xtask::until("the members are known", CONFLICT, || Ok(told(&first) || told(&second)));
     verdicts.check(
-        "two gateways of one name are reported",
+        "two gateways with the same member id are reported",
         seen.is_ok(),
         &format!(
             "after {} ms, by the first: {}, by the second: {}",

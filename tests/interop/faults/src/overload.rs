@@ -1,5 +1,5 @@
-//! Brokers that take few requests at a time, and clients that ask for much more: what is refused, and
-//! whether work that is under way can be ended.
+//! Overloads brokers that have a low request limit. Checks which requests are rejected, and that
+//! work in progress can still be finished.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -17,21 +17,21 @@ use crate::jobs::fresh_type;
 use crate::stage::Stage;
 use crate::verdict::Verdicts;
 
-/// Requests that each partition's leader takes at a time.
+/// The limit of concurrent requests for each partition leader.
 const LIMIT: u32 = 5;
 /// Clients that create instances, one after the other.
 const CREATORS: usize = 150;
-/// After a refusal, as clients should.
+/// The backoff after a rejection.
 const PAUSE: Duration = Duration::from_millis(5);
-/// Commands of each kind that end something, and how many of them at a time.
+/// The number of completions and of cancellations, and their concurrency.
 const ENDINGS: usize = 80;
 const AT_ONCE: usize = 40;
-/// For a gateway to learn what the leaders take.
+/// Time for the gateway to learn the leaders' limits.
 const LEARNING: Duration = Duration::from_secs(3);
 const JOB_TIMEOUT: Duration = Duration::from_secs(600);
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// What became of commands of one kind.
+/// The outcomes of one kind of command.
 #[derive(Debug, Default)]
 struct Tally {
     taken: AtomicUsize,
@@ -40,7 +40,7 @@ struct Tally {
 }
 
 impl Tally {
-    /// Whether it was refused.
+    /// Records the outcome and returns whether the command was rejected.
     fn note(&self, answer: &Result<(), Status>) -> bool {
         let refused = matches!(answer, Err(status) if status.code() == Code::ResourceExhausted);
         let count = match answer {
@@ -70,7 +70,7 @@ impl std::fmt::Display for Tally {
     }
 }
 
-/// What became of all of them.
+/// The outcomes of all commands.
 struct Seen {
     creations: Tally,
     completions: Tally,
@@ -78,7 +78,7 @@ struct Seen {
     deployments: Tally,
 }
 
-/// Plays it.
+/// Runs the case.
 pub async fn play(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let (jobs, instances) = (jobs(stage).await?, instances(stage).await?);
     limit(stage, Some(LIMIT)).await?;
@@ -86,30 +86,30 @@ pub async fn play(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     limit(stage, None).await?;
     let ours = played?;
     let refused = ours.creations.refused();
-    verdicts.check("the brokers have too much to do", refused > 100, &ours.creations);
+    verdicts.check("the brokers are overloaded", refused > 100, &ours.creations);
     for (what, tally) in [
         ("completions", &ours.completions),
         ("cancellations", &ours.cancellations),
         ("deployments", &ours.deployments),
     ] {
         let all = tally.refused() == 0 && tally.failed.load(Relaxed) == 0;
-        verdicts.check(&format!("{what} are taken all the same"), all, tally);
+        verdicts.check(&format!("{what} are still accepted"), all, tally);
     }
     let (status, metrics) = ask("GET", stage.beegate.monitoring, "/metrics", DEADLINE)?;
-    ensure!(status == 200, "metrics are answered with {status}");
+    ensure!(status == 200, "the metrics request returned {status}");
     let lines =
         metrics.lines().filter(|line| line.starts_with("beegate_partition_throttled_total"));
     let spared: f64 = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum();
-    // A creation that is refused was refused on every partition.
+    // A rejected creation was rejected on every partition.
     let all = (refused * stage.partitions().len()) as f64;
-    let found = format!("{:.0} % of the refusals are ours", spared / all * 100.0);
-    verdicts.check("beegate learns what leaders take", spared > all / 2.0, &found);
+    let found = format!("{:.0} % of the rejections came from the gateway", spared / all * 100.0);
+    verdicts.check("beegate learns the leaders' limits", spared > all / 2.0, &found);
     let taken = ours.creations.taken.load(Relaxed);
-    verdicts.check("what there is room for is created", taken > CREATORS, &ours.creations);
+    verdicts.check("creations within capacity succeed", taken > CREATORS, &ours.creations);
     Ok(())
 }
 
-/// Sets how many requests each leader takes at a time, or takes the limit away.
+/// Sets or removes each leader's limit of concurrent requests.
 async fn limit(stage: &Stage, most: Option<u32>) -> Result<()> {
     let request = most.map_or_else(
         || json!({ "enabled": false }),
@@ -122,7 +122,7 @@ async fn limit(stage: &Stage, most: Option<u32>) -> Result<()> {
     Ok(())
 }
 
-/// Jobs that a worker has.
+/// Activated jobs to complete.
 async fn jobs(stage: &Stage) -> Result<Vec<i64>> {
     let job_type = fresh_type("overload");
     let mut client = stage.client();
@@ -141,7 +141,7 @@ async fn jobs(stage: &Stage) -> Result<Vec<i64>> {
     Ok(keys)
 }
 
-/// Instances that wait.
+/// Waiting instances to cancel.
 async fn instances(stage: &Stage) -> Result<Vec<i64>> {
     let mut client = stage.client();
     let mut keys = Vec::new();
@@ -151,7 +151,7 @@ async fn instances(stage: &Stage) -> Result<Vec<i64>> {
     Ok(keys)
 }
 
-/// Creates all the time, and meanwhile ends what there is.
+/// Creates instances continuously while finishing the existing jobs and instances.
 async fn press(stage: &Stage, jobs: Vec<i64>, instances: Vec<i64>) -> Result<Seen> {
     let (creations, over) = (Arc::new(Tally::default()), Arc::new(AtomicBool::new(false)));
     let mut creators = JoinSet::new();
@@ -186,7 +186,7 @@ async fn press(stage: &Stage, jobs: Vec<i64>, instances: Vec<i64>) -> Result<See
     Ok(Seen { creations, completions, cancellations, deployments })
 }
 
-/// Does this with every key, many at a time, each once.
+/// Runs the command once for every key, concurrently.
 async fn each<F>(client: &Client, keys: Vec<i64>, act: impl Fn(Client, i64) -> F) -> Tally
 where
     F: Future<Output = Result<(), Status>> + Send + 'static,

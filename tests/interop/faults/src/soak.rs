@@ -1,4 +1,4 @@
-//! The soak: mixed load through beegate for minutes; memory must not grow and nothing may fail.
+//! The soak test: minutes of mixed load through beegate. Memory must not grow and no call may fail.
 
 mod load;
 mod process;
@@ -14,15 +14,15 @@ use crate::verdict::Verdicts;
 use load::Mix;
 use process::{Sampled, cpu, rss_kb, slope};
 
-/// How long the gateway does nothing while its CPU is watched.
+/// How long the CPU use of the idle gateway is measured.
 const IDLE: Duration = Duration::from_secs(60);
-/// Between two looks at the memory.
+/// The interval between memory samples.
 const SAMPLE: Duration = Duration::from_secs(5);
-/// What the memory may grow by, in KB per minute, over ten minutes: 1 MB a minute would be 1.4 GB a
-/// day; what settles in the allocator after the start is less.
+/// The maximum memory growth over ten minutes, in KB per minute. 1 MB a minute would be 1.4 GB a
+/// day; the allocator's warm-up stays below this limit.
 const SLOPE_MAX: f64 = 300.0;
 
-/// Runs it and prints.
+/// Runs the soak test and prints the results.
 pub async fn run(options: &Options) -> Result<()> {
     let mut verdicts = Verdicts::default();
     let stage = Stage::set(options.ports).await?;
@@ -48,7 +48,7 @@ pub async fn run(options: &Options) -> Result<()> {
     verdicts.check("nothing failed", failed.is_empty(), &failed.values().sum::<usize>());
     let quiet: Vec<&String> = done.iter().filter(|(_, n)| **n == 0).map(|(what, _)| what).collect();
     verdicts.check("every kind of call was made", quiet.is_empty(), &format!("missing: {quiet:?}"));
-    // Over a shorter time the first minutes weigh more.
+    // In a shorter run, the warm-up has more weight.
     let bound = SLOPE_MAX * (10.0 / minutes.max(1) as f64).max(1.0);
     verdicts.check(
         "memory does not grow",
@@ -58,7 +58,7 @@ pub async fn run(options: &Options) -> Result<()> {
     verdicts.conclude()
 }
 
-/// What beegate costs when nobody asks for anything.
+/// Measures beegate's resource use when idle.
 async fn idle(stage: &Stage, minutes: u64) -> Result<()> {
     let (pid, span) = (stage.beegate.pid(), IDLE.min(Duration::from_secs(10 * minutes)));
     let (before, began) = (cpu(pid)?, Instant::now());

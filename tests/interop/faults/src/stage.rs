@@ -1,4 +1,4 @@
-//! What every case plays on: a cluster of embedded brokers, and beegate in front of it.
+//! The fixture for all cases: a cluster of embedded brokers behind beegate.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -39,12 +39,12 @@ impl Stage {
         self.client.clone()
     }
 
-    /// By partition, the key of an instance that stays.
+    /// The key of a long-lived instance on each partition.
     pub fn anchors(&self) -> &BTreeMap<i32, i64> {
         &self.anchors
     }
 
-    /// Numbers of all partitions.
+    /// The ids of all partitions.
     pub fn partitions(&self) -> Vec<i32> {
         (1..=i32::from(self.cluster.shape.partitions)).collect()
     }
@@ -57,20 +57,20 @@ impl Stage {
             if began.elapsed() > Duration::from_secs(60) {
                 bail!("instances came up only on {:?}", anchors.keys());
             }
-            // Right after a deployment other partitions may not know the process yet.
+            // Right after a deployment, other partitions may not have the process yet.
             match client.create_work("nobody-takes-this").await {
                 Ok(key) => _ = anchors.entry(partition_of(key)).or_insert(key),
                 Err(status) if status.code() == tonic::Code::NotFound => {
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
-                Err(status) => return Err(status).context("creating an instance that stays"),
+                Err(status) => return Err(status).context("creating a long-lived instance"),
             }
         }
         Ok(anchors)
     }
 
-    /// A broker that leads some partitions but not all, and those partitions. The first broker has the
-    /// partition that takes deployments, so another one is taken.
+    /// A broker that leads some but not all partitions, and those partitions. The first broker is
+    /// avoided because it leads the deployment partition.
     pub fn victim(&self) -> Result<(u16, Vec<i32>)> {
         let leaders = self.cluster.wait_for_leaders(Duration::from_secs(30))?;
         let victim = leaders.values().copied().max().context("no partition has a leader")?;
@@ -87,7 +87,7 @@ impl Stage {
         let port = self.beegate.admin;
         let (status, body) = ask("POST", port, "/actuator/rebalance", Duration::from_secs(10))?;
         if status != 200 {
-            bail!("rebalancing was answered {status}: {body}");
+            bail!("rebalancing returned {status}: {body}");
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
-//! What is asserted, and whether it held.
+//! Check results.
 
-/// The checks of a run. A failed one does not end the run: figures of later cases are wanted, too.
+/// The checks of a run. The run continues after a failure, so later cases still report their
+/// results.
 #[derive(Debug, Default)]
 pub struct Verdicts {
     case: String,
@@ -15,7 +16,7 @@ impl Verdicts {
         self.case = case.to_owned();
     }
 
-    /// Notes whether a claim holds; `found` says what was seen.
+    /// Records whether a claim holds; `found` describes the observed value.
     pub fn check(&mut self, claim: &str, holds: bool, found: &dyn std::fmt::Display) {
         if holds {
             self.held += 1;
@@ -26,13 +27,13 @@ impl Verdicts {
         }
     }
 
-    /// A case that could not be played to its end.
+    /// Records a case that could not run to completion.
     pub fn broke(&mut self, error: &anyhow::Error) {
         println!("  BROKE: {error:#}");
         self.failed.push(format!("{}: {error:#}", self.case));
     }
 
-    /// Prints the sum; an error if anything failed.
+    /// Prints the summary, and returns an error if anything failed.
     pub fn conclude(self) -> anyhow::Result<()> {
         println!("\n{} checks held, {} failed", self.held, self.failed.len());
         if self.failed.is_empty() {

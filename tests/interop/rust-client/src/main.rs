@@ -1,6 +1,7 @@
-//! The tour that zeebe-rs, a client nobody here wrote, takes through a running gateway.
+//! Tests a running gateway with zeebe-rs, a third-party client.
 //!
-//! `BEEGATE_TOUR_GRPC` holds host:port; it is started in the root of the repository. The first failure ends the tour with exit code 1.
+//! `BEEGATE_TOUR_GRPC` holds host:port. Run it from the repository root. The first failure ends the
+//! tour with exit code 1.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -122,7 +123,7 @@ async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
     checks.that(outcome.charged && outcome.insured, "both workers' results are in the instance")?;
     checks.that(outcome.signed_by == "Ada", "the message correlated")?;
 
-    // A worker of zeebe-rs asks when it starts, and then every 15 s.
+    // A zeebe-rs worker polls when it starts, and then every 15 s.
     workers.push(tokio::spawn(charging()));
     let declined = client
         .create_process_instance()
@@ -131,7 +132,7 @@ async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
         .with_result(None)
         .send_with_result::<Outcome>()
         .await?;
-    checks.that(!declined.data().charged, "a thrown error left through its boundary event")?;
+    checks.that(!declined.data().charged, "a thrown error was caught by its boundary event")?;
 
     let refused = client
         .create_process_instance()
@@ -141,7 +142,7 @@ async fn tour(checks: &mut Checks) -> Result<(), Box<dyn Error>> {
         .await;
     checks.that(
         refused.is_err_and(|e| format!("{e:?}").contains("but none found")),
-        "an unknown process is refused with the reason",
+        "an unknown process is rejected with the reason",
     )?;
     for worker in workers {
         worker.abort();

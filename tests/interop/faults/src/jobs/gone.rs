@@ -1,4 +1,4 @@
-//! Clients that vanish with a poll in flight, and one that opens a stream and does not read it.
+//! Clients that disconnect with a poll in flight, and one that opens a stream and does not read it.
 
 use std::time::{Duration, Instant};
 
@@ -11,41 +11,41 @@ use crate::figures::ms;
 use crate::stage::Stage;
 use crate::verdict::Verdicts;
 
-/// How soon a job must reach the next client. Only a job that was given back, or never taken, can:
-/// job timeouts are half an hour.
+/// How soon a job must reach the next client. The job timeout is half an hour, so only a job that
+/// was yielded or never activated can.
 const BACK: Duration = Duration::from_secs(20);
-/// What every job starts with.
+/// The initial retries of every job.
 const RETRIES: i32 = 3;
 
-/// Both kinds of clients.
+/// Runs the cases for both kinds of client.
 pub async fn play(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result<()> {
     vanish(stage, ledger, verdicts).await?;
     not_reading(stage, ledger, verdicts).await
 }
 
-/// What became of the job of a client that vanished.
+/// The outcome for the job of a client that disconnected.
 enum Fate {
-    /// The client had it in its hands.
+    /// The client received the job.
     Had,
-    /// The next client got it, with so many retries, after so long.
+    /// The next client received the job, with this delay and these retries.
     Back(Duration, i32),
-    /// Nobody got it.
+    /// No client received the job.
     Stuck,
 }
 
-/// A client's connection breaks while its poll waits, at several moments around a job's creation.
+/// Breaks a client's connection during a long poll, at several times around a job's creation.
 async fn vanish(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result<()> {
     const ROUNDS: u32 = 7;
-    /// Of the rounds in which the job may be on the wire when the client goes, so many may end with
-    /// a job that the client's machine took and the client never read. Nobody can tell that apart
-    /// from a client that read it, so giving it back might deliver it twice.
+    /// How many rounds may lose a job that is on the wire when the client disconnects. If the
+    /// client's OS accepted the job, the gateway cannot know whether the client read it, so
+    /// yielding it could deliver it twice.
     const ON_THE_WIRE: usize = 3;
     let (mut waits, mut had, mut retries_changed) = (Vec::new(), 0, 0);
     let mut stuck = [0, 0];
     for round in 0..ROUNDS {
         for (open, window) in [(false, 0), (true, 1 << 16)] {
-            // The first round's client is gone well before the job exists, the last one's about
-            // when the broker activates it.
+            // The first round's client disconnects well before the job exists, the last one's at
+            // about the time the broker activates it.
             match vanish_once(stage, ledger, Duration::from_millis(5) * round, window).await? {
                 Fate::Had => had += 1,
                 Fate::Stuck => stuck[usize::from(open)] += 1,
@@ -65,7 +65,7 @@ async fn vanish(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Resu
         ms(waits.last().copied().unwrap_or_default()),
     );
     verdicts.check(
-        "no job stays with a client that vanished without taking any byte of it",
+        "no job stays with a client that disconnected before receiving any of it",
         stuck[0] == 0,
         &stuck[0],
     );
@@ -78,8 +78,8 @@ async fn vanish(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Resu
     Ok(())
 }
 
-/// One client that goes so long after the creation was sent; with a window of 0 its transport takes
-/// nothing.
+/// Disconnects one client this long after the creation was sent. With a window of 0, its transport
+/// accepts no data.
 async fn vanish_once(stage: &Stage, ledger: &Ledger, after: Duration, window: u32) -> Result<Fate> {
     let job_type = fresh_type("vanish");
     let mut doomed = Client::connect_with_window(stage.beegate.grpc, window).await?;
@@ -115,8 +115,8 @@ async fn vanish_once(stage: &Stage, ledger: &Ledger, after: Duration, window: u3
 /// A client opens a stream with a small window and reads nothing; another one polls.
 async fn not_reading(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result<()> {
     const JOBS: usize = 60;
-    /// What may be on its way to the client that does not read: `limits.pushed_bytes` in jobs of 2 KB, and
-    /// what its system takes.
+    /// The maximum number of jobs in flight to the client that does not read: `limits.pushed_bytes`
+    /// in jobs of 2 KB, plus what its OS buffers.
     const STUCK: usize = 36;
     let job_type = fresh_type("not-reading");
     let mut lazy = Client::connect_with_window(stage.beegate.grpc, 1024).await?;
@@ -131,19 +131,19 @@ async fn not_reading(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) ->
     let taken = collect(stage.client(), &job_type, want, BACK, ledger).await?;
     let longest = taken.iter().map(|taken| taken.at - began).max().unwrap_or_default();
     verdicts.check(
-        "a stream that does not read holds up few jobs",
+        "a stream that is not read holds few jobs",
         taken.len() >= want,
         &format!("{} of {JOBS} came to a poll within {} ms", taken.len(), ms(longest)),
     );
     let changed = taken.iter().filter(|taken| taken.job.retries != RETRIES).count();
     verdicts.check("retries are unchanged", changed == 0, &changed);
     drop((stream, lazy));
-    // What beegate had not handed to the transport comes back when the client goes.
+    // Jobs that beegate has not passed to the transport are yielded when the client disconnects.
     let rest =
         collect(stage.client(), &job_type, JOBS - taken.len(), Duration::from_secs(5), ledger)
             .await?;
     println!(
-        "  after the stream ended {} more came; {} are in the hands of the client that is gone",
+        "  after the stream ended {} more arrived; {} are held by the disconnected client",
         rest.len(),
         JOBS - taken.len() - rest.len()
     );

@@ -1,4 +1,4 @@
-//! Job streams when brokers and gateways come and go.
+//! Job streams across restarts of brokers and gateways.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -13,12 +13,12 @@ use crate::figures::ms;
 use crate::stage::{Stage, start_beegate};
 use crate::verdict::Verdicts;
 
-/// The period after which a stream is told to every broker again, whatever happened, and some more.
+/// The interval at which streams are always registered again with every broker, plus a margin.
 const REGISTERED: Duration = Duration::from_secs(45);
-/// For jobs to come that nothing keeps.
+/// The time limit for jobs that nothing delays.
 const SOON: Duration = Duration::from_secs(30);
 
-/// A broker dies and comes back; the client's stream is never touched.
+/// A broker is killed and restarted while the client's stream stays open.
 pub async fn survive(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> Result<()> {
     let job_type = fresh_type("stream");
     let worker = StreamWorker::open(stage.client(), &job_type, ledger).await?;
@@ -41,7 +41,7 @@ pub async fn survive(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) ->
     let ready = Instant::now();
     wait_for_streams(stage, 1, REGISTERED).await?;
     println!("  registered again {} ms after the broker was ready", ms(ready.elapsed()));
-    pushed("it gets the jobs of the broker that came back", &all, REGISTERED).await;
+    pushed("it gets the jobs of the restarted broker", &all, REGISTERED).await;
     for partition in &away {
         stage.cluster.hand_over(u16::try_from(*partition)?, (victim + 1) % 3)?;
     }
@@ -66,7 +66,7 @@ pub async fn ghost(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> R
     wait_for_streams(stage, 1, SOON).await?;
     first.kill()?;
     drop(worker);
-    // Brokers still push to the ghost; nobody is there.
+    // Brokers still push to the killed gateway's streams.
     let mut creator = stage.client();
     for _ in 0..JOBS {
         creator.create_work(&job_type).await?;
@@ -76,7 +76,7 @@ pub async fn ghost(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> R
     let began = Instant::now();
     let gone = wait_for_streams(stage, 0, REGISTERED).await;
     verdicts.check(
-        "brokers forget the streams of the gateway that was killed",
+        "brokers remove the streams of the killed gateway",
         gone.is_ok(),
         &gone.as_ref().map_or_else(
             |e| format!("{e:#}"),
@@ -108,7 +108,7 @@ pub async fn ghost(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) -> R
     Ok(())
 }
 
-/// Creates instances until a job of each of these partitions was pushed, and says how long it took.
+/// Creates instances until each of these partitions has pushed a job, and returns the elapsed time.
 async fn pushed_from(
     stage: &Stage,
     worker: &StreamWorker,
@@ -128,7 +128,8 @@ async fn pushed_from(
         if began.elapsed() > limit {
             bail!("after {limit:?} jobs came only from partitions {came:?}");
         }
-        // One that fails met a partition without a leader: the next goes elsewhere.
+        // A failed creation hit a partition without a leader; the next one goes to another
+        // partition.
         if let Err(status) = creator.create_work(job_type).await {
             println!("    a creation failed: {} {}", status.code(), status.message());
         }
@@ -136,7 +137,7 @@ async fn pushed_from(
     }
 }
 
-/// Waits until every broker knows so many job streams; how long that took.
+/// Waits until every broker has the expected number of job streams, and returns the elapsed time.
 async fn wait_for_streams(stage: &Stage, wanted: u64, limit: Duration) -> Result<Duration> {
     let known = |node| {
         let port = stage.cluster.shape.broker_ports(node).admin;
@@ -151,7 +152,7 @@ async fn wait_for_streams(stage: &Stage, wanted: u64, limit: Duration) -> Result
             return Ok(began.elapsed());
         }
         if began.elapsed() > limit {
-            bail!("after {limit:?} the brokers know {found:?} job streams, not {wanted} each");
+            bail!("after {limit:?} the brokers have {found:?} job streams, not {wanted} each");
         }
         tokio::time::sleep(SETTLE / 5).await;
     }

@@ -1,4 +1,4 @@
-//! Clients that take jobs, and the ledger of who got what.
+//! Job workers, and a ledger of the jobs delivered to them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,13 +16,13 @@ use crate::client::Client;
 pub struct Ledger(Arc<Mutex<BTreeMap<i64, usize>>>);
 
 impl Ledger {
-    /// A client has this job.
+    /// Records that a client received this job.
     pub fn note(&self, job: &ActivatedJob) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         *seen.entry(job.key).or_default() += 1;
     }
 
-    /// How many jobs, and the keys of those that came more than once.
+    /// The number of jobs, and the keys of those delivered more than once.
     pub fn sum(&self) -> (usize, Vec<i64>) {
         let seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let twice = seen.iter().filter(|(_, n)| **n > 1).map(|(key, _)| *key).collect();
@@ -30,18 +30,18 @@ impl Ledger {
     }
 }
 
-/// A job and when it came.
+/// A job and its arrival time.
 #[derive(Clone, Debug)]
 pub struct Taken {
     /// The job.
     pub job: ActivatedJob,
-    /// When the client had it.
+    /// When the client received it.
     pub at: Instant,
 }
 
 type Shelf = Arc<Mutex<Vec<Taken>>>;
 
-/// A client that reads a job stream; it opens it anew only if it ends.
+/// A client that reads a job stream and reopens it only if it ends.
 pub struct StreamWorker {
     shelf: Shelf,
     task: JoinHandle<()>,
@@ -72,7 +72,7 @@ impl StreamWorker {
         Ok(Self { shelf, task, ends })
     }
 
-    /// What came so far.
+    /// The jobs received so far.
     pub fn taken(&self) -> Vec<Taken> {
         self.shelf.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -89,7 +89,7 @@ impl Drop for StreamWorker {
     }
 }
 
-/// Polls until so many jobs came or the time is over; returns what came.
+/// Polls until enough jobs have arrived or the time limit expires, and returns the jobs.
 pub async fn collect(
     mut client: Client,
     job_type: &str,
@@ -104,7 +104,7 @@ pub async fn collect(
         let wait = limit.saturating_sub(began.elapsed()).max(Duration::from_millis(100));
         let mut answers = match client.poll(job_type, max, JOB_TIMEOUT, wait).await {
             Ok(answers) => answers,
-            // A partition without a leader is what the cases are about.
+            // Partitions without a leader are expected in these cases.
             Err(status) => {
                 println!("    a poll failed: {status}");
                 tokio::time::sleep(Duration::from_millis(200)).await;

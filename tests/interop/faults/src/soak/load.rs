@@ -1,5 +1,4 @@
-//! The mixed load: clients of every kind, each in a loop with pauses; every call is counted by what
-//! became of it.
+//! The mixed load: clients of every kind, each in a loop with pauses. Calls are counted by outcome.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -16,7 +15,7 @@ use crate::jobs::fresh_type;
 use crate::load::CLIENT_DEADLINE;
 use crate::stage::Stage;
 
-/// Job timeouts outlast the soak: no job comes twice.
+/// Longer than the soak test, so no job is delivered twice.
 const JOB_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long polls wait.
 const POLL: Duration = Duration::from_secs(5);
@@ -36,7 +35,7 @@ struct Counts {
 struct Tally(Arc<Mutex<Counts>>);
 
 impl Tally {
-    /// Counts a call, or several that were made in one go.
+    /// Counts a call or a batch of calls.
     fn count(&self, what: &str, outcome: Result<usize, (String, String)>) {
         let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match outcome {
@@ -58,7 +57,7 @@ impl Tally {
     }
 }
 
-/// The load under way.
+/// The running load.
 pub struct Mix {
     stop: watch::Sender<bool>,
     loops: JoinSet<()>,
@@ -179,7 +178,7 @@ impl Mix {
         Ok(())
     }
 
-    /// Does something over and over; it gets the number of the turn.
+    /// Calls a function in a loop, passing the iteration number.
     fn again<F: Future<Output = ()> + Send>(
         &mut self,
         one: impl Fn(Tally, usize) -> F + Send + 'static,
@@ -195,7 +194,7 @@ impl Mix {
         });
     }
 
-    /// Stops, waits for calls under way, and gives back what was done and what failed.
+    /// Stops, waits for calls in flight, and returns the successes and failures.
     pub async fn finish(mut self) -> (BTreeMap<String, usize>, Failures) {
         self.stop.send_replace(true);
         while let Some(ended) = self.loops.join_next().await {

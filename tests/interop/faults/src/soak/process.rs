@@ -1,4 +1,4 @@
-//! What the kernel says of a process.
+//! Process statistics from the kernel.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 /// `USER_HZ`: 100 on every Linux this runs on.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// Memory at some moment.
+/// A memory sample.
 #[derive(Clone, Copy, Debug)]
 pub struct Sampled {
     /// Since the load began.
@@ -26,7 +26,7 @@ pub fn rss_kb(pid: u32) -> Result<u64> {
 /// User and system time of a process so far.
 pub fn cpu(pid: u32) -> Result<Duration> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    // The name in parentheses may contain blanks: fields are counted after it.
+    // The name in parentheses may contain spaces, so fields are counted after it.
     let fields: Vec<&str> =
         stat.rsplit_once(')').context("odd stat")?.1.split_whitespace().collect();
     let field =

@@ -1,4 +1,4 @@
-//! The calls of the soak over REST.
+//! The soak test's REST calls.
 
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ impl Rest {
         Ok(if text.is_empty() { Value::Null } else { serde_json::from_str(&text)? })
     }
 
-    /// Creates an instance that waits for a job; its key.
+    /// Creates an instance that waits for a job, and returns its key.
     pub async fn create(&self, job_type: &str) -> Result<String> {
         let body = json!({"processDefinitionId": "faults-work", "variables": {"type": job_type}});
         let created = self.post("process-instances", &body).await?;
@@ -42,13 +42,13 @@ impl Rest {
         self.post(&format!("process-instances/{key}/cancellation"), &json!({})).await.map(drop)
     }
 
-    /// Publishes a message that nobody waits for.
+    /// Publishes a message that has no subscription.
     pub async fn publish(&self, correlation_key: &str) -> Result<()> {
         let body = json!({"name": "soak", "correlationKey": correlation_key, "timeToLive": 0});
         self.post("messages/publication", &body).await.map(drop)
     }
 
-    /// Takes jobs and completes them; how many.
+    /// Activates and completes jobs, and returns their number.
     pub async fn work(&self, job_type: &str) -> Result<usize> {
         let body = json!({
             "type": job_type, "timeout": 600_000, "maxJobsToActivate": 8,
