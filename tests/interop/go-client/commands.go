@@ -62,7 +62,7 @@ func (t *tour) deployments() {
 	t.known("none")
 	_, err = t.client.NewDeployResourceCommand().AddResource([]byte("<no"), "no.bpmn").Send(ctx)
 	words := "Expected to deploy new resources, but encountered the following errors"
-	t.refused(err, codes.InvalidArgument, words, "a broken resource is refused")
+	t.refused(err, codes.InvalidArgument, words, "a broken resource is rejected")
 	gone := t.client.NewDeployResourceCommand().AddResource(t.resource("tasks.bpmn"), "gone.bpmn")
 	again, err := gone.Send(ctx)
 	t.must(err, "deploy under another name")
@@ -72,7 +72,7 @@ func (t *tour) deployments() {
 		t.must(err, "delete")
 	}
 	_, err = t.client.NewDeleteResourceCommand().ResourceKey(unknown).Send(ctx)
-	t.refused(err, codes.NotFound, "no resource found", "resources are deleted, unknown ones not")
+	t.refused(err, codes.NotFound, "no resource found", "known resources are deleted, unknown ones are rejected")
 }
 
 func (t *tour) instances() {
@@ -94,11 +94,11 @@ func (t *tour) instances() {
 	var found map[string]any
 	t.must(json.Unmarshal([]byte(result.Variables), &found), "result")
 	same := len(found) == 2 && found["text"] == given["text"]
-	t.check(same && len(found["list"].([]any)) == 3, "a result has what was asked for", found)
+	t.check(same && len(found["list"].([]any)) == 3, "a result has the requested variables", found)
 	_, err = create().BPMNProcessId("nobody-knows").LatestVersion().Send(ctx)
-	t.refused(err, codes.NotFound, "process ID 'nobody-knows'", "an unknown process is refused")
+	t.refused(err, codes.NotFound, "process ID 'nobody-knows'", "an unknown process is rejected")
 	_, err = create().BPMNProcessId(t.name("none")).LatestVersion().TenantId("other").Send(ctx)
-	t.refused(err, codes.InvalidArgument, "multi-tenancy is disabled", "another tenant is refused")
+	t.refused(err, codes.InvalidArgument, "multi-tenancy is disabled", "another tenant is rejected")
 	middle := create().BPMNProcessId(t.name("two")).LatestVersion().StartBeforeElement("second")
 	_, err = middle.Send(ctx)
 	t.must(err, "start before")
@@ -170,7 +170,7 @@ func (t *tour) messages() {
 	}
 	t.must(publish(), "publish")
 	words := "Expected to publish a new message with id 'once'"
-	t.refused(publish(), codes.AlreadyExists, words, "a message id is taken once")
+	t.refused(publish(), codes.AlreadyExists, words, "a duplicate message id is rejected")
 	order := map[string]any{"order": "Schlüssel"}
 	create, err := t.client.NewCreateInstanceCommand().BPMNProcessId(t.name("message")).
 		LatestVersion().VariablesFromMap(order)

@@ -54,7 +54,7 @@ func (t *tour) jobs() {
 	_, err = fail.Send(ctx)
 	t.must(err, "fail")
 	again := t.take("first")
-	t.check(again.Key == job.Key && again.Retries == 2, "a failed job comes again")
+	t.check(again.Key == job.Key && again.Retries == 2, "a failed job is activated again")
 	t.check(time.Since(began) > 550*time.Millisecond, "after its backoff")
 	_, err = t.client.NewUpdateJobRetriesCommand().JobKey(job.Key).Retries(7).Send(ctx)
 	t.must(err, "retries")
@@ -65,7 +65,7 @@ func (t *tour) jobs() {
 	t.complete(again.Key)
 	t.complete(t.take("second").Key)
 	_, err = t.client.NewCompleteJobCommand().JobKey(unknown).Send(ctx)
-	t.refused(err, codes.NotFound, "no such job was found", "an unknown job is refused")
+	t.refused(err, codes.NotFound, "no such job was found", "an unknown job is rejected")
 	t.start("error", nil)
 	thrown, err := t.client.NewThrowErrorCommand().JobKey(t.take("charge").Key).
 		ErrorCode(t.name("declined")).ErrorMessage("no").VariablesFromMap(map[string]any{"reason": 1})
@@ -76,8 +76,8 @@ func (t *tour) jobs() {
 	t.incident(ctx)
 }
 
-// incident fails a job for good. No client can read the key of the incident, but keys are counted
-// up on a partition: it is one of the last before a fresh one.
+// incident fails a job without retries. Clients cannot read the incident's key, but keys are
+// sequential within a partition, so it is one of the last few before a fresh key.
 func (t *tour) incident(ctx context.Context) {
 	instance := t.start("two", nil)
 	job := t.take("first")
@@ -97,12 +97,12 @@ func (t *tour) incident(ctx context.Context) {
 		}
 	}
 	t.must(err, "resolve")
-	t.check(t.take("first").Key == job.Key, "a resolved incident brings its job back")
+	t.check(t.take("first").Key == job.Key, "resolving the incident makes its job available again")
 	_, err = t.client.NewCancelInstanceCommand().ProcessInstanceKey(instance).Send(ctx)
 	t.must(err, "cancel")
 }
 
-// stream receives jobs as they are created; until brokers know it, jobs wait for polls.
+// stream receives jobs as they are created. Until brokers have registered it, jobs wait for polls.
 func (t *tour) stream() {
 	ctx, cancel := context.WithCancel(context.Background())
 	received := make(chan entities.Job, 1000)
@@ -117,7 +117,7 @@ func (t *tour) stream() {
 		t.start("work", nil)
 		select {
 		case job := <-received:
-			t.check(job.Worker == "stream", "a stream brings a job")
+			t.check(job.Worker == "stream", "a stream delivers a job")
 			t.complete(job.Key)
 			delivered++
 		case <-time.After(200 * time.Millisecond):
@@ -145,7 +145,7 @@ func (t *tour) worker(streaming bool) {
 		}
 	}
 	kind := map[bool]string{false: "polling", true: "streaming"}[streaming]
-	// A poll may outlive its worker and take jobs for it: each kind has a type of its own.
+	// A poll may outlive its worker and activate jobs, so each kind of worker has its own job type.
 	text := strings.ReplaceAll(string(t.resource("tasks.bpmn")), t.prefix, t.name(kind))
 	_, err := t.client.NewDeployResourceCommand().AddResource([]byte(text), "work.bpmn").
 		Send(context.Background())

@@ -1,8 +1,8 @@
-// The tour that Zeebe's Go client and its command line zbctl take through a running gateway.
+// Tests a running gateway with Zeebe's Go client and its CLI, zbctl.
 //
-// The environment says where and how: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_ZBCTL (the binary),
-// BEEGATE_TOUR_LACKS (what the broker behind cannot do, with commas between). Each step is checked;
-// the first failure ends the tour with exit code 1.
+// Configured by the environment: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_ZBCTL (the binary) and
+// BEEGATE_TOUR_LACKS (comma-separated features that the broker does not support). Each step is
+// checked; the first failure ends the tour with exit code 1.
 package main
 
 import (
@@ -28,17 +28,17 @@ const (
 	unknown    = int64(1)<<51 + 1
 )
 
-// tour is one client with the names that only it uses.
+// tour is one client and its unique resource names.
 type tour struct {
-	client   zbc.Client
-	address  string
-	lacking  []string
-	prefix   string
-	passed   int
-	folder   string
+	client  zbc.Client
+	address string
+	lacking []string
+	prefix  string
+	passed  int
+	folder  string
 }
 
-// failure is what a check panics with; main reports it.
+// failure is the panic value of a failed check; main reports it.
 type failure string
 
 func (t *tour) check(condition bool, what string, found ...any) {
@@ -55,24 +55,24 @@ func (t *tour) must(err error, what string) {
 	}
 }
 
-// refused checks an error's code and some of its words.
+// refused checks an error's code and part of its message.
 func (t *tour) refused(err error, code codes.Code, words, what string) {
 	got := status.Convert(err)
 	t.check(err != nil && got.Code() == code && strings.Contains(got.Message(), words), what, err)
 }
 
-// lacks tells whether the broker behind the gateway cannot do this; where it can, the tour does it.
+// lacks reports whether the broker does not support a feature. The tour tests all supported ones.
 func (t *tour) lacks(what string) bool { return slices.Contains(t.lacking, what) }
 
-// notEmbedded checks that the embedded broker says what it lacks.
+// notEmbedded checks that the embedded broker reports a feature as unsupported.
 func (t *tour) notEmbedded(err error, what string) {
 	words := "the embedded broker does not support it"
-	t.refused(err, codes.FailedPrecondition, words, what+" is refused in clear words")
+	t.refused(err, codes.FailedPrecondition, words, what+" is rejected with a clear message")
 }
 
 func (t *tour) name(word string) string { return t.prefix + word }
 
-// resource is a file with the names of this tour.
+// resource returns a file with this tour's names substituted.
 func (t *tour) resource(file string) []byte {
 	text, err := os.ReadFile(filepath.Join(resources, file))
 	t.must(err, file)
@@ -91,7 +91,7 @@ func (t *tour) start(process string, variables map[string]any) int64 {
 	create, err := create.VariablesFromMap(variables)
 	t.must(err, "variables")
 	created, err := create.Send(ctx)
-	// What was deployed a moment ago reaches the other partitions a little later.
+	// A new deployment takes a moment to reach the other partitions.
 	for status.Code(err) == codes.NotFound && ctx.Err() == nil {
 		time.Sleep(50 * time.Millisecond)
 		created, err = create.Send(ctx)
@@ -100,11 +100,11 @@ func (t *tour) start(process string, variables map[string]any) int64 {
 	return created.ProcessInstanceKey
 }
 
-// known waits until all partitions know a process: deployments reach the others a little later.
+// known waits until a deployed process has reached all partitions.
 func (t *tour) known(process string) {
 	ctx, cancel := within()
 	defer cancel()
-	// So many in a row, started round robin, and every partition had one.
+	// Instances start round robin, so this many successes in a row cover every partition.
 	for inARow := 0; inARow < 12; inARow++ {
 		create := t.client.NewCreateInstanceCommand().BPMNProcessId(t.name(process)).LatestVersion()
 		_, err := create.Send(ctx)
@@ -151,18 +151,18 @@ func main() {
 		panic(err)
 	}
 	t := &tour{
-		client:   client,
-		address:  address,
-		lacking:  strings.Split(os.Getenv("BEEGATE_TOUR_LACKS"), ","),
-		prefix:   "tour-" + hex.EncodeToString(word) + "-",
-		folder:   folder,
+		client:  client,
+		address: address,
+		lacking: strings.Split(os.Getenv("BEEGATE_TOUR_LACKS"), ","),
+		prefix:  "tour-" + hex.EncodeToString(word) + "-",
+		folder:  folder,
 	}
 	code := t.attempt()
 	os.RemoveAll(folder)
 	os.Exit(code)
 }
 
-// attempt takes the tour; what ends it is printed.
+// attempt runs the tour and prints the failure, if any.
 func (t *tour) attempt() (code int) {
 	defer func() {
 		if ended := recover(); ended != nil {

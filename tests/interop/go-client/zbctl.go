@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// zbctl does the same on the command line.
+// zbctl runs the same operations through the CLI.
 func (t *tour) zbctl() {
 	binary := os.Getenv("BEEGATE_TOUR_ZBCTL")
 	call := func(arguments ...string) (string, error) {
@@ -48,5 +48,5 @@ func (t *tour) zbctl() {
 	t.check(len(published.Key) > 0, "zbctl publish message")
 	out, err = call("create", "instance", "nobody-knows")
 	t.check(err != nil && strings.Contains(out, "NOT_FOUND") || strings.Contains(out, "NotFound"),
-		"zbctl tells what was refused", out)
+		"zbctl reports a rejection", out)
 }

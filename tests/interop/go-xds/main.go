@@ -1,9 +1,9 @@
-// Load of a gRPC client that balances by itself: dials BEEGATE_TOUR_TARGET (xds:///...) with the bootstrap
-// in GRPC_XDS_BOOTSTRAP_CONFIG and asks for health until its standard input ends. With BEEGATE_TOUR_CA it uses
-// TLS and trusts the authority in that file.
+// Load from a gRPC client with client-side load balancing. Dials BEEGATE_TOUR_TARGET (xds:///...)
+// with the bootstrap in GRPC_XDS_BOOTSTRAP_CONFIG and sends health checks until standard input
+// closes. If BEEGATE_TOUR_CA is set, it uses TLS and trusts the CA in that file.
 //
-// The channel is as gRPC has it by default: no retry policy, no wait for ready. The first failures are
-// printed, and any failure ends it with exit code 1.
+// The channel uses gRPC's defaults: no retry policy, no wait for ready. The first failures are
+// printed, and any failure results in exit code 1.
 package main
 
 import (
