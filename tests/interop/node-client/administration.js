@@ -2,10 +2,12 @@
 
 const { UNKNOWN } = require('./tour');
 
-/** A reset goes to one partition of a JVM gateway, in turn: so many reach the pinned one. */
+/**
+ * A JVM gateway sends resets to partitions round robin; this many are sure to reach the pinned one.
+ */
 const RESETS = 30;
 
-/** The licence; the brokers' clock, pinned and reset; searches; what is not served. */
+/** The licence, pinning and resetting the clock, searches, and unsupported paths. */
 async function tour(tour) {
   const { client } = tour.api;
   const licence = await client.getLicenseStatus();
@@ -17,7 +19,10 @@ async function tour(tour) {
   await absent(tour);
 }
 
-/** The embedded broker answers them; a cluster's own REST API would, where the gateway knows it. */
+/**
+ * The embedded broker serves searches. With a cluster, the gateway forwards them to its REST API if
+ * one is configured.
+ */
 async function searches(tour) {
   const { client } = tour.api;
   const { BEEGATE_TOUR_ADMIN: admin, BEEGATE_TOUR_EMBEDDED: embedded } = process.env;
@@ -46,7 +51,7 @@ async function searches(tour) {
   }
 }
 
-/** Paths that the library writes as no gateway of 8.6 to 8.8 has them. */
+/** Paths that the library uses but no gateway from 8.6 to 8.8 has. */
 async function absent(tour) {
   const { client } = tour.api;
   const calls = {

@@ -24,7 +24,7 @@ async function topology(tour) {
   tour.check(brokers.every(({ host, port }) => host && port > 0), 'brokers have an address');
 }
 
-/** Files by what a broker must be able to do for them. */
+/** Resource files by the broker feature that they require. */
 const MORE = {
   decision: 'decision.dmn',
   form: 'form.form',
@@ -61,11 +61,11 @@ async function several(tour) {
 async function refused(tour) {
   const broken = () => tour.api.deploy([{ name: 'broken.bpmn', content: '<nothing' }]);
   const words = 'Expected to deploy new resources, but encountered the following errors';
-  await tour.refused('invalid', words, broken, 'a broken resource is refused');
+  await tour.refused('invalid', words, broken, 'a broken resource is rejected');
   for (const what of Object.keys(MORE).filter((lacked) => tour.lacks(lacked))) {
     const text = MORE[what].endsWith('.bpmn') ? 'currently not supported' : 'runs BPMN only';
     const deploy = () => tour.api.deploy([tour.resource(MORE[what])]);
-    await tour.refused('invalid', text, deploy, `${MORE[what]} is refused in clear words`);
+    await tour.refused('invalid', text, deploy, `${MORE[what]} is rejected with a clear message`);
   }
 }
 
@@ -77,7 +77,7 @@ async function deletion(tour) {
   const create = () => tour.api.create({ process: id });
   await tour.refused('notFound', words, create, 'resources are deleted');
   const unknown = () => tour.api.delete(UNKNOWN);
-  await tour.refused('notFound', 'no resource found', unknown, 'unknown ones are refused');
+  await tour.refused('notFound', 'no resource found', unknown, 'unknown ones are rejected');
 }
 
 module.exports = { tour };

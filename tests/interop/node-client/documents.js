@@ -6,7 +6,7 @@ const { join } = require('node:path');
 
 const TEXT = 'Grüße, 世界 🐝\n';
 
-/** Documents: uploaded alone and together, read, deleted. */
+/** Documents: single and batch upload, download and deletion. */
 async function tour(tour) {
   const folder = mkdtempSync(join(tmpdir(), 'node-client-'));
   try {
@@ -33,7 +33,7 @@ async function one(tour, path) {
   const bytes = Buffer.byteLength(TEXT);
   tour.equal(['text/plain', bytes], [contentType, Number(size)], 'with type and size');
   if (tour.beegate) {
-    // A JVM gateway of 8.6 makes its store anew for every request, and hashes nothing.
+    // An 8.6 JVM gateway recreates its store for every request, and computes no hashes.
     const { contentHash } = document;
     const read = await client.downloadDocument({ documentId, contentHash });
     tour.equal(TEXT, read.toString(), 'it is read');

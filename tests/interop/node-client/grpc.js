@@ -1,11 +1,11 @@
 'use strict';
 
-/** What both modes can do, over gRPC. Keys are text everywhere. */
+/** The gRPC implementation of the operations that both modes share. Keys are always strings. */
 class Grpc {
   constructor(clients) {
     this.client = clients.getZeebeGrpcApiClient();
     this.name = 'gRPC';
-    /** Codes of refusals. */
+    /** The status codes of rejections. */
     this.codes = { invalid: 3, notFound: 5, exists: 6, state: 9 };
   }
 
@@ -19,7 +19,7 @@ class Grpc {
 
   async deploy(files) {
     const content = files.map(({ name, content }) => ({ name, content: Buffer.from(content) }));
-    // The library has a word for each kind of resource, and sends all in the same way.
+    // The library has a property for each kind of resource, but sends them all the same way.
     const named = content.map(({ name, content }) => ({ name, process: content }));
     const answer = await this.client.deployResources(named);
     const all = (kind) => answer.deployments.map((each) => each[kind]).filter(Boolean);
@@ -185,7 +185,7 @@ class Grpc {
       timeout,
       tenantIds: ['<default>'],
       fetchVariables: ['n'],
-      // It polls, too, for what was there before it.
+      // It also polls, for jobs created before the stream opened.
       pollInterval: 500,
       pollMaxJobsToActivate: 16,
       taskHandler: (job) => handle(job.key, job.variables, () => job.complete({ done: true })),

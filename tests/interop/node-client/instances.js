@@ -23,7 +23,7 @@ async function creation(tour) {
   );
   const latest = await api.create({ process });
   tour.equal(2, latest.version, 'an instance of the latest version');
-  tour.check(latest.instance !== first.instance, 'instances have own keys');
+  tour.check(latest.instance !== first.instance, 'instances have distinct keys');
   const given = {
     text: 'Grüße, 世界 🐝 "quoted" \\ \n',
     fraction: 0.1,
@@ -33,7 +33,7 @@ async function creation(tour) {
   };
   tour.equal(given, await api.result({ process, variables: given }), 'a result has all variables');
   const some = await api.result({ process, variables: given, fetch: ['yes', 'unknown'] });
-  tour.equal({ yes: true }, some, 'or those that were asked for');
+  tour.equal({ yes: true }, some, 'or only the requested ones');
   await api.create({ process: tour.name('two'), variables: { from: 1 }, start: 'second' });
   const job = await tour.take('second');
   tour.equal('second', job.elementId, 'an instance starts before the named element');
@@ -45,12 +45,12 @@ async function refused(tour) {
   const { api } = tour;
   const unknown = () => api.create({ process: 'nobody-knows' });
   let words = "Expected to find process definition with process ID 'nobody-knows'";
-  await tour.refused('notFound', words, unknown, 'an unknown process is refused');
+  await tour.refused('notFound', words, unknown, 'an unknown process is rejected');
   const other = () => api.create({ process: tour.name('none'), tenant: 'other' });
-  await tour.refused('invalid', 'multi-tenancy is disabled', other, 'another tenant is refused');
+  await tour.refused('invalid', 'multi-tenancy is disabled', other, 'another tenant is rejected');
   const nowhere = () => api.create({ process: tour.name('none'), start: 'nowhere' });
   words = "no element found with id 'nowhere'";
-  await tour.refused('invalid', words, nowhere, 'an unknown start element is refused');
+  await tour.refused('invalid', words, nowhere, 'an unknown start element is rejected');
   const instance = await tour.start('message', { order: 'cancelled' });
   await api.cancel(instance);
   words = `Expected to cancel a process instance with key '${instance}'`;
@@ -63,7 +63,7 @@ async function variables(tour) {
   const job = await tour.take('first');
   await api.set(instance, { global: 2 }, false);
   await api.set(job.elementInstanceKey, { near: 3 }, true);
-  // They are in the job once it is handed out anew.
+  // The job has them once it is activated again.
   await api.fail(job.key, { retries: 3 });
   const again = await tour.take('first');
   const all = { kept: 1, global: 2, near: 3 };
@@ -74,7 +74,7 @@ async function variables(tour) {
   await api.cancel(instance);
   const words = 'no such element was found';
   const unknown = () => api.set(UNKNOWN, { a: 1 }, false);
-  await tour.refused('notFound', words, unknown, 'of an unknown element: refused');
+  await tour.refused('notFound', words, unknown, 'an unknown element is rejected');
 }
 
 async function modification(tour) {
@@ -90,9 +90,9 @@ async function modification(tour) {
   }
   await modify();
   const second = await tour.take('second');
-  tour.equal({ modified: 'yes' }, second.variables, 'a modified instance goes on elsewhere');
+  tour.equal({ modified: 'yes' }, second.variables, 'a modified instance continues at another element');
   const gone = () => api.complete(first.key);
-  await tour.refused('notFound', 'no such job was found', gone, 'what was terminated is gone');
+  await tour.refused('notFound', 'no such job was found', gone, 'the job of the terminated element is gone');
   await api.complete(second.key);
   const words = 'no process instance found';
   await tour.refused('notFound', words, modify, 'an ended instance is not modified');
@@ -113,7 +113,7 @@ async function migration(tour) {
     tour.equal(2, job.processDefinitionVersion, 'a migrated instance has its new version');
     const words = 'Expected to migrate process instance';
     const nowhere = migrate('nowhere');
-    await tour.refused('invalid', words, nowhere, 'a plan for an unknown element is refused');
+    await tour.refused('invalid', words, nowhere, 'a plan for an unknown element is rejected');
   }
   await api.cancel(old.instance);
 }
@@ -125,7 +125,7 @@ async function decisions(tour) {
     await tour.notEmbedded(unknown, 'evaluating a decision');
     return;
   }
-  await tour.refused('invalid', 'no decision found', unknown, 'an unknown decision is refused');
+  await tour.refused('invalid', 'no decision found', unknown, 'an unknown decision is rejected');
   const byId = await evaluate({ id: tour.name('decision'), variables: { amount: 12 } });
   tour.equal(tour.name('decision'), byId.id, 'a decision is evaluated by id');
   tour.equal('"large"', byId.output, 'to its output');

@@ -24,7 +24,7 @@ async function activation(tour) {
   const instance = await tour.start('two', { amount: 5, order: 'o-1', other: [] });
   const job = await waiting;
   tour.check(Date.now() - began < 5_000, 'a job wakes the poll that waits for it');
-  tour.equal({ amount: 5, order: 'o-1' }, job.variables, 'with what was asked for');
+  tour.equal({ amount: 5, order: 'o-1' }, job.variables, 'with the requested variables');
   tour.equal({ currency: 'EUR' }, job.customHeaders, 'its headers');
   const { worker, retries, elementId, process, processInstanceKey, tenantId } = job;
   tour.equal(
@@ -35,7 +35,7 @@ async function activation(tour) {
   tour.equal(type, job.type, 'its type');
   tour.equal(2, job.processDefinitionVersion, 'the version of its process');
   const late = Number(job.deadline) - began - JOB_TIMEOUT;
-  tour.check(Math.abs(late) < 20_000, 'and the end of its timeout');
+  tour.check(Math.abs(late) < 20_000, 'and its deadline');
   await api.complete(job.key, { paid: 'ja, für 🐝' });
   const second = await tour.take('second');
   tour.equal('ja, für 🐝', second.variables.paid, 'a completed job leaves its variables');
@@ -51,7 +51,7 @@ async function failure(tour) {
   const how = { retries: 2, message: 'later, bitte', backoff: 700, variables: { failed: true } };
   await tour.api.fail(job.key, how);
   const again = await tour.take('first');
-  tour.equal([job.key, 2], [again.key, again.retries], 'a failed job comes again');
+  tour.equal([job.key, 2], [again.key, again.retries], 'a failed job is activated again');
   tour.check(Date.now() - began >= 650, 'after its backoff');
   tour.equal({ failed: true }, again.variables, 'with the variables of the failure');
   await tour.finish(again);
@@ -62,7 +62,7 @@ async function updates(tour) {
   await tour.start('two');
   const job = await tour.take('first');
   await api.retries(job.key, 8);
-  // A timeout of next to no time gives the job back.
+  // A minimal timeout releases the job.
   await api.timeout(job.key, 1);
   const again = await tour.take('first');
   tour.equal([job.key, 8], [again.key, again.retries], 'retries and timeout are updated');
@@ -81,7 +81,7 @@ async function incident(tour) {
   await api.retries(job.key, 1);
   const incident = await tour.guess(instance, (key) => api.resolve(key));
   const again = await tour.take('first');
-  tour.equal(job.key, again.key, 'resolving the incident brings the job back');
+  tour.equal(job.key, again.key, 'resolving the incident makes the job available again');
   const words = 'no such incident was found';
   await tour.refused('notFound', words, () => api.resolve(incident), 'it is resolved once');
   await tour.finish(again);

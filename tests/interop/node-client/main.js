@@ -15,12 +15,12 @@ const { Tour } = require('./tour');
 const tap = require('./tap');
 
 const STEPS = ['deployments', 'instances', 'jobs', 'messages', 'workers'];
-/** What the library sends over REST only. */
+/** Steps for features that the library only supports over REST. */
 const MORE = ['user_tasks', 'documents', 'administration'];
 
 const CANCELLED = 1;
 
-/** The library prints the end of a stream that it was told to close as an error. */
+/** Suppresses the error that the library prints when a stream is closed on purpose. */
 function withoutCancelled(print) {
   return (...words) => words[0]?.code === CANCELLED || print(...words);
 }

@@ -21,7 +21,7 @@ async function published(tour) {
   const once = { name, correlationKey: 'k-3', messageId: 'only-once', timeToLive: 300_000 };
   await api.publish(once);
   const words = "Expected to publish a new message with id 'only-once'";
-  await tour.refused('exists', words, () => api.publish(once), 'a message id is taken once');
+  await tour.refused('exists', words, () => api.publish(once), 'a duplicate message id is rejected');
   const other = () => api.publish({ name, correlationKey: 'k', tenantId: 'other' });
   await tour.refused('invalid', 'multi-tenancy is disabled', other, 'no other tenant');
   if (!tour.rest) {
@@ -38,7 +38,7 @@ async function correlated(tour) {
   const deadline = Date.now() + PATIENCE;
   let answer;
   while (answer === undefined) {
-    // The subscription is opened after the creation was answered.
+    // The subscription is opened after the creation's response is sent.
     answer = await client.correlateMessage(message).catch((error) => {
       if (error.status !== 404 || Date.now() > deadline) throw error;
       return pause(50);

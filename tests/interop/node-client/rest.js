@@ -1,6 +1,6 @@
 'use strict';
 
-/** What both modes can do, over REST. */
+/** The REST implementation of the operations that both modes share. */
 class Rest {
   constructor(clients) {
     this.client = clients.getCamundaRestClient();
@@ -118,7 +118,7 @@ class Rest {
       requestTimeout,
       fetchVariable: fetch,
     });
-    // A gateway of 8.6 names the key otherwise than the library.
+    // An 8.6 gateway uses a different name for the key than the library does.
     const key = (job) => String(job.jobKey ?? job.key);
     return jobs.map((job) => ({ ...job, key: key(job), process: job.processDefinitionId }));
   }

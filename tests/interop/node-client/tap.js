@@ -4,14 +4,16 @@ const { isDeepStrictEqual } = require('node:util');
 
 let passed = 0;
 
-/** Counts a fact that holds; one that does not ends the tour. */
+/** Counts a passing check; a failing check ends the tour. */
 function check(condition, what) {
   if (!condition) throw new Error(what);
   passed += 1;
   console.log(`ok ${passed} - ${what}`);
 }
 
-/** The same for what must be equal; a class that the library made of JSON counts as its members. */
+/**
+ * Checks equality. Class instances that the library built from JSON are compared by their fields.
+ */
 function equal(expected, found, what) {
   const same = isDeepStrictEqual(expected, plain(found));
   check(same, same ? what : `${what}: expected ${text(expected)}, found ${text(found)}`);

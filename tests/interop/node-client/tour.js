@@ -9,21 +9,21 @@ const { check, equal } = require('./tap');
 const RESOURCES = join('tests', 'interop', 'resources', 'clients');
 /** Long enough for a busy machine, in milliseconds. */
 const PATIENCE = 20_000;
-/** No job comes back by itself while the tour lasts. */
+/** Long enough that no job times out during the tour. */
 const JOB_TIMEOUT = 30 * 60_000;
-/** So many instances in a row, started round robin, and every partition had one. */
+/** Instances start round robin, so this many successes in a row cover every partition. */
 const ENOUGH = 12;
-/** A key of partition 1 that nothing has. */
+/** An unused key on partition 1. */
 const UNKNOWN = String(2n ** 51n + 1n);
 
-/** One tour: how it calls, its names, and what all steps need. */
+/** One tour: its transport, its resource names, and helpers for all steps. */
 class Tour {
   constructor(api, grpc, { lacking, beegate }) {
     this.api = api;
-    /** Tells of keys that REST does not, in both modes. */
+    /** Used in both modes to get keys that REST does not return. */
     this.grpc = grpc;
     this.rest = api !== grpc;
-    /** What the broker behind the gateway cannot do, and refuses. */
+    /** Features that the broker does not support and rejects. */
     this.lacking = lacking;
     /** Whether the gateway is beegate itself. */
     this.beegate = beegate;
@@ -32,17 +32,17 @@ class Tour {
     this.equal = equal;
   }
 
-  /** Whether the broker cannot do this; where it can, the tour does it. */
+  /** Whether the broker does not support a feature. The tour tests all supported ones. */
   lacks(what) {
     return this.lacking.includes(what);
   }
 
-  /** A name of this tour, which no other uses. */
+  /** A name that is unique to this tour. */
   name(word) {
     return this.prefix + word;
   }
 
-  /** A resource with names of this tour. */
+  /** A resource with this tour's names substituted. */
   resource(file, prefix = this.prefix) {
     const text = readFileSync(join(RESOURCES, file), 'utf8');
     return { name: file, content: text.replaceAll('"tour-', `"${prefix}`) };
@@ -52,7 +52,7 @@ class Tour {
     return (await this.api.create({ process: this.name(process), variables })).instance;
   }
 
-  /** Waits until all partitions know a process: deployments reach the others a little later. */
+  /** Waits until a deployed process has reached all partitions. */
   async known(process, version) {
     const deadline = Date.now() + PATIENCE;
     for (let inARow = 0; inARow < ENOUGH; inARow += 1) {
@@ -67,7 +67,7 @@ class Tour {
     }
   }
 
-  /** Takes the one job of a type, waiting for it. */
+  /** Waits for the one job of a type and activates it. */
   async take(type, fetch) {
     const timeout = JOB_TIMEOUT;
     const ask = { type: this.name(type), timeout, requestTimeout: PATIENCE, fetch };
@@ -81,7 +81,7 @@ class Tour {
     await this.api.complete((await this.take('second')).key);
   }
 
-  /** The command is refused with this code and in these words. */
+  /** Checks that the command is rejected with this code and message. */
   async refused(code, words, command, what, api = this.api) {
     let found;
     try {
@@ -94,15 +94,15 @@ class Tour {
     check(so, so ? what : `${what}: expected ${code}, ${words}; found ${JSON.stringify(found)}`);
   }
 
-  /** The embedded broker says that it does not know this command. */
+  /** Checks that the embedded broker reports this command as unsupported. */
   notEmbedded(command, what) {
     const words = 'the embedded broker does not support it';
-    return this.refused('state', words, command, `${what} is refused in clear words`);
+    return this.refused('state', words, command, `${what} is rejected with a clear message`);
   }
 
   /**
-   * Carries out a command for something whose key no client can read: an incident, a user task.
-   * Keys of a partition are counted up, so it is one of the last before one that is read now.
+   * Runs a command on an entity whose key clients cannot read, such as an incident or a user task.
+   * Keys are sequential within a partition, so it is one of the last few before a fresh key.
    */
   async guess(scope, command) {
     const { key: newest } = await this.grpc.set(scope, { asked: true }, true);

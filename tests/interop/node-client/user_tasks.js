@@ -18,7 +18,7 @@ async function tour(tour) {
   const userTaskKey = await tour.guess(instance, (key) => assign(key, 'Jürgen'));
   tour.check(BigInt(userTaskKey) > BigInt(instance), 'a user task is assigned');
   const taken = () => assign(userTaskKey, 'Ada', { allowOverride: false });
-  await tour.refused('state', 'it has already been assigned', taken, 'not over another');
+  await tour.refused('state', 'it has already been assigned', taken, 'an assignee is not overridden');
   await client.unassignUserTask({ userTaskKey });
   await assign(userTaskKey, 'Ada', { allowOverride: false, action: 'claim' });
   tour.check(true, 'an unassigned one is claimed');

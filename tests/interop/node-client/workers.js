@@ -6,14 +6,14 @@ const JOBS = 60;
 
 /** Workers that poll, and workers with a stream: every job is handled, and handled once. */
 async function tour(tour) {
-  // Over REST the library's worker looks for the key by a name that 8.6 does not send.
+  // Over REST, the library's worker reads the key from a field that 8.6 does not send.
   if (tour.rest && !tour.beegate) return;
   await worker(tour, 'polling', (...how) => tour.api.worker(...how));
   if (!tour.rest) await worker(tour, 'streaming', (...how) => tour.api.stream(...how));
 }
 
 async function worker(tour, kind, open) {
-  // A poll may outlive its worker and take jobs for it: each kind has a type of its own.
+  // A poll may outlive its worker and activate jobs, so each kind has its own job type.
   await tour.api.deploy([tour.resource('tasks.bpmn', tour.name(kind))]);
   await tour.known(tour.name(`${kind}none`), 1);
   const keys = [];
@@ -38,7 +38,7 @@ async function worker(tour, kind, open) {
     await opened.close();
   }
   await pause(300); // for jobs that come twice
-  tour.equal(JOBS, keys.length, 'opened anew it handles the rest');
+  tour.equal(JOBS, keys.length, 'a reopened worker handles the rest');
   tour.equal(JOBS, new Set(keys).size, 'none twice');
   const expected = Array.from({ length: JOBS }, (_, n) => n);
   tour.equal(expected, numbers.sort((a, b) => a - b), 'each with its variables');
