@@ -4,7 +4,7 @@ import java.time.Instant;
 
 /** The brokers' clock, pinned and reset. */
 final class Clock {
-  /** A reset goes to one partition, in turn: so many reach the one that was pinned. */
+  /** Resets go to partitions round robin; this many are sure to reach the pinned one. */
   private static final int RESETS = 30;
 
   private Clock() {}

@@ -9,7 +9,7 @@ import ${library}.api.command.SetVariablesCommandStep1;
 import ${library}.api.response.ActivatedJob;
 import java.util.Map;
 
-/** What the libraries have from 8.6 on. That of 8.5 has another class of this name. */
+/** Features of the libraries since 8.6. The 8.5 module has a stub with the same name. */
 final class Since86 {
   private Since86() {}
 
@@ -34,7 +34,7 @@ final class Since86 {
   static void prioritize(Tour tour, long task) {
     Library.update(tour.client, task).priority(80).send().join();
     var priority = Library.update(tour.client, task).priority(101);
-    tour.refusedOnRest(INVALID_ARGUMENT, "[0,100]", priority, "a priority over 100 is refused");
+    tour.refusedOnRest(INVALID_ARGUMENT, "[0,100]", priority, "a priority over 100 is rejected");
   }
 
   static void clock(Tour tour) {
@@ -44,7 +44,7 @@ final class Since86 {
   static void correlated(Tour tour) {
     var client = tour.client;
     long instance = tour.start("message", Map.of("order", "k-4"));
-    // The subscription is opened after the creation was answered.
+    // The subscription is opened after the creation's response is sent.
     var correlate =
         client
             .newCorrelateMessageCommand()

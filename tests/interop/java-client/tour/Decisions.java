@@ -14,7 +14,7 @@ final class Decisions {
       tour.notEmbedded(unknown, tour.rest, "evaluating a decision");
       return;
     }
-    tour.refused(INVALID_ARGUMENT, "no decision found", unknown, "an unknown decision is refused");
+    tour.refused(INVALID_ARGUMENT, "no decision found", unknown, "an unknown decision is rejected");
     var byId =
         tour.client
             .newEvaluateDecisionCommand()
@@ -23,7 +23,7 @@ final class Decisions {
             .send()
             .join();
     tour.equal("\"large\"", byId.getDecisionOutput(), "a decision is evaluated by id");
-    tour.equal(tour.name("decision"), byId.getDecisionId(), "the answer names it");
+    tour.equal(tour.name("decision"), byId.getDecisionId(), "the response names it");
     tour.equal("", byId.getFailureMessage(), "without failure");
     var evaluated = byId.getEvaluatedDecisions().get(0);
     tour.equal("12", evaluated.getEvaluatedInputs().get(0).getInputValue(), "with its input");

@@ -8,7 +8,7 @@ import java.util.stream.Collectors;
 
 /** Topology; resources deployed and deleted. */
 final class Deployments {
-  /** Files by what a broker must be able to do for them. */
+  /** Resource files by the broker feature that they require. */
   private static final Map<String, String> MORE =
       Map.of(
           "decision", "decision.dmn",
@@ -108,21 +108,21 @@ final class Deployments {
     var broken =
         tour.client.newDeployResourceCommand().addResourceStringUtf8("<nothing", "broken.bpmn");
     var words = "Expected to deploy new resources, but encountered the following errors";
-    tour.refused(INVALID_ARGUMENT, words, broken, "a broken resource is refused");
+    tour.refused(INVALID_ARGUMENT, words, broken, "a broken resource is rejected");
     for (var more : MORE.entrySet()) {
       if (tour.lacks(more.getKey())) {
         var file = more.getValue();
         var text = file.endsWith(".bpmn") ? "currently not supported" : "runs BPMN only";
         var deploy =
             tour.client.newDeployResourceCommand().addResourceStringUtf8(tour.resource(file), file);
-        tour.refused(INVALID_ARGUMENT, text, deploy, file + " is refused in clear words");
+        tour.refused(INVALID_ARGUMENT, text, deploy, file + " is rejected with a clear message");
       }
     }
   }
 
   private void deletion() {
     var bpmn = tour.resource("tasks.bpmn").replace(tour.name(""), tour.name("deleted-"));
-    // The JVM gateway of 8.6 does not understand how the libraries write such a name over REST.
+    // The 8.6 JVM gateway cannot parse the libraries' REST encoding of such a name.
     var name = tour.beegate || !tour.rest ? "gelöscht.bpmn" : "deleted.bpmn";
     var deploy = tour.client.newDeployResourceCommand().addResourceStringUtf8(bpmn, name);
     var deployed = deploy.send().join().getProcesses();

@@ -6,7 +6,7 @@ import static beegate.tour.Refusal.NOT_FOUND;
 import java.util.List;
 import java.util.Map;
 
-/** Process instances: created in all ways, cancelled, modified, migrated; their variables. */
+/** Process instances: creation, cancellation, modification, migration and variables. */
 final class Instances {
   private final Tour tour;
 
@@ -29,7 +29,7 @@ final class Instances {
     var create = tour.client.newCreateInstanceCommand();
     var first = create.bpmnProcessId(tour.name("none")).version(1).send().join();
     tour.equal(1, first.getVersion(), "an instance of a version");
-    tour.equal(tour.name("none"), first.getBpmnProcessId(), "the answer names the process");
+    tour.equal(tour.name("none"), first.getBpmnProcessId(), "the response names the process");
     tour.equal("<default>", first.getTenantId(), "and the tenant");
     create = tour.client.newCreateInstanceCommand();
     var latest =
@@ -45,7 +45,7 @@ final class Instances {
     var byKey = create.processDefinitionKey(first.getProcessDefinitionKey()).send().join();
     tour.equal(1, byKey.getVersion(), "an instance by the key of its definition");
     tour.check(
-        byKey.getProcessInstanceKey() != first.getProcessInstanceKey(), "instances have own keys");
+        byKey.getProcessInstanceKey() != first.getProcessInstanceKey(), "instances have distinct keys");
   }
 
   private void results() {
@@ -86,22 +86,22 @@ final class Instances {
             .requestTimeout(Tour.PATIENCE)
             .send()
             .join();
-    tour.equal(Map.of("yes", true), some.getVariablesAsMap(), "or those that were asked for");
+    tour.equal(Map.of("yes", true), some.getVariablesAsMap(), "or only the requested ones");
   }
 
   private void refused() {
     var client = tour.client;
     var unknown = client.newCreateInstanceCommand().bpmnProcessId("nobody-knows").latestVersion();
     var words = "Expected to find process definition with process ID 'nobody-knows'";
-    tour.refused(NOT_FOUND, words, unknown, "an unknown process is refused");
+    tour.refused(NOT_FOUND, words, unknown, "an unknown process is rejected");
     var tenant = client.newCreateInstanceCommand().bpmnProcessId(tour.name("none")).latestVersion();
     words = "multi-tenancy is disabled";
-    tour.refused(INVALID_ARGUMENT, words, tenant.tenantId("other"), "another tenant is refused");
+    tour.refused(INVALID_ARGUMENT, words, tenant.tenantId("other"), "another tenant is rejected");
     var element =
         client.newCreateInstanceCommand().bpmnProcessId(tour.name("none")).latestVersion();
     words = "no element found with id 'nowhere'";
     var start = element.startBeforeElement("nowhere");
-    tour.refused(INVALID_ARGUMENT, words, start, "an unknown start element is refused");
+    tour.refused(INVALID_ARGUMENT, words, start, "an unknown start element is rejected");
     var cancelled = tour.start("message", Map.of("order", tour.name("cancelled")));
     Since86.refer(client.newCancelInstanceCommand(cancelled), 8).send().join();
     words = "Expected to cancel a process instance with key '" + cancelled + "'";
@@ -133,22 +133,22 @@ final class Instances {
     var set = client.newSetVariablesCommand(scope).variables("{\"near\": 3}").local(true);
     var done = Since86.refer(set, 9).send().join();
     tour.check(tour.rest || done.getKey() > 0, "variables are set"); // REST answers without a body
-    // They are in the job once it is handed out anew.
+    // The job has them once it is activated again.
     var first = retake(job.getKey());
     tour.equal(
         Map.of("kept", 1, "global", 2, "near", 3), first, "a task sees local and outer variables");
     var second = tour.take("second").getVariablesAsMap();
     tour.equal(Map.of("kept", 1, "global", 2), second, "local ones end with their task");
     var unknown = client.newSetVariablesCommand(1L << 51).variables(Map.of("a", 1));
-    tour.refused(NOT_FOUND, "no such element was found", unknown, "of an unknown element: refused");
+    tour.refused(NOT_FOUND, "no such element was found", unknown, "an unknown element is rejected");
     client.newCancelInstanceCommand(instance).send().join();
   }
 
-  /** Fails the job back, takes it anew and completes it. */
+  /** Fails the job, activates it again and completes it. */
   private Map<String, Object> retake(long failed) {
     tour.client.newFailCommand(failed).retries(3).send().join();
     var job = tour.take("first");
-    tour.equal(failed, job.getKey(), "a failed job is handed out anew");
+    tour.equal(failed, job.getKey(), "a failed job is activated again");
     tour.client.newCompleteCommand(job).send().join();
     return job.getVariablesAsMap();
   }
@@ -172,9 +172,9 @@ final class Instances {
     }
     modify.send().join();
     var second = tour.take("second");
-    tour.equal("yes", second.getVariable("modified"), "a modified instance goes on elsewhere");
+    tour.equal("yes", second.getVariable("modified"), "a modified instance continues at another element");
     var gone = client.newCompleteCommand(first);
-    tour.refused(NOT_FOUND, "no such job was found", gone, "and what was terminated is gone");
+    tour.refused(NOT_FOUND, "no such job was found", gone, "and the terminated element's job is gone");
     client.newCompleteCommand(second).send().join();
     var ended = client.newModifyProcessInstanceCommand(instance).activateElement("second");
     tour.refused(
@@ -206,7 +206,7 @@ final class Instances {
               .migrationPlan(target)
               .addMappingInstruction("first", "nowhere");
       var words = "Expected to migrate process instance";
-      tour.refused(INVALID_ARGUMENT, words, partly, "a plan to an unknown element is refused");
+      tour.refused(INVALID_ARGUMENT, words, partly, "a plan to an unknown element is rejected");
     }
     client.newCancelInstanceCommand(old.getProcessInstanceKey()).send().join();
   }

@@ -50,7 +50,7 @@ final class Jobs {
             .getJobs();
     tour.equal(1, jobs.size(), "a job is activated");
     var job = jobs.get(0);
-    tour.equal(Map.of("amount", 5, "order", "o-1"), job.getVariablesAsMap(), "with what was asked");
+    tour.equal(Map.of("amount", 5, "order", "o-1"), job.getVariablesAsMap(), "with the requested variables");
     tour.equal(tour.name("first"), job.getType(), "its type");
     tour.equal(Map.of("currency", "EUR"), job.getCustomHeaders(), "its headers");
     tour.equal("Fräulein Smilla", job.getWorker(), "its worker");
@@ -58,10 +58,10 @@ final class Jobs {
     tour.equal("first", job.getElementId(), "its element");
     tour.equal(instance, job.getProcessInstanceKey(), "its instance");
     tour.equal(tour.name("two"), job.getBpmnProcessId(), "its process");
-    tour.equal(2, job.getProcessDefinitionVersion(), "the version of it");
+    tour.equal(2, job.getProcessDefinitionVersion(), "its process version");
     tour.equal("<default>", job.getTenantId(), "its tenant");
     long deadline = job.getDeadline() - began - Tour.JOB_TIMEOUT.toMillis();
-    tour.check(Math.abs(deadline) < 20_000, "and the end of its timeout");
+    tour.check(Math.abs(deadline) < 20_000, "and its deadline");
     client.newCompleteCommand(job).variables(Map.of("paid", "ja, für 🐝")).send().join();
     var second = tour.take("second");
     tour.equal("ja, für 🐝", second.getVariable("paid"), "a completed job leaves its variables");
@@ -113,7 +113,7 @@ final class Jobs {
     fail.send().join();
     var again = tour.take("first");
     long took = (System.nanoTime() - began) / 1_000_000;
-    tour.equal(job.getKey(), again.getKey(), "a failed job comes again");
+    tour.equal(job.getKey(), again.getKey(), "a failed job is activated again");
     tour.check(took >= 650 && took < 10_000, "after its backoff");
     tour.equal(2, again.getRetries(), "with one retry less");
     tour.equal(true, again.getVariable("failed"), "and the variables of the failure");
@@ -128,10 +128,10 @@ final class Jobs {
     Since86.refer(client.newUpdateRetriesCommand(job.getKey()).retries(6), 11).send().join();
     Since86.update(tour, job);
     client.newUpdateRetriesCommand(job).retries(8).send().join();
-    // A timeout of no time gives the job back.
+    // A zero timeout releases the job.
     client.newUpdateTimeoutCommand(job).timeout(Duration.ofMillis(1)).send().join();
     var again = tour.take("first");
-    tour.equal(job.getKey(), again.getKey(), "a job whose timeout was cut short comes again");
+    tour.equal(job.getKey(), again.getKey(), "a job whose timeout was shortened is activated again");
     tour.equal(8, again.getRetries(), "with the retries that it was given");
     var none = client.newUpdateRetriesCommand(job.getKey()).retries(0);
     tour.refused(INVALID_ARGUMENT, "positive amount of retries", none, "no retries: refused");
@@ -148,7 +148,7 @@ final class Jobs {
     client.newUpdateRetriesCommand(job).retries(1).send().join();
     long incident = tour.guess(instance, key -> client.newResolveIncidentCommand(key));
     var again = tour.take("first");
-    tour.equal(job.getKey(), again.getKey(), "resolving the incident brings the job back");
+    tour.equal(job.getKey(), again.getKey(), "resolving the incident makes the job available again");
     var resolved = client.newResolveIncidentCommand(incident);
     tour.refused(NOT_FOUND, "no such incident was found", resolved, "it is resolved once");
     finish(again);
@@ -197,7 +197,7 @@ final class Jobs {
             .workerName("stream")
             .fetchVariables("n")
             .send();
-    // A stream takes a moment to reach every broker: until then jobs wait for a poll.
+    // A stream takes a moment to register with every broker. Until then, jobs wait for a poll.
     int started = 0;
     long deadline = System.nanoTime() + Tour.PATIENCE.toNanos();
     while (received.isEmpty() && System.nanoTime() < deadline) {
@@ -205,9 +205,9 @@ final class Jobs {
       started += 1;
       Tour.pause(100);
     }
-    tour.check(!received.isEmpty(), "a stream brings a job");
+    tour.check(!received.isEmpty(), "a stream delivers a job");
     var job = received.get(0);
-    tour.equal(java.util.Set.of("n"), job.getVariablesAsMap().keySet(), "with what was asked for");
+    tour.equal(java.util.Set.of("n"), job.getVariablesAsMap().keySet(), "with the requested variables");
     tour.equal("stream", job.getWorker(), "for its worker");
     stream.cancel(true);
     Tour.pause(200);
@@ -217,7 +217,7 @@ final class Jobs {
     for (int rest = received.size(); rest < started; rest++) {
       tour.client.newCompleteCommand(tour.take("work")).send().join();
     }
-    tour.check(true, "what the stream did not bring is there for polls");
+    tour.check(true, "jobs that the stream did not deliver can be polled");
   }
 
   private void finish(ActivatedJob job) {

@@ -6,7 +6,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
-/** Variables as large as they may be, and larger. */
+/** Variables at and above the size limit. */
 final class Limits {
   private static final int LARGE = 1_800_000;
   private static final int MAXIMUM = 4 * 1024 * 1024;
@@ -29,7 +29,7 @@ final class Limits {
     var job = tour.take("work");
     tour.equal(text, job.getVariable("text"), "a variable of 1.8 MB reaches the worker");
     tour.client.newCompleteCommand(job).send().join();
-    // It reaches the broker, which cannot write it twice, as command and as event.
+    // It reaches the broker, where the command and its event together exceed the batch size.
     var most = Map.<String, Object>of("text", "x".repeat(MAXIMUM - 4096));
     var publish = tour.client.newPublishMessageCommand().messageName(tour.name("paid"));
     var message = publish.correlationKey("large").variables(most).timeToLive(Duration.ZERO);
@@ -49,13 +49,13 @@ final class Limits {
     } catch (ProblemException error) {
       found = error.code() + " " + error.details().getTitle();
     }
-    // beegate reads no body over its limit, the JVM gateway reads it and refuses it later.
+    // beegate does not read a body over its limit; the JVM gateway reads it and rejects it later.
     var expected =
         List.of(
             "RESOURCE_EXHAUSTED gRPC message exceeds maximum size",
             "500 MALFORMED_REQUEST",
             "413 ");
     var known = expected.stream().anyMatch(found::startsWith);
-    tour.check(known, "what is over 4 MB is refused: " + found);
+    tour.check(known, "a request over 4 MB is rejected: " + found);
   }
 }

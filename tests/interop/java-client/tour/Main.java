@@ -4,10 +4,10 @@ import java.net.URI;
 import java.util.List;
 
 /**
- * The tour that Camunda's Java library takes through a running gateway, over gRPC and then over
- * REST. Addresses come from the environment: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_REST
- * (URL), BEEGATE_TOUR_MONITORING (set where the gateway is beegate). BEEGATE_TOUR_LACKS lists, with
- * commas between, what the broker behind cannot do.
+ * Tests a running gateway with Camunda's Java library, over gRPC and then over REST. Addresses come
+ * from the environment: BEEGATE_TOUR_GRPC (host:port), BEEGATE_TOUR_REST (URL) and
+ * BEEGATE_TOUR_MONITORING (set if the gateway is beegate). BEEGATE_TOUR_LACKS is a comma-separated
+ * list of features that the broker does not support.
  */
 public final class Main {
   private Main() {}

@@ -74,7 +74,7 @@ final class Messages {
               .timeToLive(Duration.ofMinutes(5));
       if (again) {
         var words = "Expected to publish a new message with id 'only-once'";
-        tour.refused(ALREADY_EXISTS, words, publish, "a message id is taken once");
+        tour.refused(ALREADY_EXISTS, words, publish, "a duplicate message id is rejected");
       } else {
         publish.send().join();
       }

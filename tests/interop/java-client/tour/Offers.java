@@ -6,7 +6,9 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 
-/** Java's own HTTP client, which offers HTTP/2 with each request to a server that it does not know. */
+/**
+ * Java's built-in HTTP client, which offers an HTTP/2 upgrade with each request to a new server.
+ */
 final class Offers {
   private static final int REQUESTS = 500;
 
@@ -22,12 +24,12 @@ final class Offers {
               .header("Content-Type", "application/json")
               .POST(HttpRequest.BodyPublishers.ofString(body))
               .build();
-      // It does not repeat a POST, so a connection that closes without a word fails one.
+      // It does not retry a POST, so a connection that closes without notice fails a request.
       var answer = client.send(request, HttpResponse.BodyHandlers.ofString());
       if (answer.statusCode() != 200) {
         throw new AssertionError("answered " + answer.statusCode() + " " + answer.body());
       }
     }
-    Tap.check(true, REQUESTS + " requests that offer HTTP/2 are answered");
+    Tap.check(true, REQUESTS + " requests that offer HTTP/2 get a response");
   }
 }

@@ -2,7 +2,7 @@ package beegate.tour;
 
 import java.util.Objects;
 
-/** Counts the facts that hold; one that does not ends the tour. */
+/** Counts passing checks; a failing check ends the tour. */
 final class Tap {
   private static int passed;
 

@@ -18,21 +18,21 @@ import java.util.function.BooleanSupplier;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
 
-/** One tour: its client, its names, and what all steps need. */
+/** One tour: its client, its resource names, and helpers for all steps. */
 final class Tour {
   /** Long enough for a busy machine. */
   static final Duration PATIENCE = Duration.ofSeconds(20);
-  /** So many instances in a row, started round robin, and every partition had one. */
+  /** Instances start round robin, so this many successes in a row cover every partition. */
   private static final int ENOUGH = 12;
-  /** No job comes back by itself while the tour lasts. */
+  /** Long enough that no job times out during the tour. */
   static final Duration JOB_TIMEOUT = Duration.ofMinutes(30);
 
   private static final Path RESOURCES = Path.of("tests", "interop", "resources", "clients");
 
   final ${client} client;
-  /** Whether commands go over REST where the library can. */
+  /** Whether commands use REST where the library supports it. */
   final boolean rest;
-  /** What the broker behind the gateway cannot do, and refuses. */
+  /** Features that the broker does not support and rejects. */
   private final List<String> lacking;
   /** Whether the gateway is beegate itself. */
   final boolean beegate;
@@ -46,7 +46,7 @@ final class Tour {
     this.beegate = beegate;
   }
 
-  /** Whether the broker cannot do this; where it can, the tour does it. */
+  /** Whether the broker does not support a feature. The tour tests all supported ones. */
   boolean lacks(String what) {
     return lacking.contains(what);
   }
@@ -59,12 +59,12 @@ final class Tour {
     Tap.equal(expected, found, what);
   }
 
-  /** A name of this tour, which no other uses. */
+  /** A name that is unique to this tour. */
   String name(String word) {
     return prefix + word;
   }
 
-  /** A resource with names of this tour. */
+  /** A resource with this tour's names substituted. */
   String resource(String file) {
     try {
       return Files.readString(RESOURCES.resolve(file)).replace("\"tour-", "\"" + prefix);
@@ -73,7 +73,7 @@ final class Tour {
     }
   }
 
-  /** Waits until all partitions know a process: deployments reach the others a little later. */
+  /** Waits until a deployed process has reached all partitions. */
   void known(String process, int version) {
     long deadline = System.nanoTime() + PATIENCE.toNanos();
     int inARow = 0;
@@ -104,7 +104,7 @@ final class Tour {
         .getProcessInstanceKey();
   }
 
-  /** Takes the one job of a type, waiting for it. */
+  /** Waits for the one job of a type and activates it. */
   ActivatedJob take(String type) {
     List<ActivatedJob> jobs =
         client
@@ -123,12 +123,12 @@ final class Tour {
     return jobs.get(0);
   }
 
-  /** The command is refused, with the library's exception for it, and in these words. */
+  /** Checks that the command is rejected with the matching exception and this message. */
   void refused(Refusal refusal, String words, FinalCommandStep<?> command, String what) {
     refused(refusal, words, command, rest, what);
   }
 
-  /** The same for a command that the library sends over REST only. */
+  /** Like {@code refused}, for a command that the library only sends over REST. */
   void refusedOnRest(Refusal refusal, String words, FinalCommandStep<?> command, String what) {
     refused(refusal, words, command, true, what);
   }
@@ -138,7 +138,7 @@ final class Tour {
     String found;
     try {
       command.send().join();
-      throw new AssertionError(what + ": it was not refused");
+      throw new AssertionError(what + ": it was not rejected");
     } catch (RuntimeException error) {
       found = told(error);
     }
@@ -149,7 +149,7 @@ final class Tour {
     check(true, what);
   }
 
-  /** What the gateway said; over REST the library of 8.5 wraps its exception. */
+  /** The gateway's error message. Over REST, the 8.5 library wraps its exception. */
   private static String told(RuntimeException thrown) {
     var error = thrown instanceof CompletionException ? thrown.getCause() : thrown;
     if (error instanceof ClientStatusException status) {
@@ -161,15 +161,15 @@ final class Tour {
     throw thrown;
   }
 
-  /** The embedded broker says that it does not know this command. */
+  /** Checks that the embedded broker reports this command as unsupported. */
   void notEmbedded(FinalCommandStep<?> command, boolean onRest, String what) {
     String words = "the embedded broker does not support it";
-    refused(Refusal.INVALID_STATE, words, command, onRest, what + " is refused in clear words");
+    refused(Refusal.INVALID_STATE, words, command, onRest, what + " is rejected with a clear message");
   }
 
   /**
-   * Carries out a command for something whose key no client can read: an incident, a user task.
-   * Keys of a partition are counted up, so it is one of the last before one that is read now.
+   * Runs a command on an entity whose key clients cannot read, such as an incident or a user task.
+   * Keys are sequential within a partition, so it is one of the last few before a fresh key.
    */
   long guess(long scope, LongFunction<FinalCommandStep<?>> command) {
     var set = Since86.overGrpc(client.newSetVariablesCommand(scope));

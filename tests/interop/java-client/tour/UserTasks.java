@@ -5,7 +5,7 @@ import static beegate.tour.Refusal.NOT_FOUND;
 
 import java.util.Map;
 
-/** User tasks, which are commands over REST in every mode. */
+/** User tasks, whose commands always use REST. */
 final class UserTasks {
   private UserTasks() {}
 
@@ -25,7 +25,7 @@ final class UserTasks {
     long task = tour.guess(instance, key -> Library.assign(client, key).assignee("Jürgen"));
     tour.check(task > instance, "a user task is assigned");
     var taken = Library.assign(client, task).assignee("Ada").allowOverride(false);
-    tour.refusedOnRest(INVALID_STATE, "it has already been assigned", taken, "not over another");
+    tour.refusedOnRest(INVALID_STATE, "it has already been assigned", taken, "an assignee is not overridden");
     Library.unassign(client, task).send().join();
     Library.assign(client, task).assignee("Ada").allowOverride(false).action("claim").send().join();
     tour.check(true, "an unassigned one is claimed");

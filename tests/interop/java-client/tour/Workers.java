@@ -33,7 +33,7 @@ final class Workers {
   }
 
   private void run() {
-    // A poll outlives its worker and takes jobs for it: each kind has a type of its own.
+    // A poll may outlive its worker and activate jobs, so each kind has its own job type.
     var bpmn = tour.resource("tasks.bpmn").replace(tour.name(""), tour.name(kind));
     tour.client.newDeployResourceCommand().addResourceStringUtf8(bpmn, "work.bpmn").send().join();
     tour.known(tour.name(kind + "none"), 1);
@@ -45,7 +45,7 @@ final class Workers {
     }
     start(JOBS / 2, JOBS);
     try (var worker = open()) {
-      String what = "another takes over what came in between";
+      String what = "another worker handles the jobs created in between";
       Tour.eventually(what, () -> numbers.size() >= JOBS, () -> numbers);
     }
     Tour.pause(300); // for jobs that come twice

@@ -19,18 +19,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * Load of a gRPC client that balances by itself: dials BEEGATE_TOUR_TARGET (xds:///...) with the bootstrap
- * in GRPC_XDS_BOOTSTRAP_CONFIG and asks for the fleet until its standard input ends. With BEEGATE_TOUR_CA
- * it uses TLS and trusts the authority in that file.
+ * Load from a gRPC client with client-side load balancing. Dials BEEGATE_TOUR_TARGET (xds:///...)
+ * with the bootstrap in GRPC_XDS_BOOTSTRAP_CONFIG and requests the fleet until standard input
+ * closes. If BEEGATE_TOUR_CA is set, it uses TLS and trusts the CA in that file.
  *
- * <p>The channel is as grpc-java has it by default: no retry policy, no wait for ready. The first
- * failures are printed, and any failure ends it with exit code 1.
+ * <p>The channel uses grpc-java's defaults: no retry policy, no wait for ready. The first failures
+ * are printed, and any failure results in exit code 1.
  */
 public final class Main {
   private static final int PAUSE_MILLIS = 5;
   private static final int PATIENCE_SECONDS = 20;
 
-  /** Messages as they are on the wire: an empty one asks for everything. */
+  /** Passes messages as raw bytes. An empty request asks for everything. */
   private static final MethodDescriptor.Marshaller<byte[]> BYTES =
       new MethodDescriptor.Marshaller<>() {
         @Override

@@ -8,7 +8,7 @@ import io.camunda.process.test.api.CamundaProcessTest;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** A decision that no process asks for is found by what its caller got. */
+/** A standalone decision evaluation is found through its response. */
 @CamundaProcessTest
 class DecisionTest {
   private CamundaClient client;

@@ -15,7 +15,7 @@ import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Each test finds a broker that knows of none of the others. */
+/** Each test starts with an empty broker. */
 @CamundaProcessTest
 class OrderTest {
   private CamundaClient client;

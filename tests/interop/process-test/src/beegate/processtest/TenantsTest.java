@@ -10,7 +10,7 @@ import io.camunda.process.test.api.CamundaProcessTestContext;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** A tenant has processes of its own; needs a broker where requests name tenants. */
+/** Each tenant has its own processes. Needs a broker with multi-tenancy enabled. */
 @CamundaProcessTest
 class TenantsTest {
   private CamundaClient client;

@@ -7,7 +7,7 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Map;
 
-/** Documents, which are REST in every mode: stored alone and together, read, linked, deleted. */
+/** Documents, which always use REST: single and batch upload, download, links and deletion. */
 final class Documents {
   private static final String TEXT = "Grüße, 世界 🐝\n";
 
@@ -45,8 +45,8 @@ final class Documents {
     tour.equal("grüße.txt", metadata.getFileName(), "its name");
     tour.equal("text/plain", metadata.getContentType(), "its type");
     tour.equal(Map.of("pages", 1, "draft", true), metadata.getCustomProperties(), "its properties");
-    tour.check(metadata.getExpiresAt() != null, "and its end");
-    tour.check(document.getContentHash() != null, "its hash is told");
+    tour.check(metadata.getExpiresAt() != null, "and its expiry");
+    tour.check(document.getContentHash() != null, "its hash is returned");
     tour.equal(TEXT, read(document), "it is read");
     var link = client.newCreateDocumentLinkCommand(document).timeToLive(Duration.ofMinutes(1));
     tour.refusedOnRest(Refusal.INVALID_ARGUMENT, "", link, "a store in memory has no links");

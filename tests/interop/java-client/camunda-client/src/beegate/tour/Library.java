@@ -10,12 +10,12 @@ import io.camunda.client.api.response.StatusResponse;
 import java.net.URI;
 import java.time.Instant;
 
-/** What camunda-client-java names otherwise than zeebe-client-java. */
+/** Adapts the tour to the names of camunda-client-java. */
 final class Library {
   static final String NAME = "camunda-client-java ${library.version}";
-  /** Whether it can do everything over REST. */
+  /** Whether the library supports every command over REST. */
   static final boolean REST = true;
-  /** Whether the gateway of 8.6 serves it over REST. */
+  /** Whether an 8.6 gateway supports this library over REST. */
   static final boolean REST_OF_8_6 = false;
 
   private Library() {}
@@ -52,7 +52,7 @@ final class Library {
     return client.newResetClockCommand();
   }
 
-  /** What only this library can call. */
+  /** Tests the calls that only this library has. */
   static void more(Tour tour) {
     if (tour.beegate) {
       var status = tour.client.newStatusRequest().send().join().getStatus();

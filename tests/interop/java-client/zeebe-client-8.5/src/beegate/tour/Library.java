@@ -7,7 +7,9 @@ import io.camunda.zeebe.client.api.command.UnassignUserTaskCommandStep1;
 import io.camunda.zeebe.client.api.command.UpdateUserTaskCommandStep1;
 import java.net.URI;
 
-/** The library of 8.5, which has user tasks over REST (under {@code /v1}) and all else over gRPC. */
+/**
+ * The 8.5 library, which uses REST (under {@code /v1}) for user tasks and gRPC for everything else.
+ */
 final class Library {
   static final String NAME = "zeebe-client-java ${library.version}";
   static final boolean REST = false;
@@ -40,7 +42,7 @@ final class Library {
     return client.newUserTaskCompleteCommand(key);
   }
 
-  /** What only this library can call. */
+  /** Tests the calls that only this library has. */
   static void more(Tour tour) {
     if (!tour.rest) {
       var deployed =

@@ -3,7 +3,7 @@ package beegate.tour;
 import ${library}.api.command.SetVariablesCommandStep1;
 import ${library}.api.response.ActivatedJob;
 
-/** What the library of 8.5 does without. */
+/** Stubs for the features that the 8.5 library lacks. */
 final class Since86 {
   private Since86() {}
 
@@ -11,7 +11,7 @@ final class Since86 {
     return command;
   }
 
-  /** It knows no other way. */
+  /** The library only sends this command over gRPC. */
   static SetVariablesCommandStep1 overGrpc(SetVariablesCommandStep1 command) {
     return command;
   }

@@ -9,12 +9,12 @@ import io.camunda.zeebe.client.api.command.UpdateUserTaskCommandStep1;
 import java.net.URI;
 import java.time.Instant;
 
-/** What zeebe-client-java names otherwise than camunda-client-java. */
+/** Adapts the tour to the names of zeebe-client-java. */
 final class Library {
   static final String NAME = "zeebe-client-java ${library.version}";
-  /** Whether it can do everything over REST. */
+  /** Whether the library supports every command over REST. */
   static final boolean REST = true;
-  /** Whether the gateway of 8.6 serves it over REST. */
+  /** Whether an 8.6 gateway supports this library over REST. */
   static final boolean REST_OF_8_6 = NAME.contains(" 8.6.");
 
   private Library() {}
@@ -52,7 +52,7 @@ final class Library {
     return client.newClockResetCommand();
   }
 
-  /** What only this library can call. */
+  /** Tests the calls that only this library has. */
   static void more(Tour tour) {
     if (!tour.rest) {
       var deployed =
