@@ -25,7 +25,7 @@ _TOO_LARGE = (
     {"status": 413},
 )
 _LIMIT_NAMED = ("the response names the limit", {"status": 413})
-OTHERWISE: dict = {
+INTENDED_DIFFERENCES: dict = {
     "rest/02-deployments/larger than 4 MB": _LIMIT_NAMED,
     "rest/03-process-instances/requestTimeout is ignored: the gateway default of 15 s applies": (
         "requestTimeout applies, as in gRPC", {"status": 504}

@@ -16,7 +16,7 @@ from pathlib import Path
 
 RESOURCES = Path(__file__).resolve().parents[1] / "resources" / "elements"
 REST = os.environ["BEEGATE_TOUR_REST"]
-PATIENCE = 40
+TIMEOUT = 40
 
 passed = 0
 over = threading.Event()
@@ -36,8 +36,8 @@ def call(method: str, path: str, body=None, content="application/json"):
     data = json.dumps(body).encode() if isinstance(body, (dict, list)) else body
     request = urllib.request.Request(f"{REST}{path}", data, {"Content-Type": content}, method=method)
     try:
-        with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
-            text = answer.read()
+        with urllib.request.urlopen(request, timeout=TIMEOUT) as response:
+            text = response.read()
     except urllib.error.HTTPError as error:
         raise AssertionError(f"{method} {path}: {error.code} {error.read().decode()}") from None
     return json.loads(text) if text else None
@@ -61,7 +61,7 @@ def start(process: str, **variables):
     """Waits in a separate thread for the final variables of a process instance."""
     result = {}
     body = {"processDefinitionId": process, "variables": variables, "awaitCompletion": True,
-            "requestTimeout": PATIENCE * 1000}
+            "requestTimeout": TIMEOUT * 1000}
 
     def wait() -> None:
         try:
@@ -73,7 +73,7 @@ def start(process: str, **variables):
     thread.start()
 
     def ended(name: str, **expected) -> None:
-        thread.join(PATIENCE)
+        thread.join(TIMEOUT)
         check(result == variables | expected, name, result)
 
     return ended
@@ -107,12 +107,12 @@ def started(path: str, job) -> None:
 
 
 def publish(name: str, key: str, **variables) -> None:
-    body = {"name": name, "correlationKey": key, "timeToLive": PATIENCE * 1000, "variables": variables}
+    body = {"name": name, "correlationKey": key, "timeToLive": TIMEOUT * 1000, "variables": variables}
     call("POST", "/v2/messages/publication", body)
 
 
 def until(what: str, find):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while time.monotonic() < deadline:
         if found := find():
             return found

@@ -23,7 +23,7 @@ LOCK_MS = 5_000
 # Calls that start within this many seconds of a kill may use an already broken connection.
 KILL_WINDOW = 1.0
 # One connection per channel, as if each client were a separate process.
-OWN = [("grpc.use_local_subchannel_pool", 1)]
+SEPARATE_CONNECTION = [("grpc.use_local_subchannel_pool", 1)]
 PROCESS = f"""<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
@@ -72,9 +72,9 @@ class Load:
 
     async def create(self, stub) -> None:
         while self.running:
-            answer, _ = await self.unary("create", stub.CreateProcessInstance, CREATION)
-            if answer:
-                self.created.add(answer.processInstanceKey)
+            response, _ = await self.unary("create", stub.CreateProcessInstance, CREATION)
+            if response:
+                self.created.add(response.processInstanceKey)
             await self.unary("topology", stub.Topology, pb.TopologyRequest())
             await asyncio.sleep(0.03)
 
@@ -100,9 +100,9 @@ class Load:
         self.calls["poll"] = self.calls.get("poll", 0) + 1
         began, jobs = time.monotonic(), 0
         try:
-            async for answer in stub.ActivateJobs(request, timeout=60):
-                jobs += len(answer.jobs)
-                for job in answer.jobs:
+            async for response in stub.ActivateJobs(request, timeout=60):
+                jobs += len(response.jobs)
+                for job in response.jobs:
                     await self.complete(stub, job)
         except grpc.aio.AioRpcError as error:
             self.judge("poll", began, error)
@@ -142,7 +142,7 @@ class Load:
 
 async def main() -> None:
     load = Load()
-    stubs = [GatewayStub(grpc.aio.insecure_channel(GRPC, options=OWN)) for _ in range(12)]
+    stubs = [GatewayStub(grpc.aio.insecure_channel(GRPC, options=SEPARATE_CONNECTION)) for _ in range(12)]
     resource = pb.Resource(name=f"{TYPE}.bpmn", content=PROCESS.encode())
     await stubs[0].DeployResource(pb.DeployResourceRequest(resources=[resource]), timeout=30)
     known, deadline = 0, time.monotonic() + 30

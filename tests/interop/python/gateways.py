@@ -119,8 +119,8 @@ class Gateway:
     def version(self, token: str) -> str:
         """The version in the gateway's topology. Gateways that need no token ignore it."""
         metadata = [["authorization", f"Bearer {token}"]]
-        answer = self.call({"rpc": "Topology", "request": {}, "metadata": metadata}, {})
-        return answer["response"]["gatewayVersion"]
+        response = self.call({"rpc": "Topology", "request": {}, "metadata": metadata}, {})
+        return response["response"]["gatewayVersion"]
 
     def send(self, area: str, step: dict, known: dict) -> dict:
         return self.call(step, known) if area == "grpc" else self.request(step, known)
@@ -147,9 +147,9 @@ class Gateway:
             call = started.future(payload, timeout=deadline, metadata=metadata)
         if "cancel_after_ms" in step:
             threading.Timer(step["cancel_after_ms"] / 1000, call.cancel).start()
-        return self.answer(step, call, method.output_type)
+        return self.outcome(step, call, method.output_type)
 
-    def answer(self, step: dict, call, kind) -> dict:
+    def outcome(self, step: dict, call, kind) -> dict:
         received = []
         try:
             if step["rpc"] in STREAMING:
@@ -160,22 +160,22 @@ class Gateway:
         except (grpc.RpcError, grpc.FutureCancelledError):
             pass  # the status is read below, for success and failure alike
         messages = [self.decoded(message, kind) for message in received]
-        answer = {"code": call.code().name}
-        if answer["code"] != "OK":
-            answer["message"] = call.details()
+        response = {"code": call.code().name}
+        if response["code"] != "OK":
+            response["message"] = call.details()
         if step["rpc"] in STREAMING:
-            answer["response"] = messages
+            response["response"] = messages
         elif messages:
-            answer["response"] = messages[0]
+            response["response"] = messages[0]
         trailers = {}
         for name, value in call.trailing_metadata() or ():
             if name == "grpc-status-details-bin":
                 status = self.pool.FindMessageTypeByName("google.rpc.Status")
-                answer["status_details"] = self.decoded(value, status)
+                response["status_details"] = self.decoded(value, status)
             else:
                 trailers[name] = str(value)
-        answer["trailers"] = trailers
-        return answer
+        response["trailers"] = trailers
+        return response
 
     def decoded(self, message: bytes, kind) -> dict:
         """The fields of the 8.6 protocol, sorted because they have no order on the wire."""
@@ -218,7 +218,7 @@ class Gateway:
             raw = response.read()
         finally:
             connection.close()
-        answer = {
+        result = {
             "status": response.status,
             "headers": {
                 name.lower(): value
@@ -226,11 +226,11 @@ class Gateway:
                 if name.lower() not in TRANSPORT_HEADERS
             },
         }
-        if "json" in answer["headers"].get("content-type", "") and raw:
-            answer["body_json"] = json.loads(raw)
+        if "json" in result["headers"].get("content-type", "") and raw:
+            result["body_json"] = json.loads(raw)
         else:
-            answer["body_text"] = raw.decode("utf-8", "replace")
-        return answer
+            result["body_text"] = raw.decode("utf-8", "replace")
+        return result
 
 
 def with_bytes(value, known: dict):

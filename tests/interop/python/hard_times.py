@@ -32,7 +32,7 @@ JOB_TYPE = "hard-times"
 ANY_KEY = str((1 << 51) + 1)
 
 # Messages in which beegate names the partition and its leader; same format as TEXTS.
-OWN = [
+BEEGATE_MESSAGES = [
     ("a closed connection", r"^(Connection ).*( was closed)$", r"\1\2"),
     ("the same over REST", r"(?<=may not be safe to retry): Connection .* was closed$", ""),
     ("a partition without leader", r"(?<=connection error with one of the brokers): .*$", ""),
@@ -58,12 +58,12 @@ def title(area: str, step: dict) -> str:
     return f"{area} {step.get('name', step.get('rpc', step.get('path')))}"
 
 
-def shaped(area: str, step: dict, answer: dict) -> dict:
+def shaped(area: str, step: dict, response: dict) -> dict:
     """The recorded part of a response, with the partition and beegate's own messages masked."""
-    form = recorded_form(area, copy.deepcopy(answer), step["expect"])
+    form = recorded_form(area, copy.deepcopy(response), step["expect"])
     form = unpacked(form)
     form = substituted(form, r"(?<=partition ')\d+", "N")
-    for _, pattern, mask in [*TEXTS, *OWN]:
+    for _, pattern, mask in [*TEXTS, *BEEGATE_MESSAGES]:
         form = substituted(form, pattern, mask)
     return form
 
@@ -94,7 +94,7 @@ def side_by_side(calls: list) -> list:
     def one(at: int) -> None:
         try:
             results[at] = calls[at]()
-        except Exception as error:  # noqa: BLE001 - compared like an answer
+        except Exception as error:  # noqa: BLE001 - compared like a response
             results[at] = error
     threads = [threading.Thread(target=one, args=(at,)) for at in range(len(calls))]
     for thread in threads:
@@ -131,9 +131,9 @@ def press(gateway: Gateway, area: str, step: dict) -> None:
     expected, other, refused = wanted(area, step), [], []
     until = time.monotonic() + MEET_WITHIN
     while time.monotonic() < until:
-        answers = side_by_side([lambda: gateway.send(area, step, {})] * CALLERS)
-        forms = [shaped(area, step, a) for a in answers if not isinstance(a, Exception)]
-        other += [a for a in answers if isinstance(a, Exception)]
+        responses = side_by_side([lambda: gateway.send(area, step, {})] * CALLERS)
+        forms = [shaped(area, step, a) for a in responses if not isinstance(a, Exception)]
+        other += [a for a in responses if isinstance(a, Exception)]
         refused = [f for f in forms if overloaded(f)]
         other += [f for f in refused if match(expected, f)]
         if other or refused:
@@ -151,8 +151,8 @@ def overloaded(form: dict) -> bool:
 
 def timed(gateway: Gateway, area: str, step: dict) -> tuple:
     began = time.monotonic()
-    answer = gateway.send(area, completed(step), {})
-    return answer, time.monotonic() - began
+    response = gateway.send(area, completed(step), {})
+    return response, time.monotonic() - began
 
 
 def completed(step: dict) -> dict:
@@ -184,9 +184,9 @@ def compare(gateway: Gateway, steps: list) -> None:
         if isinstance(result, Exception):
             check(False, what, repr(result))
             continue
-        answer, took = result
-        wrong = match(wanted(area, step), shaped(area, step, answer))
-        check(not wrong, what, [wrong, answer])
+        response, took = result
+        wrong = match(wanted(area, step), shaped(area, step, response))
+        check(not wrong, what, [wrong, response])
         if step.get("at_s", 0) >= 0 and "took_s" in step:
             close = abs(took - step["took_s"]) < SLACK_SECONDS
             check(close, f"{what}: within {step['took_s']} s", took)
@@ -195,8 +195,8 @@ def compare(gateway: Gateway, steps: list) -> None:
 def deploy(gateway: Gateway) -> None:
     names = ("cvec-job.bpmn", "cvec-simple.bpmn")
     resources = [{"name": name, "content": {"$file": name}} for name in names]
-    answer = gateway.call({"rpc": "DeployResource", "request": {"resources": resources}}, {})
-    check(answer["code"] == "OK", "the processes are deployed", answer)
+    response = gateway.call({"rpc": "DeployResource", "request": {"resources": resources}}, {})
+    check(response["code"] == "OK", "the processes are deployed", response)
 
 
 def lost(gateway: Gateway) -> None:
@@ -225,19 +225,19 @@ def await_jobs(gateway: Gateway, count: int) -> None:
                "requestTimeout": "2000"}
     deadline, found = time.monotonic() + 30, 0
     while found < count and time.monotonic() < deadline:
-        answer = gateway.call({"rpc": "ActivateJobs", "request": request}, {})
-        found += sum(len(message["jobs"]) for message in answer["response"])
+        response = gateway.call({"rpc": "ActivateJobs", "request": request}, {})
+        found += sum(len(message["jobs"]) for message in response["response"])
     check(found == count, f"{count} calls wait for a result", found)
 
 
 def await_departure(gateway: Gateway) -> None:
     deadline = time.monotonic() + LEAVES_WITHIN
     while time.monotonic() < deadline:
-        answer = gateway.call({"rpc": "Topology", "request": {}}, {})
-        if not answer["response"]["brokers"]:
+        response = gateway.call({"rpc": "Topology", "request": {}}, {})
+        if not response["response"]["brokers"]:
             return
         time.sleep(0.2)
-    check(False, f"the broker leaves within {LEAVES_WITHIN} s", answer)
+    check(False, f"the broker leaves within {LEAVES_WITHIN} s", response)
 
 
 def main() -> int:

@@ -108,18 +108,18 @@ class Provider(BaseHTTPRequestHandler):
     def do_GET(self):
         base = f"http://{self.headers['Host']}"
         if self.path == "/realm/protocol/openid-connect/certs":
-            self.answer(200, {"keys": [signer().published()]})
+            self.respond(200, {"keys": [signer().published()]})
         elif self.path == "/realm/.well-known/openid-configuration":
             keys = f"{base}/realm/protocol/openid-connect/certs"
-            self.answer(200, {"issuer": f"{base}/realm", "jwks_uri": keys})
+            self.respond(200, {"issuer": f"{base}/realm", "jwks_uri": keys})
         elif self.path == "/api/tenants/for-token":
             token = self.headers.get("Authorization", "").removeprefix("Bearer ")
             user = json.loads(decoded(token.split(".")[1]))["sub"]
-            self.answer(200, TENANTS) if user == USER else self.answer(500, {})
+            self.respond(200, TENANTS) if user == USER else self.respond(500, {})
         else:
-            self.answer(404, {})
+            self.respond(404, {})
 
-    def answer(self, status: int, body) -> None:
+    def respond(self, status: int, body) -> None:
         text = json.dumps(body).encode()
         self.send_response(status)
         self.send_header("Content-Type", "application/json")

@@ -20,7 +20,7 @@ from opentelemetry.proto.trace.v1.trace_pb2 import Span, Status
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-PATIENCE = 60
+TIMEOUT = 60
 PARENT = "00f067aa0ba902b7"
 IDS = ("traceId", "spanId", "parentSpanId")
 
@@ -64,9 +64,9 @@ def spans() -> list[Span]:
     found = []
     for path, kind, body in list(exports):
         assert (path, kind) == ("/v1/traces", "application/json"), (path, kind)
-        told = json.dumps(as_protobuf(json.loads(body)))
+        exported = json.dumps(as_protobuf(json.loads(body)))
         # Strict parsing: an unknown field is an error.
-        request = Parse(told, ExportTraceServiceRequest(), ignore_unknown_fields=False)
+        request = Parse(exported, ExportTraceServiceRequest(), ignore_unknown_fields=False)
         for resource in request.resource_spans:
             names = {one.key: one.value.string_value for one in resource.resource.attributes}
             assert names["service.name"] == "beegate", names
@@ -82,23 +82,23 @@ def calls() -> None:
     with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"]) as channel:
         stub = GatewayStub(channel)
         at = lambda number: [("traceparent", traceparent(number))]
-        stub.Topology(pb.TopologyRequest(), metadata=at(1), timeout=PATIENCE)
+        stub.Topology(pb.TopologyRequest(), metadata=at(1), timeout=TIMEOUT)
         try:
-            stub.CompleteJob(pb.CompleteJobRequest(jobKey=1 << 51), metadata=at(2), timeout=PATIENCE)
+            stub.CompleteJob(pb.CompleteJobRequest(jobKey=1 << 51), metadata=at(2), timeout=TIMEOUT)
             raise AssertionError("there is no such job")
         except grpc.RpcError as error:
             assert error.code() == grpc.StatusCode.NOT_FOUND, error
     headers = {"traceparent": traceparent(3), "tracestate": "vendor=1"}
     rest = urllib.request.Request(f"{os.environ['BEEGATE_TOUR_REST']}/v2/topology", headers=headers)
-    with urllib.request.urlopen(rest, timeout=PATIENCE) as answer:
-        assert answer.status == 200, answer.status
+    with urllib.request.urlopen(rest, timeout=TIMEOUT) as response:
+        assert response.status == 200, response.status
 
 
 def main() -> None:
     collector = ThreadingHTTPServer(("127.0.0.1", int(os.environ["BEEGATE_OTLP_PORT"])), Collector)
     threading.Thread(target=collector.serve_forever, daemon=True).start()
     calls()
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while len({span.trace_id for span in spans()}) < 3:
         assert time.monotonic() < end, f"only {exports}"
         time.sleep(0.05)

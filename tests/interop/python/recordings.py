@@ -82,11 +82,11 @@ def content(value, known: dict) -> bytes:
     raise ValueError(f"unknown content {list(value)}")
 
 
-def pick(answer, path: str):
+def pick(response, path: str):
     """The value at a path like `[0].jobs[0].key`."""
     for name, index in re.findall(r"([^.\[\]]+)|\[(\d+)\]", path):
-        answer = answer[name] if name else answer[int(index)]
-    return answer
+        response = response[name] if name else response[int(index)]
+    return response
 
 
 def match(expected, actual, path: str = "") -> list:

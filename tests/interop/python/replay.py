@@ -15,7 +15,7 @@ import threading
 import time
 import uuid
 
-from differences import NOT_REPLAYED, OTHERWISE, SUITES
+from differences import INTENDED_DIFFERENCES, NOT_REPLAYED, SUITES
 from gateways import Gateway, descriptors
 from identity_provider import tokens
 from judging import Tally, judge, lacks
@@ -38,19 +38,19 @@ class Run:
         self.known = {"run": uuid.uuid4().hex[:10]}
         if "identity" in scenario.get("requires", {}):
             self.known |= tokens()
-        self.answers: list = []
+        self.responses: list = []
         self.broken: Exception | None = None
 
     def perform(self) -> None:
         try:
             for step in self.steps:
                 self.step(step)
-        except Exception as error:  # noqa: BLE001 - told with the scenario
+        except Exception as error:  # noqa: BLE001 - reported with the scenario
             self.broken = error
 
     def lacked(self) -> bool:
         """Whether later steps depend on a feature that the embedded broker does not support."""
-        return any(lacks(answer) for _, answer, _ in self.answers) or lacks(str(self.broken))
+        return any(lacks(response) for _, response, _ in self.responses) or lacks(str(self.broken))
 
     def step(self, step: dict) -> None:
         if "sleep_ms" in step:
@@ -61,7 +61,7 @@ class Run:
         if "parallel" in step:
             self.side_by_side(step["parallel"])
         elif "expect" in step:
-            self.answers.append(self.exchange(step))
+            self.responses.append(self.exchange(step))
 
     def side_by_side(self, steps: list) -> None:
         slots: list = [None] * len(steps)
@@ -75,19 +75,19 @@ class Run:
             thread.start()
         for thread in threads:
             thread.join()
-        self.answers += slots
+        self.responses += slots
 
     def exchange(self, step: dict) -> tuple:
         began = time.monotonic()
-        answer = self.gateway.send(self.area, step, self.known)
+        response = self.gateway.send(self.area, step, self.known)
         took = time.monotonic() - began
-        body = answer.get("response", answer.get("body_json"))
+        body = response.get("response", response.get("body_json"))
         for name, path in step.get("capture", {}).items():
             try:
                 self.known[name] = pick(body, path)
             except (KeyError, IndexError, TypeError) as error:
-                raise ValueError(f"{step['name']}: no {path} in {answer}") from error
-        return step, answer, took
+                raise ValueError(f"{step['name']}: no {path} in {response}") from error
+        return step, response, took
 
 
 def label(area: str, scenario: dict, step: dict, seen: dict) -> str:
@@ -112,16 +112,16 @@ def compare(area: str, scenario: dict, gateway: Gateway, tally: Tally) -> None:
         tally.fail(title, f"{type(run.broken).__name__}: {run.broken}")
         return
     before = tally.equal
-    for exchange in run.answers:
+    for exchange in run.responses:
         judge(area, label(area, scenario, exchange[0], seen), exchange, run.known, tally)
-    print(f"{title}: {tally.equal - before} of {len(run.answers)} equal", flush=True)
+    print(f"{title}: {tally.equal - before} of {len(run.responses)} equal", flush=True)
 
 
 def guess_failed(run: Run) -> bool:
     """Whether a user task was not found under the key that was guessed for it."""
     return any(
-        answer.get("status") == 404 and step["expect"].get("status") == 204
-        for step, answer, _ in run.answers
+        response.get("status") == 404 and step["expect"].get("status") == 204
+        for step, response, _ in run.responses
     )
 
 
@@ -158,7 +158,7 @@ def main(names: list) -> int:
 
 def check_lists(suite: str, tally: Tally) -> None:
     """Checks that every listed difference occurred. A stale entry would hide a new difference."""
-    for where in OTHERWISE:
+    for where in INTENDED_DIFFERENCES:
         title = "/".join(where.split("/")[:2])
         served = SUITES.get(title, "plain") == suite and title not in tally.skipped
         if served and where not in tally.used:
@@ -170,17 +170,17 @@ def report(tally: Tally, total: int) -> int:
         if reason == OTHER_SUITE:
             continue
         print(f"not replayed: {title}, {count} exchanges: {reason}")
-    for where, reason in tally.otherwise:
+    for where, reason in tally.intended:
         print(f"differs on purpose: {where}: {reason}")
     for reason, places in tally.texts.items():
         print(f"gateway-specific content in {len(places)} exchanges: {reason}")
     skipped = sum(count for count, _ in tally.skipped.values())
     elsewhere = sum(count for count, reason in tally.skipped.values() if reason == OTHER_SUITE)
-    done = tally.equal + len(tally.otherwise) + tally.lacking
+    done = tally.equal + len(tally.intended) + tally.lacking
     if tally.lacking:
         print(f"{tally.lacking} exchanges are not supported by the embedded broker")
     print(
-        f"{total} recorded exchanges: {tally.equal} equal, {len(tally.otherwise)} differ on purpose, "
+        f"{total} recorded exchanges: {tally.equal} equal, {len(tally.intended)} differ on purpose, "
         f"{skipped - elsewhere} not replayed, {elsewhere} of other suites, {len(tally.failed)} failed",
         flush=True,
     )

@@ -51,9 +51,9 @@ def call(method: str, path: str, body=None):
 
 def activate(job_type: str, **more):
     body = {"type": job_type, "timeout": 10_000, "maxJobsToActivate": 1, "requestTimeout": 10_000}
-    status, _, answer = call("POST", "/v2/jobs/activation", body | more)
+    status, _, response = call("POST", "/v2/jobs/activation", body | more)
     check(status == 200, f"activation of {job_type} returns 200")
-    return answer["jobs"]
+    return response["jobs"]
 
 
 def deploy_and_topology() -> None:
@@ -133,8 +133,8 @@ def result_by_curl() -> None:
     )
     job = take("awaited", "one-task-job")
     call("POST", f"/v2/jobs/{key(job)}/completion", {"variables": {"answer": 42}})
-    answer = json.loads(waiting.communicate(timeout=30)[0])
-    check(answer["variables"]["answer"] == 42, "awaitCompletion returns the result")
+    response = json.loads(waiting.communicate(timeout=30)[0])
+    check(response["variables"]["answer"] == 42, "awaitCompletion returns the result")
 
 
 def problems() -> None:

@@ -25,7 +25,7 @@ TYPE = f"rolling-{uuid.uuid4().hex[:8]}"
 # Longer than the suite runs, so a lost job never reappears.
 LOCK_MS = 1_800_000
 # One connection per channel, as if each client were a separate process.
-OWN = [("grpc.use_local_subchannel_pool", 1)]
+SEPARATE_CONNECTION = [("grpc.use_local_subchannel_pool", 1)]
 PROCESS = f"""<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
@@ -50,12 +50,12 @@ class Load:
         begin = time.monotonic()
         self.calls[name] = self.calls.get(name, 0) + 1
         try:
-            answer = await call(request, timeout=20)
+            response = await call(request, timeout=20)
         except grpc.aio.AioRpcError as error:
             self.failed.append(f"{name}: {error.code().name} {error.details()}")
             return None
         self.took.append(time.monotonic() - begin)
-        return answer
+        return response
 
     async def create(self, stub) -> None:
         request = pb.CreateProcessInstanceRequest(bpmnProcessId=TYPE, version=-1)
@@ -77,8 +77,8 @@ class Load:
         )
         self.calls["poll"] = self.calls.get("poll", 0) + 1
         try:
-            async for answer in stub.ActivateJobs(request, timeout=60):
-                for job in answer.jobs:
+            async for response in stub.ActivateJobs(request, timeout=60):
+                for job in response.jobs:
                     await self.complete(stub, job.key)
         except grpc.aio.AioRpcError as error:
             self.failed.append(f"poll: {error.code().name} {error.details()}")
@@ -101,14 +101,14 @@ class Load:
                 body = json.dumps(body) if body else None
                 try:
                     connection.request(method, path, body, {"Content-Type": "application/json"})
-                    answer = connection.getresponse()
-                    text = answer.read()
+                    response = connection.getresponse()
+                    text = response.read()
                 except (OSError, http.client.HTTPException) as error:
                     self.failed.append(f"{method} {path}: {error!r}")
                     connection.close()
                     continue
-                if answer.status != 200:
-                    self.failed.append(f"{method} {path}: {answer.status} {text[:200]!r}")
+                if response.status != 200:
+                    self.failed.append(f"{method} {path}: {response.status} {text[:200]!r}")
                 elif method == "POST":
                     self.created += 1
             fresh.close()
@@ -162,7 +162,7 @@ async def relay() -> str:
 async def main() -> None:
     load = Load()
     address = await relay() if SOURCE else GRPC
-    stubs = [GatewayStub(grpc.aio.insecure_channel(address, options=OWN)) for _ in range(8)]
+    stubs = [GatewayStub(grpc.aio.insecure_channel(address, options=SEPARATE_CONNECTION)) for _ in range(8)]
     resource = pb.Resource(name=f"{TYPE}.bpmn", content=PROCESS.encode())
     await stubs[0].DeployResource(pb.DeployResourceRequest(resources=[resource]), timeout=30)
     known, deadline = 0, time.monotonic() + 30

@@ -9,7 +9,7 @@ import schemathesis
 # Documented upstream failures.
 EXPECTED = {501, 503}
 # In seconds. No request waits here; see `before_call`.
-PATIENCE = 5.0
+MAX_ELAPSED = 5.0
 
 
 @schemathesis.check
@@ -28,7 +28,7 @@ def no_server_error(ctx, response, case) -> None:
 @schemathesis.check
 def answers_at_once(ctx, response, case) -> None:
     """Checks that the response was not slow."""
-    assert response.elapsed < PATIENCE, f"it took {response.elapsed:.1f} s"
+    assert response.elapsed < MAX_ELAPSED, f"it took {response.elapsed:.1f} s"
 
 
 @schemathesis.hook

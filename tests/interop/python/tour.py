@@ -230,8 +230,8 @@ async def guess_incident(stub: GatewayStub, job_key: int) -> bool:
 
 def find_incident(instance_key: int):
     for admin in EMBEDDED.split(","):
-        with urllib.request.urlopen(f"{admin}/broker", timeout=5) as answer:
-            broker = json.load(answer)
+        with urllib.request.urlopen(f"{admin}/broker", timeout=5) as response:
+            broker = json.load(response)
         for partition in broker["partitions"]:
             for incident in partition["stats"]["engine"]["open_incidents"]:
                 if incident["process_instance_key"] == instance_key:
