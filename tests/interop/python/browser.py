@@ -1,6 +1,6 @@
-"""A small client of WebDriver (W3C) for headless Chromium: HTTP and JSON, nothing to install.
+"""A small W3C WebDriver client for headless Chromium that needs only the standard library.
 
-Beyond the standard it uses what chromedriver has: the console's log and the DevTools protocol.
+It also uses two chromedriver extensions: the console log and the DevTools protocol.
 """
 
 import base64
@@ -22,7 +22,7 @@ KEYS = {"TAB": "\ue004", "ENTER": "\ue007", "SPACE": "\ue00d", "SHIFT": "\ue008"
 
 
 class Failed(Exception):
-    """The browser could not do what it was asked."""
+    """A browser command failed."""
 
 
 def free_port() -> int:
@@ -50,7 +50,7 @@ class Browser:
             except OSError:
                 pass
             if time.monotonic() > deadline:
-                raise Failed("chromedriver does not answer")
+                raise Failed("chromedriver does not respond")
             time.sleep(0.05)
         capabilities = {
             "browserName": "chrome",
@@ -89,18 +89,18 @@ class Browser:
         self._do("url", url=url)
 
     def run(self, script: str, *arguments):
-        """What the body of a function of JavaScript returns."""
+        """Runs a JavaScript function body and returns its result."""
         return self._do("execute/sync", script=script, args=list(arguments))
 
     def devtools(self, command: str, **parameters):
         return self._do("goog/cdp/execute", cmd=command, params=parameters)
 
     def console(self) -> list[dict]:
-        """What the console got since the last time."""
+        """The console messages since the last call."""
         return self._do("se/log", type="browser")
 
     def press(self, *names: str) -> None:
-        """Presses keys as a keyboard would, wherever the focus is; SHIFT holds for the next one."""
+        """Sends key presses to the focused element. SHIFT applies to the next key."""
         actions, held = [], []
         for name in names:
             key = KEYS.get(name, name)
@@ -113,9 +113,9 @@ class Browser:
             held = []
         self._do("actions", actions=[{"type": "key", "id": "keyboard", "actions": actions}])
 
-    def dialog(self, answer: str) -> None:
+    def dialog(self, choice: str) -> None:
         """Closes the open confirmation dialog with "accept" or "dismiss"."""
-        self._do(f"alert/{answer}")
+        self._do(f"alert/{choice}")
 
     def write(self, text: str) -> None:
         self.press(*text)
@@ -127,7 +127,7 @@ class Browser:
         )
 
     def prefer(self, **features: str) -> None:
-        """What the system prefers: color_scheme="dark", reduced_motion="reduce"."""
+        """Sets system preferences: color_scheme="dark", reduced_motion="reduce"."""
         wanted = [
             {"name": f"prefers-{name.replace('_', '-')}", "value": value}
             for name, value in features.items()

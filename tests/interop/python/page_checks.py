@@ -1,8 +1,8 @@
-"""What is checked of a page inside the browser: bodies of functions of JavaScript that return what
-is wrong, and the roles that need a name.
+"""In-browser page checks: JavaScript function bodies that return violations, and the roles that
+need an accessible name.
 """
 
-# Roles of the accessibility tree that are of no use without a name.
+# Roles in the accessibility tree that need an accessible name.
 AXE = {
     "button", "link", "textbox", "searchbox", "combobox", "checkbox", "spinbutton", "meter",
     "table", "region", "form", "navigation", "heading",
@@ -49,8 +49,8 @@ for (const live of all('[role=status], [role=alert], [aria-live]')) if (live.clo
 return wrong;
 """
 
-# Texts with too little contrast (WCAG 1.4.3), and borders of controls (1.4.11). There are at least as many
-# texts as it is told.
+# Finds text (WCAG 1.4.3) and control borders (1.4.11) with too little contrast. The argument is the
+# minimum number of texts to expect.
 CONTRAST = """
 const wrong = [];
 const canvas = document.createElement('canvas').getContext('2d', { willReadFrequently: true });
@@ -99,7 +99,8 @@ if (seen < (arguments[0] ?? 100)) wrong.push(`only ${seen} texts`);
 return wrong;
 """
 
-# What makes the document scroll sideways, or a control that is cut off outside a scrolling region.
+# Finds elements that make the document scroll horizontally, and controls that are clipped outside a
+# scrolling region.
 OVERFLOW = """
 const wrong = [];
 const width = document.documentElement.clientWidth;

@@ -1,8 +1,8 @@
-"""The tour through the admin port's page in headless Chromium, while clients of many kinds are there.
+"""Tests the admin port's page in headless Chromium, while many kinds of client are connected.
 
-Addresses come from the environment: BEEGATE_TOUR_GRPC, BEEGATE_TOUR_REST, BEEGATE_TOUR_ADMIN of a
-gateway with its embedded broker; BEEGATE_PAGE_GUARDED and BEEGATE_PAGE_TOKEN, the admin URL of
-another one that asks for a token. Screenshots go to BEEGATE_ARTIFACTS.
+Addresses come from the environment. BEEGATE_TOUR_GRPC, BEEGATE_TOUR_REST and BEEGATE_TOUR_ADMIN
+belong to a gateway with its embedded broker. BEEGATE_PAGE_GUARDED is the admin URL of another
+gateway, which requires BEEGATE_PAGE_TOKEN. Screenshots go to BEEGATE_ARTIFACTS.
 """
 
 import json
@@ -30,7 +30,7 @@ TOKEN = os.environ["BEEGATE_PAGE_TOKEN"]
 
 
 def fetch(url: str, **headers: str):
-    """Status and JSON, where it is any."""
+    """Returns the status and the JSON body, if any."""
     request = urllib.request.Request(url, headers=headers)
     try:
         with urllib.request.urlopen(request, timeout=10) as response:
@@ -40,7 +40,7 @@ def fetch(url: str, **headers: str):
 
 
 class Load:
-    """Clients that wait, work and fail while the page is looked at."""
+    """Clients that wait, work and fail while the page is tested."""
 
     def __init__(self) -> None:
         options = [("grpc.primary_user_agent", HOSTILE)]
@@ -72,7 +72,7 @@ class Load:
         ))
 
     def refuse(self) -> None:
-        """A call that ends in error: partition 1 has no instance with this key."""
+        """Makes a call that fails: partition 1 has no instance with this key."""
         nobody = pb.CancelProcessInstanceRequest(processInstanceKey=(1 << 51) + 999_999)
         try:
             self.stub.CancelProcessInstance(nobody)
@@ -109,7 +109,7 @@ def filled(page: Page) -> None:
     images = "return [document.querySelectorAll('main img').length, window.pwned === undefined]"
     check(page.browser.run(images) == [0, True], "no text of a client became markup")
     sources = page.text("config-rows")
-    check("--set" in sources and "default" in sources, "each value says where it is from")
+    check("--set" in sources and "default" in sources, "each value shows its source")
     fleet = page.text("fleet-rows")
     check("this gateway" in fleet and "in no fleet" in page.text("fleet-note"), "it is alone", fleet)
     address = "return document.getElementById('processes-page').href"
@@ -165,10 +165,10 @@ def end_session(page: Page) -> None:
         sessions = fetch(f"{ADMIN}/sessions")[1]["sessions"]
         number = next(one["id"] for one in sessions if "to-be-ended" in (one["user_agent"] or ""))
 
-        def press_end(answer: str) -> None:
+        def press_end(choice: str) -> None:
             page.focus(f"#session-rows tr[data-key='{number}'] button")
             page.browser.press("ENTER")
-            page.browser.dialog(answer)
+            page.browser.dialog(choice)
 
         press_end("dismiss")
         check(page.text("session-state") == "" and not stream.done(), "ending needs a confirmation")
@@ -211,7 +211,7 @@ def keyboard(page: Page) -> None:
     browser.press("ENTER")
     eventually("Enter unfolds actors", lambda: page.rows("actor-rows") > before)
     expanded = "return document.activeElement.getAttribute('aria-expanded')"
-    check(browser.run(expanded) == "true", "which the button says")
+    check(browser.run(expanded) == "true", "the button reports that state")
 
 
 def refreshes(page: Page) -> None:
@@ -222,12 +222,12 @@ def refreshes(page: Page) -> None:
     row = "const r = document.querySelector('#partition-rows tr'); return r === (window.row ??= r)"
     browser.run(row)
     browser.run("document.querySelector('#partitions .scroll').scrollLeft = 40")
-    # Where it is to be seen; rows above may come and go.
+    # The position in the viewport, which must not change when rows above are added or removed.
     place = """const field = document.querySelector('#config-filter');
         return [Math.round(field.getBoundingClientRect().top), field.value, document.activeElement.id]"""
     time.sleep(1.0)  # The page may still glide to the field.
     before, uptime = browser.run(place), page.text("facts")
-    eventually("the page goes on", lambda: page.text("facts") != uptime)
+    eventually("the page keeps refreshing", lambda: page.text("facts") != uptime)
     check(browser.run(place) == before, "focus, text and scroll position stay", [before, browser.run(place)])
     check(browser.run(row), "rows keep their elements")
     page.focus("#pause")
@@ -241,7 +241,7 @@ def refreshes(page: Page) -> None:
 
 
 def away(page: Page) -> None:
-    page.quiet("before the gateway is away")
+    page.quiet("before the gateway is unreachable")
     conditions = {"latency": 0, "downloadThroughput": -1, "uploadThroughput": -1}
     page.browser.devtools("Network.enable")
     page.browser.devtools("Network.emulateNetworkConditions", offline=True, **conditions)
@@ -262,7 +262,7 @@ def themes(page: Page) -> None:
     for scheme in ("light", "dark"):
         browser.prefer(color_scheme=scheme)
         grounds[scheme] = browser.run(ground)
-        # The controls of a theme that was just left may still be fading.
+        # Controls may still be in the transition from the previous theme.
         browser.run("for (const one of document.getAnimations()) one.finish()")
         poor = browser.run(CONTRAST)
         check(not poor, f"every text has contrast enough in the {scheme} theme", poor[:5])
@@ -277,7 +277,7 @@ def themes(page: Page) -> None:
     browser.run("localStorage.clear(); delete document.documentElement.dataset.theme")
     browser.prefer(reduced_motion="reduce")
     motion = browser.run("return getComputedStyle(document.documentElement).scrollBehavior")
-    check(motion == "auto", "nothing glides for whoever wants no motion")
+    check(motion == "auto", "reduced motion disables smooth scrolling")
 
 
 def accessible(page: Page) -> None:
@@ -307,15 +307,15 @@ def sizes(page: Page) -> None:
 
 def guarded(page: Page) -> None:
     status, _ = fetch(f"{GUARDED}/actors")
-    check(status == 401, "without the token there is nothing to see")
+    check(status == 401, "a request without the token is rejected")
     status, actors = fetch(f"{GUARDED}/actors", Authorization=f"Bearer {TOKEN}")
-    check(status == 200 and actors, "with it there is")
+    check(status == 200 and actors, "a request with the token succeeds")
     page.browser.open(f"{GUARDED}/")
     page.live("token needed")
     check(page.focused() == "token", "the page asks for it, ready to type")
     page.browser.write("not-the-right-one")
     page.browser.press("ENTER")
-    eventually("it says what is wrong", lambda: "did not accept" in page.text("login-why"))
+    eventually("a wrong token is reported", lambda: "did not accept" in page.text("login-why"))
     page.browser.write(TOKEN)
     page.browser.press("ENTER")
     page.live()
@@ -345,7 +345,7 @@ def main() -> None:
             print(json.dumps(browser.console(), indent=1), flush=True)
             raise
     load.channel.close()
-    print(f"the page holds what it promises: {pages.passed} facts; screenshots are in {ARTIFACTS}")
+    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What the tours through pages share: facts that are counted, and a page as somebody would use it."""
+"""Helpers for the page tours: counted checks, and a page driven as a user would drive it."""
 
 import os
 import time
@@ -7,7 +7,7 @@ from pathlib import Path
 from browser import Browser
 
 ARTIFACTS = Path(os.environ["BEEGATE_ARTIFACTS"])
-# What a client may call itself, or put into a variable. It must stay text.
+# Markup that a client may put in its name or in a variable. It must be rendered as text.
 HOSTILE = "<img src=x onerror=window.pwned=1>"
 
 passed = 0
@@ -34,7 +34,7 @@ def eventually(what: str, probe, seconds: float = 15.0):
 
 
 class Page:
-    """The page in a browser, as somebody would use it."""
+    """A page in the browser, driven as a user would drive it."""
 
     def __init__(self, browser: Browser, name: str) -> None:
         self.browser = browser
@@ -58,9 +58,9 @@ class Page:
 
     def quiet(self, what: str) -> None:
         loud = [entry for entry in self.browser.console() if entry["level"] in ("SEVERE", "WARNING")]
-        check(not loud, f"the console has nothing to say: {what}", loud)
+        check(not loud, f"the console has no errors or warnings: {what}", loud)
 
     def shoot(self, name: str) -> None:
-        # The header sticks to where somebody scrolled to.
+        # The sticky header follows the scroll position.
         self.browser.run("window.scrollTo({ top: 0, behavior: 'instant' })")
         self.browser.screenshot(ARTIFACTS / f"{self.name}-{name}.png")

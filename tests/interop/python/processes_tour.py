@@ -1,6 +1,6 @@
-"""The tour through the REST port's page in headless Chromium: a process from its file to its end.
+"""Tests the REST port's page in headless Chromium: a process from deployment to completion.
 
-BEEGATE_TOUR_REST is the address of a gateway whose embedded broker is new. Screenshots go to
+BEEGATE_TOUR_REST is the address of a gateway with an empty embedded broker. Screenshots go to
 BEEGATE_ARTIFACTS.
 """
 
@@ -22,12 +22,12 @@ const data = new DataTransfer();
 for (const [name, text] of arguments[0]) data.items.add(new File([text], name));
 const event = (kind) => new DragEvent(kind, { dataTransfer: data, bubbles: true, cancelable: true });
 document.body.dispatchEvent(event('dragover'));
-const told = !document.getElementById('drop').hidden;
+const highlighted = !document.getElementById('drop').hidden;
 document.body.dispatchEvent(event('drop'));
-return told;
+return highlighted;
 """
 
-# The button with this word, in the element with this id.
+# Finds the button with this label, in the element with this id.
 BUTTON = """
 const found = [...document.getElementById(arguments[0]).querySelectorAll('button, a')]
   .find((one) => one.textContent === arguments[1] && one.checkVisibility());
@@ -55,15 +55,15 @@ def marked(page: Page, element: str, state: str) -> bool:
 
 def deploys(page: Page) -> None:
     page.live()
-    eventually("without processes it says what to do", lambda: "Drop a BPMN file" in page.text("processes-rows"))
+    eventually("without processes it shows instructions", lambda: "Drop a BPMN file" in page.text("processes-rows"))
     page.shoot("empty")
     names = ["claim.bpmn", "claim-check.form"]
-    told = page.browser.run(DROP, [[name, (MODELS / name).read_text()] for name in names])
-    check(told, "files over the page are expected")
+    highlighted = page.browser.run(DROP, [[name, (MODELS / name).read_text()] for name in names])
+    check(highlighted, "files over the page are expected")
     eventually("dropped files are deployed", lambda: "claim (version 1)" in page.text("notice"))
     eventually("the process is listed", lambda: "Insurance claim" in page.text("processes-rows"))
     page.browser.run(DROP, [["broken.bpmn", "<definitions/>"]])
-    eventually("what cannot be deployed is told", lambda: "Not deployed" in page.text("notice"))
+    eventually("a failed deployment is reported", lambda: "Not deployed" in page.text("notice"))
     page.browser.console()  # 400 is an error to the console.
 
 
@@ -74,12 +74,12 @@ def starts(page: Page) -> None:
     press(page, "process", "Start…")
     write(page, "#dialog textarea", "{no")
     press(page, "dialog", "Start")
-    eventually("what is no JSON is not sent", lambda: "not valid JSON" in page.text("dialog-wrong"))
+    eventually("invalid JSON is not sent", lambda: "not valid JSON" in page.text("dialog-wrong"))
     variables = {"customer": HOSTILE, "amount": 250}
     write(page, "#dialog textarea", json.dumps(variables)[:-1] + ', "big": 12345678901234567890}')
     press(page, "dialog", "Start")
-    eventually("the new instance is shown where it stands", lambda: marked(page, "check", "active"))
-    check(marked(page, "reported", "completed"), "and where it was")
+    eventually("the new instance's active element is shown", lambda: marked(page, "check", "active"))
+    check(marked(page, "reported", "completed"), "and its completed elements")
     taken = "return document.querySelectorAll('#instance-diagram .taken').length"
     check(page.browser.run(taken) == 1, "with the flow between")
     eventually("a variable's text stays text", lambda: HOSTILE in page.text("variables-rows"))
@@ -101,8 +101,8 @@ def completes_a_task(page: Page) -> None:
     press(page, "task", "Complete")
     eventually("it can be completed", lambda: "is completed" in page.text("notice"))
     press(page, "notice", "See its instance")
-    eventually("the instance goes on", lambda: marked(page, "pay", "active"))
-    eventually("it says whom it waits for", lambda: "jobs of type “pay-claim”" in page.text("waits-rows"))
+    eventually("the instance continues", lambda: marked(page, "pay", "active"))
+    eventually("it shows the job type that it waits for", lambda: "jobs of type “pay-claim”" in page.text("waits-rows"))
 
 
 def resolves_an_incident(page: Page) -> None:
@@ -122,7 +122,7 @@ def resolves_an_incident(page: Page) -> None:
 
 
 def looks(page: Page) -> None:
-    """What holds for every page: order, names, contrast, and room."""
+    """Checks common to every page: structure, accessible names, contrast and overflow."""
     browser = page.browser
     wrong = browser.run(STRUCTURE)
     check(not wrong, "headings, landmarks, tables and ids are in order", wrong)
@@ -160,7 +160,7 @@ def explains_jobs(page: Page) -> None:
     press(page, "instance-about", "Insurance claim, version 1")
     page.browser.open(f"{REST}/#jobs")
     page.live()
-    eventually("without jobs it says where they come from", lambda: "No jobs are waiting" in page.text("jobs-rows"))
+    eventually("without jobs it explains how they are created", lambda: "No jobs are waiting" in page.text("jobs-rows"))
 
 
 def main() -> None:
@@ -179,7 +179,7 @@ def main() -> None:
             browser.screenshot(ARTIFACTS / "processes-failed.png", whole=False)
             print(json.dumps(browser.console(), indent=1), flush=True)
             raise
-    print(f"the page holds what it promises: {pages.passed} facts; screenshots are in {ARTIFACTS}")
+    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
 
 
 if __name__ == "__main__":

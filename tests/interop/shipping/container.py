@@ -1,6 +1,6 @@
-"""Becomes the first process of a container: mounts, waits for the network, gives up all rights.
+"""The first process of a container: sets up mounts, waits for the network and drops all privileges.
 
-Started by node.py in new namespaces, with a file of settings.
+Started by node.py in new namespaces, with a settings file.
 """
 
 import ctypes
@@ -35,7 +35,8 @@ def furnish(root, mounts, read_only):
 
 
 def confine(wanted):
-    """Gives up root's rights. The order matters: each step needs a privilege that a later one drops."""
+    """Drops root privileges. The order matters: each step needs a privilege that a later one drops.
+    """
     control = ctypes.CDLL(None, use_errno=True).prctl
     if wanted["no_capabilities"]:
         capability = 0

@@ -21,7 +21,7 @@ class Unusable(Exception):
 
 
 def make(dockerfile, binary, root):
-    """Fills the folder and returns what a container runtime would know of the image."""
+    """Fills the folder and returns the image's configuration."""
     text = re.sub(r"\\\n", " ", re.sub(r"(?m)^\s*#.*\n", "", dockerfile.read_text()))
     lines = [line.split(maxsplit=1) for line in text.splitlines() if line.strip()]
     last = max(number for number, line in enumerate(lines) if line[0] == "FROM")
@@ -36,7 +36,7 @@ def make(dockerfile, binary, root):
     for name, rest in lines[last + 1 :]:
         if name == "COPY":
             source, target = [part for part in shlex.split(rest) if not part.startswith("--")]
-            # The stage that builds has the repository in /beegate.
+            # The build stage has the repository in /beegate.
             file = dockerfile.parent / source.removeprefix("/beegate/")
             file = binary if source == BUILT else file
             if not file.is_file():
@@ -63,7 +63,7 @@ def make(dockerfile, binary, root):
 
 
 def libraries(binary, root):
-    """Puts the libraries that the binary needs where it looks for them."""
+    """Copies the binary's shared libraries to their expected paths."""
     output = subprocess.run(["ldd", binary], capture_output=True, text=True, check=True).stdout
     for path in re.findall(r"(/\S+) \(0x", output):
         if not LIBRARIES.fullmatch(Path(path).name):

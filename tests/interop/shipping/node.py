@@ -160,7 +160,7 @@ def ports(pod):
 
 
 def rights(pod, container):
-    """What the process may do, as the kernel sees it."""
+    """The process's privileges, as the kernel reports them."""
     status = container.status()
     root = Path(f"/proc/{container.pid}/mountinfo").read_text().splitlines()
     mounted = next(line.split()[5] for line in root if line.split()[4] == "/")
@@ -181,7 +181,7 @@ def rights(pod, container):
 
 
 def leave(pod, container):
-    """SIGTERM, as Kubernetes sends it before it kills."""
+    """Sends SIGTERM, as Kubernetes does before it kills a pod."""
     limit = pod.spec.get("terminationGracePeriodSeconds", 30)
     probe = pod.container["readinessProbe"]["httpGet"]
     began = time.monotonic()
@@ -193,7 +193,7 @@ def leave(pod, container):
     report(status == 503, f"after SIGTERM it is not ready: {status}")
     code = container.end(limit)
     took = f"after {time.monotonic() - began:.1f} s of {limit}"
-    report(code == 0, f"it ends with exit code {code} {took}", container.log.read_text())
+    report(code == 0, f"it exits with code {code} {took}", container.log.read_text())
 
 
 def main():
@@ -216,7 +216,7 @@ def main():
     if probes(pod, container):
         ports(pod)
         code, output = container.execute(pod.image["health"], pod.user)
-        report(code == 0, f"HEALTHCHECK ends with {code}", output)
+        report(code == 0, f"HEALTHCHECK exits with {code}", output)
         rights(pod, container)
         leave(pod, container)
     return report(True, "end")

@@ -5,7 +5,7 @@ import re
 
 NODE = "10.244.0.1"
 ADDRESS = "10.244.0.2"
-# A link between the node and the pod, as network plug-ins make it; each container has its own.
+# A link between the node and the pod, as a network plug-in creates it; one per container.
 NETWORK = f"""
 ip link delete pod 2>/dev/null || true
 ip link add name pod type veth peer name eth0 netns "$POD"

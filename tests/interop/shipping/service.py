@@ -1,7 +1,8 @@
 """Runs the systemd unit under a separate systemd instance.
 
-That instance sees a copy of this machine's files, in which all changes are thrown away, and lives in
-namespaces and a control group that end with it. It starts nothing but our unit and what that needs.
+That instance sees a copy of this machine's files, in which all changes are discarded, and runs in
+namespaces and a control group that are removed when it exits. It starts only our unit and its
+dependencies.
 """
 
 import os
@@ -71,7 +72,7 @@ class Machine:
     def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
-        # Control groups can go when their last process is gone, the innermost first.
+        # Control groups can be removed once their last process has exited, innermost first.
         end = time.monotonic() + TIMEOUT
         while self.group.exists() and time.monotonic() < end:
             for folder, _, _ in os.walk(self.group, topdown=False):
@@ -81,7 +82,7 @@ class Machine:
                     time.sleep(0.05)
 
     def inside(self, *command, text=None):
-        """Runs a command in there: its exit code and what it wrote."""
+        """Runs a command inside, and returns its exit code and output."""
         try:
             children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
             first = children.read_text().strip()
@@ -115,7 +116,7 @@ class Machine:
 
 
 def unified():
-    """Where control groups of version 2 are."""
+    """The mount point of cgroup v2."""
     for line in Path("/proc/mounts").read_text().splitlines():
         _, mount_point, kind, *_ = line.split()
         if kind == "cgroup2":
