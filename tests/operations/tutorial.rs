@@ -13,6 +13,7 @@ fn script() -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs curl and jq; .ci/run runs it"]
 async fn the_incident_tutorial_resolves_its_incident() {
     let gateway = Process::embedded("").await;
     let wrapper = r#"beegate() { "$BINARY" "$@" --address "$GRPC" --timeout 30s; }"#;
