@@ -11,7 +11,7 @@ use beegate_model::{DEFAULT_GROUP, MemberId, PartitionId};
 
 use super::varint::read_u64;
 
-#[allow(missing_docs, reason = "generated; documented in proto/cluster.proto")]
+#[allow(missing_docs, clippy::large_enum_variant, reason = "generated from proto/cluster.proto")]
 mod generated {
     include!("proto/generated/cluster_configuration.rs");
 }

@@ -21,8 +21,8 @@ use super::response::{Response, Stop};
 use super::rpcs::{Action, Input, Rpc};
 use super::services::{self, Services};
 use super::status::status;
+use super::topology;
 use super::transport::ClientSocket;
-use super::{proto as pb, topology};
 use crate::call::{self, Caller, Guard};
 use crate::fleet::Fleet;
 use crate::physical_tenant;
@@ -32,6 +32,7 @@ use beegate_config::Compatibility;
 use beegate_error::GatewayError;
 use beegate_metrics::grpc::GrpcMetrics;
 use beegate_model::Frontend;
+use beegate_proto::gateway as pb;
 use beegate_request_log::{Operation, note};
 
 /// Shared by all connections.

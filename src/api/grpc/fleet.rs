@@ -9,10 +9,10 @@ use tokio_stream::Stream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
-use super::fleet_proto::fleet_server::Fleet as FleetRpcs;
-use super::fleet_proto::{self as pb};
 use crate::fleet::{Fleet, FleetQuery, FleetResponse, GatewayEntry};
 use beegate_fleet::{FleetView, UnauthenticatedPeer};
+use beegate_proto::fleet as pb;
+use beegate_proto::fleet::fleet_server::Fleet as FleetRpcs;
 
 /// The path prefix of its rpcs.
 pub(super) const FLEET: &str = "/beegate.fleet.v1.Fleet/";

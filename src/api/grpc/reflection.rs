@@ -10,7 +10,7 @@ use tonic_reflection::server::{Builder, Error};
 use tower::ServiceExt as _;
 use tower::util::BoxCloneSyncService;
 
-use super::{fleet_proto, proto};
+use beegate_proto::{fleet as fleet_proto, gateway as proto};
 
 /// The path prefix of its rpcs.
 pub const V1: &str = "/grpc.reflection.v1.ServerReflection/";

@@ -18,7 +18,6 @@ use tonic_health::pb::health_server::HealthServer;
 use tower::Service as _;
 
 use super::fleet::{FLEET, FleetService};
-use super::fleet_proto::fleet_server::FleetServer;
 use super::framing::prefix;
 use super::health::HealthService;
 use super::reflection::Reflection;
@@ -29,6 +28,7 @@ use super::xds::{self, Xds};
 use crate::call::CallKind;
 use crate::fleet::Fleet;
 use beegate_actors::gateway::RequestBytes;
+use beegate_proto::fleet::fleet_server::FleetServer;
 
 const HEALTH: &str = "/grpc.health.v1.Health/";
 /// Maximum size of a fleet request, in bytes.

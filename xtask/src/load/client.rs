@@ -109,32 +109,6 @@ impl Client {
         Ok(clients)
     }
 
-    /// Returns a client on the same connection for each of the other common commands.
-    pub fn for_other_commands(&self) -> Result<Vec<Self>> {
-        let Self::Grpc(sender, _) = self else { bail!("not a gRPC client") };
-        let (key, variables) = (KEY.0, || r#"{"paid":true}"#.to_owned());
-        let publish = pb::PublishMessageRequest {
-            name: "paid".to_owned(),
-            variables: variables(),
-            ..Default::default()
-        };
-        let set = pb::SetVariablesRequest {
-            element_instance_key: key,
-            variables: variables(),
-            ..Default::default()
-        };
-        let cancel =
-            pb::CancelProcessInstanceRequest { process_instance_key: key, ..Default::default() };
-        let fail = pb::FailJobRequest { job_key: key, ..Default::default() };
-        let requests = [
-            Request::grpc("PublishMessage", &publish),
-            Request::grpc("SetVariables", &set),
-            Request::grpc("CancelProcessInstance", &cancel),
-            Request::grpc("FailJob", &fail),
-        ];
-        Ok(requests.map(|request| Self::Grpc(sender.clone(), request)).into())
-    }
-
     pub(super) async fn call(&mut self) -> Result<()> {
         match self {
             Self::Grpc(sender, request) => rpc(sender.clone(), request.clone()).await,

@@ -3,15 +3,15 @@
 use prost::Message;
 use prost_types::Any;
 
-use super::proto::envoy::config::cluster::v3 as cds;
-use super::proto::envoy::config::core::v3 as core;
-use super::proto::envoy::config::endpoint::v3 as eds;
-use super::proto::envoy::config::listener::v3 as lds;
-use super::proto::envoy::config::route::v3 as rds;
-use super::proto::envoy::extensions::filters::http::router::v3::Router;
-use super::proto::envoy::extensions::filters::network::http_connection_manager::v3 as hcm;
 use super::resource::{Name, ResourceType, type_url};
 use super::targets::{Endpoint, Group, groups};
+use beegate_proto::xds::envoy::config::cluster::v3 as cds;
+use beegate_proto::xds::envoy::config::core::v3 as core;
+use beegate_proto::xds::envoy::config::endpoint::v3 as eds;
+use beegate_proto::xds::envoy::config::listener::v3 as lds;
+use beegate_proto::xds::envoy::config::route::v3 as rds;
+use beegate_proto::xds::envoy::extensions::filters::http::router::v3::Router;
+use beegate_proto::xds::envoy::extensions::filters::network::http_connection_manager::v3 as hcm;
 
 const ROUTER: &str = "envoy.extensions.filters.http.router.v3.Router";
 const MANAGER: &str =

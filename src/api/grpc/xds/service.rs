@@ -11,10 +11,6 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::proto::envoy::service::discovery::v3::aggregated_discovery_service_server as server;
-use super::proto::envoy::service::discovery::v3::{
-    DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse,
-};
 use super::resolve::{Known, follow};
 use super::resource::ResourceType;
 use super::subscriber::{Identity, Subscriber};
@@ -25,6 +21,10 @@ use beegate_config::{Compatibility, Config};
 use beegate_error::GatewayError;
 use beegate_fleet::FleetView;
 use beegate_metrics::xds::{OpenStream, XdsMetrics};
+use beegate_proto::xds::envoy::service::discovery::v3::aggregated_discovery_service_server as server;
+use beegate_proto::xds::envoy::service::discovery::v3::{
+    DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse,
+};
 
 /// The path prefix of the rpcs.
 pub const PATH: &str = "/envoy.service.discovery.v3.AggregatedDiscoveryService/";

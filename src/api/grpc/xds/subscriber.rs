@@ -11,10 +11,10 @@ use std::collections::BTreeSet;
 use sha2::{Digest as _, Sha256};
 
 use super::messages::resource;
-use super::proto::envoy::config::core::v3::{ControlPlane, Node};
-use super::proto::envoy::service::discovery::v3::{DiscoveryRequest, DiscoveryResponse};
 use super::resource::{Name, ResourceType};
 use super::targets::Endpoint;
+use beegate_proto::xds::envoy::config::core::v3::{ControlPlane, Node};
+use beegate_proto::xds::envoy::service::discovery::v3::{DiscoveryRequest, DiscoveryResponse};
 
 /// Maximum number of subscribed names per type. A client needs one for each target that it dials.
 const NAMES_MAX: usize = 64;
