@@ -42,8 +42,8 @@ cargo xtask <command>
   shipping                  test deploy/: the systemd unit under a private systemd, and the
                             Kubernetes pod as a node would run it; needs root, Go and Linux
   peers [--short] [--version 8.8]
-                            test gateways against members of 8.7 to 8.10 clusters; needs Java 21
-                            and Maven
+                            test gateways against members of 8.7 to 8.10 clusters; needs Java 21,
+                            Maven, Python and Node
   cluster up [--brokers 3] [--partitions 3] [--ports 27000]
                             start a cluster of embedded brokers on loopback, one process each
   cluster lead PARTITION BROKER [--ports 27000]

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Cluster members made of the vendor's libraries under Apache-2.0. Each is taken by itself: what else they
-     would bring of the vendor's is left out, and the few classes that they call stand in src/io. -->
+<!-- Cluster members built from Camunda's Apache-2.0 libraries. Their transitive dependencies are
+     excluded because some are under the Camunda License; src/io has stand-ins for what they need. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>beegate</groupId>
@@ -12,9 +12,9 @@
     <!-- Membership, messaging and heartbeats. -->
     <cluster.version>8.8.9</cluster.version>
     <utils.version>8.8.9</utils.version>
-    <!-- Messages. -->
+    <!-- SBE schema and record interfaces. -->
     <protocol.version>8.8.21</protocol.version>
-    <!-- Where everything goes that is built: not into the repository. -->
+    <!-- The build directory, outside the repository. -->
     <out>${java.io.tmpdir}/beegate-peers</out>
   </properties>
   <dependencies>
@@ -80,6 +80,27 @@
       <groupId>org.jspecify</groupId>
       <artifactId>jspecify</artifactId>
       <version>1.0.0</version>
+    </dependency>
+    <dependency>
+      <groupId>org.msgpack</groupId>
+      <artifactId>jackson-dataformat-msgpack</artifactId>
+      <version>0.9.9</version>
+    </dependency>
+    <dependency>
+      <!-- java-jwt would select a version that is too old for the MsgPack format. -->
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-core</artifactId>
+      <version>2.18.2</version>
+    </dependency>
+    <dependency>
+      <groupId>com.auth0</groupId>
+      <artifactId>java-jwt</artifactId>
+      <version>4.5.0</version>
+    </dependency>
+    <dependency>
+      <groupId>com.jayway.jsonpath</groupId>
+      <artifactId>json-path</artifactId>
+      <version>2.9.0</version>
     </dependency>
   </dependencies>
   <build>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A suite of Camunda Process Test as its users write them, on a broker that runs already. -->
+<!-- A typical Camunda Process Test suite, for a broker that is already running. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>beegate</groupId>
@@ -9,7 +9,7 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <maven.compiler.release>17</maven.compiler.release>
     <camunda.version>8.8.14</camunda.version>
-    <!-- Where the broker is: ports on this machine. -->
+    <!-- The broker's ports on this machine. -->
     <grpc>26500</grpc>
     <rest>8080</rest>
     <monitoring>9600</monitoring>
@@ -22,8 +22,11 @@
     </dependency>
     <dependency>
       <groupId>io.camunda</groupId>
-      <artifactId>zeebe-protocol-jackson</artifactId>
-      <version>${camunda.version}</version>
+      <artifactId>zeebe-protocol</artifactId>
+      <!-- The version that the embedded broker announces. -->
+      <version>8.10.0</version>
+      <!-- One of its dependencies is under the Camunda License. -->
+      <exclusions><exclusion><groupId>io.camunda</groupId><artifactId>*</artifactId></exclusion></exclusions>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

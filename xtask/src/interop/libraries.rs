@@ -1,6 +1,6 @@
-//! The tours of Camunda's own client libraries: Java, old and new, Go with its command line, Node.
+//! The tours of Camunda's client libraries: Java (old and new), Go with zbctl, and Node.
 //!
-//! They are built in the cache, and taken side by side: each has names of its own.
+//! They are built in the cache and run in parallel; each uses its own process and job names.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -8,6 +8,7 @@ use std::process::{Child, Command};
 
 use anyhow::{Context, Result, ensure};
 
+use super::licences;
 use super::tours::{Target, point};
 use crate::{cache, java, root, run, skipped};
 
@@ -15,18 +16,18 @@ const JAVA_FOLDER: &str = "tests/interop/java-client";
 const GO_FOLDER: &str = "tests/interop/go-client";
 const NODE_FOLDER: &str = "tests/interop/node-client";
 const ZBCTL: &str = "github.com/camunda/zeebe/clients/go/v8/cmd/zbctl";
-/// The modules of the Java tour; each is a library.
+/// The modules of the Java tour, one per library.
 const JAVA_MODULES: [&str; 2] = ["zeebe-client", "camunda-client"];
-/// Other versions of them: name of the tour, module, version.
+/// Older versions of those libraries: tour name, module, version.
 const JAVA_VERSIONS: [(&str, &str, &str); 3] = [
     ("zeebe-client-8.5", "zeebe-client-8.5", "8.5.25"),
     ("zeebe-client-8.7", "zeebe-client", "8.7.26"),
     ("camunda-client-8.8", "camunda-client", "8.8.14"),
 ];
-/// Builds download what they need, and downloads fail at times.
+/// Builds download their dependencies, which sometimes fails.
 const ATTEMPTS: u32 = 3;
 
-/// The libraries that are here.
+/// The libraries that could be built on this machine.
 pub struct Libraries {
     java: Option<Java>,
     go: Option<PathBuf>,
@@ -35,13 +36,13 @@ pub struct Libraries {
 
 struct Java {
     home: PathBuf,
-    /// Tours and where they were built.
+    /// Tour names and their build directories.
     tours: Vec<(&'static str, PathBuf)>,
-    /// The same of other versions.
+    /// The tours of the older versions.
     others: Vec<(&'static str, PathBuf)>,
 }
 
-/// A tour under way.
+/// A running tour.
 struct Running {
     name: &'static str,
     child: Child,
@@ -49,13 +50,13 @@ struct Running {
 }
 
 impl Libraries {
-    /// Builds what can be built here; what cannot is told, and a failure where nothing may be
-    /// skipped.
+    /// Builds the libraries whose toolchains are installed. The others are skipped with a message,
+    /// unless skipping is disabled.
     pub fn prepare() -> Result<Self> {
         Ok(Self { java: java()?, go: go()?, node: node()? })
     }
 
-    /// The same, and the Java libraries in more versions.
+    /// Like [`Libraries::prepare`], plus the older versions of the Java libraries.
     pub fn prepare_more() -> Result<Self> {
         let mut libraries = Self::prepare()?;
         if let Some(java) = &mut libraries.java {
@@ -68,13 +69,13 @@ impl Libraries {
         Ok(libraries)
     }
 
-    /// The folder with the libraries for Node.
+    /// The directory with the Node libraries.
     pub fn node(&self) -> Option<&Path> {
         self.node.as_deref()
     }
 
-    /// Takes all tours at the same time, and then those of other versions: they guess keys, and so
-    /// many would guess each other's.
+    /// Runs the tours in parallel, then those of the older versions. Tours guess keys, and with all
+    /// running at once they would hit each other's.
     pub fn run(&self, target: &Target) -> Result<()> {
         let mut running = Vec::new();
         if let Some(java) = &self.java {
@@ -90,15 +91,15 @@ impl Libraries {
             command.arg(folder.join("main.js"));
             running.push(Running::start("node-client", command, target)?);
         }
-        ended(running)?;
-        self.java.as_ref().map_or(Ok(()), |java| ended(java.start(&java.others, target)?))
+        wait_for_all(running)?;
+        self.java.as_ref().map_or(Ok(()), |java| wait_for_all(java.start(&java.others, target)?))
     }
 }
 
-/// Waits for all, also where one has failed.
-fn ended(running: Vec<Running>) -> Result<()> {
-    let ended: Vec<_> = running.into_iter().map(Running::end).collect();
-    ended.into_iter().collect()
+/// Waits for every tour, even after one has failed.
+fn wait_for_all(running: Vec<Running>) -> Result<()> {
+    let results: Vec<_> = running.into_iter().map(Running::wait).collect();
+    results.into_iter().collect()
 }
 
 impl Java {
@@ -110,11 +111,11 @@ impl Java {
     }
 }
 
-/// Runs a class of what was compiled into this folder.
+/// A command that runs `class` from a build directory.
 fn program(home: &Path, folder: &Path, class: &str) -> Command {
     let path = format!("{0}/classes:{0}/libraries/*", folder.display());
     let mut command = Command::new(home.join("bin").join("java"));
-    // A tour is short: no time for the optimizing compiler to pay off.
+    // A tour is too short for the optimizing compiler to pay off.
     command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m"]);
     command.arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=error");
     command.arg("-cp").arg(path).arg(class);
@@ -131,35 +132,35 @@ impl Running {
         Ok(Self { name, child, log })
     }
 
-    fn end(mut self) -> Result<()> {
+    fn wait(mut self) -> Result<()> {
         let status = self.child.wait()?;
         print!("{}", fs::read_to_string(&self.log)?);
-        ensure!(status.success(), "the tour of {} ended with {status}", self.name);
+        ensure!(status.success(), "the tour of {} exited with {status}", self.name);
         Ok(())
     }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Only where the start of another failed; an error means that it has ended.
+        // It still runs only if another tour failed to start. An error means that it has exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
 }
 
-/// The home of a Java, where it and Maven are here.
+/// The Java home, if both Java and Maven are installed.
 pub(super) fn java_and_maven() -> Result<Option<PathBuf>> {
     let home = java::home();
     if skipped(home.as_ref().map_err(|error| anyhow::anyhow!("{error:#}")))? {
         return Ok(None);
     }
-    if skipped(answers("mvn", "--version"))? {
+    if skipped(require_program("mvn", "--version"))? {
         return Ok(None);
     }
     home.map(Some)
 }
 
-/// The tours in Java, compiled with Maven.
+/// Builds the Java tours with Maven.
 fn java() -> Result<Option<Java>> {
     let Some(home) = java_and_maven()? else { return Ok(None) };
     let built = compiled(JAVA_FOLDER, "java-client", &["-pl", &JAVA_MODULES.join(",")], None)?;
@@ -167,15 +168,15 @@ fn java() -> Result<Option<Java>> {
     Ok(Some(Java { home, tours: tours.into(), others: Vec::new() }))
 }
 
-/// A program of one class, compiled from a folder of its own; nothing where it cannot be.
-pub(super) fn java_program(sources: &str, name: &str, class: &str) -> Result<Option<Command>> {
+/// Builds a Java program and returns the command that runs it, or `None` without Java or Maven.
+pub(crate) fn java_program(sources: &str, name: &str, class: &str) -> Result<Option<Command>> {
     let Some(home) = java_and_maven()? else { return Ok(None) };
     let built = compiled(sources, name, &[], None)?.join(name);
     Ok(Some(program(&home, &built, class)))
 }
 
-/// The folder of this name with what Maven makes of these sources, unless it is there; with the compiler
-/// of this Java, if it matters.
+/// Builds a Maven project into the cache directory `name`, unless that is up to date. The licences
+/// of its dependencies are checked first.
 pub(crate) fn compiled(
     folder: &str,
     name: &str,
@@ -183,50 +184,60 @@ pub(crate) fn compiled(
     java: Option<&Path>,
 ) -> Result<PathBuf> {
     let built = cache()?.join(name);
-    let stamp = built.join("sources.txt");
+    let stamp = built.join("checked-sources.txt");
     let sources = format!("{options:?}\n{}", sources(&root().join(folder))?);
     if fs::read_to_string(&stamp).is_ok_and(|compiled| compiled == sources) {
         return Ok(built);
     }
-    // Libraries of another version must not stay beside the new ones.
+    // Remove libraries of other versions. The directory may not exist yet.
     fs::remove_dir_all(&built).ok();
-    attempt(|| {
-        let mut maven = Command::new("mvn");
-        if let Some(java) = java {
-            maven.env("JAVA_HOME", java);
-        }
-        // Maven finds a compiler by itself, but not where JAVA_HOME is one without.
-        let home = std::env::var_os("JAVA_HOME").map(PathBuf::from);
-        if java.is_none() && home.is_some_and(|home| !home.join("bin").join("javac").exists()) {
-            maven.env_remove("JAVA_HOME");
-        }
-        maven.args(["-q", "-B", "-f"]).arg(format!("{folder}/pom.xml"));
+    let maven = || {
+        let mut maven = maven(folder, java);
         maven.arg(format!("-Dout={}", built.display())).args(options);
-        run(maven.arg("process-classes"))
-    })?;
+        maven
+    };
+    attempt(|| licences::check_maven(maven(), &built))?;
+    attempt(|| run(maven().arg("process-classes")))?;
     fs::write(&stamp, sources)?;
     Ok(built)
 }
 
-/// The folder with the tour in Go and zbctl.
+/// A Maven command for the project in `folder`, without goals. `java` overrides the JDK.
+pub(super) fn maven(folder: &str, java: Option<&Path>) -> Command {
+    let mut maven = Command::new("mvn");
+    let home = std::env::var_os("JAVA_HOME").map(PathBuf::from);
+    if let Some(java) = java {
+        maven.env("JAVA_HOME", java);
+    } else if home.is_some_and(|home| !home.join("bin").join("javac").exists()) {
+        // Maven finds a compiler by itself, unless JAVA_HOME points to a Java without one.
+        maven.env_remove("JAVA_HOME");
+    }
+    maven.args(["-q", "-B", "-f"]).arg(format!("{folder}/pom.xml"));
+    maven
+}
+
+/// Builds the Go tour and zbctl, and returns their directory.
 fn go() -> Result<Option<PathBuf>> {
-    if skipped(answers("go", "version"))? {
+    if skipped(require_program("go", "version"))? {
         return Ok(None);
     }
     let built = cache()?.join("go-client");
     fs::create_dir_all(&built)?;
+    attempt(|| licences::check_go(&root().join(GO_FOLDER)))?;
     attempt(|| {
         let mut build = Command::new("go");
         build.env("CGO_ENABLED", "0").args(["build", "-C", GO_FOLDER, "-mod=readonly", "-o"]);
-        // The slash at the end makes a folder of it.
+        // The trailing slash makes it a directory.
         run(build.arg(format!("{}/", built.display())).arg(".").arg(ZBCTL))
     })?;
     Ok(Some(built))
 }
 
-/// The folder with the tour in JavaScript and what it needs.
-fn node() -> Result<Option<PathBuf>> {
-    if skipped(answers("node", "--version").and_then(|()| answers("npm", "--version")))? {
+/// Installs the JavaScript tours with their dependencies, and returns their directory.
+pub(crate) fn node() -> Result<Option<PathBuf>> {
+    if skipped(
+        require_program("node", "--version").and_then(|()| require_program("npm", "--version")),
+    )? {
         return Ok(None);
     }
     let built = cache()?.join("node-client");
@@ -237,6 +248,7 @@ fn node() -> Result<Option<PathBuf>> {
     }
     let stamp = built.join("installed.json");
     let locked = fs::read_to_string(built.join("package-lock.json"))?;
+    licences::check_npm(&locked)?;
     if !fs::read_to_string(&stamp).is_ok_and(|installed| installed == locked) {
         attempt(|| {
             let mut npm = Command::new("npm");
@@ -258,15 +270,15 @@ pub(super) fn attempt(mut build: impl FnMut() -> Result<()>) -> Result<()> {
     build()
 }
 
-/// Whether a program is there.
-pub(crate) fn answers(program: &str, argument: &str) -> Result<()> {
+/// Fails unless `program` is installed.
+pub(crate) fn require_program(program: &str, argument: &str) -> Result<()> {
     let output = Command::new(program).arg(argument).output();
-    let output = output.with_context(|| format!("the tours of the libraries need {program}"))?;
-    ensure!(output.status.success(), "{program} {argument} ended with {}", output.status);
+    let output = output.with_context(|| format!("this suite needs {program}"))?;
+    ensure!(output.status.success(), "{program} {argument} exited with {}", output.status);
     Ok(())
 }
 
-/// All files of a folder, by name, with their text.
+/// The names and contents of all files below a directory.
 fn sources(folder: &Path) -> Result<String> {
     let mut entries: Vec<PathBuf> =
         fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;

@@ -3,6 +3,7 @@
 mod cluster;
 mod fleet;
 mod libraries;
+mod licences;
 mod load;
 mod newest;
 mod opensearch;
@@ -19,12 +20,12 @@ use anyhow::{Result, bail};
 use crate::cache;
 use crate::gateway::{self, Behind, Gateway};
 use libraries::Libraries;
-pub(crate) use libraries::{answers, compiled};
+pub(crate) use libraries::{compiled, java_program, node, require_program};
 use tours::{Target, Tours, url};
 
-/// Runs the suite that the words name.
-pub fn run(words: &[&str]) -> Result<()> {
-    match words {
+/// Runs the suite that the arguments select.
+pub fn run(arguments: &[&str]) -> Result<()> {
+    match arguments {
         ["--embedded"] => embedded(),
         ["--newest"] => newest::check(&Libraries::prepare()?, &gateway::build()?),
         ["--proxies"] => proxies::alone(),
@@ -49,7 +50,7 @@ fn embedded() -> Result<()> {
     let binary = gateway::build()?;
     let log = cache()?.join("interop-embedded.log");
     let events = cache()?.join("events.jsonl");
-    // Those of an earlier run; an error only means that there are none.
+    // Remove the events of an earlier run. An error only means that there are none.
     std::fs::remove_file(&events).ok();
     let export = format!("broker.export_to=file:{}", events.display());
     let gateway = Gateway::start(&binary, Behind::Embedded, &[&export], log)?;
@@ -68,7 +69,7 @@ fn embedded() -> Result<()> {
     Ok(())
 }
 
-/// The part of it with clients that balance by themselves.
+/// Runs only the clients with client-side load balancing.
 fn xds_alone() -> Result<()> {
     let binary = gateway::build()?;
     let log = cache()?.join("interop-xds.log");

@@ -1,24 +1,26 @@
-//! The tours: what each client library does against a gateway, whoever is behind it.
+//! Tours: programs that exercise a gateway through a client library, with any brokers behind it.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
+use super::licences;
 use crate::gateway::{Gateway, target_folder};
 use crate::{cache, cargo, root, run};
 
 const PYTHON_FOLDER: &str = "tests/interop/python";
-/// What schemathesis checks. Not that what the schema calls wrong is refused: 8.6 coerces much of it.
+/// The checks of schemathesis. It does not check that invalid input is rejected, because 8.6
+/// coerces much of it.
 const SCHEMA_CHECKS: &str = "no_server_error,answers_at_once,status_code_conformance,\
     content_type_conformance,response_headers_conformance,response_schema_conformance";
 
-/// What the embedded broker cannot do yet. The tours of the libraries do all else, and see that this is refused
-/// in clear words: `decision`, `form`, `signal`, `user_task` (each a file that they deploy), `modification`,
-/// `migration`.
+/// Features that the embedded broker lacks; the library tours check that they are rejected with a
+/// clear message. Possible entries: `decision`, `form`, `signal`, `user_task` (each a file that the
+/// tours deploy), `modification`, `migration`.
 const EMBEDDED_LACKS: &str = "";
 
-/// Where a tour goes. An empty address is not there.
+/// The addresses that a tour uses. An empty one is not available.
 #[derive(Clone, Debug, Default)]
 pub struct Target {
     /// host:port of gRPC.
@@ -29,12 +31,12 @@ pub struct Target {
     pub monitoring: String,
     /// URL of beegate's admin endpoints.
     pub admin: String,
-    /// URL of the admin endpoints of the embedded broker behind, which shows more of itself.
+    /// URL of the admin endpoints of the embedded broker, which exposes its internal state.
     pub embedded: String,
 }
 
 impl Target {
-    /// All of a gateway of ours.
+    /// The addresses of a beegate gateway.
     pub fn beegate(gateway: &Gateway) -> Self {
         Self {
             grpc: format!("127.0.0.1:{}", gateway.grpc),
@@ -51,14 +53,14 @@ pub fn url(port: u16) -> String {
     format!("http://127.0.0.1:{port}")
 }
 
-/// The clients, installed.
+/// The installed clients.
 pub struct Tours {
     python: PathBuf,
     rust_client: PathBuf,
 }
 
 impl Tours {
-    /// Installs the clients into the cache where they are not there yet.
+    /// Installs the clients into the cache if necessary.
     pub fn prepare() -> Result<Self> {
         Ok(Self { python: python()?, rust_client: rust_client()? })
     }
@@ -70,17 +72,17 @@ impl Tours {
         with(&mut Command::new(&self.rust_client), target)
     }
 
-    /// Plays every element that the embedded broker runs.
+    /// Runs every BPMN element that the embedded broker supports.
     pub fn elements(&self, target: &Target) -> Result<()> {
         with(&mut self.script("elements_tour.py"), target)
     }
 
-    /// Replays the recorded exchanges of a suite against a gateway that is alone at its broker.
+    /// Replays the recorded exchanges of a suite against the only gateway of a broker.
     pub fn replay(&self, target: &Target, suite: &str) -> Result<()> {
         with(self.script("replay.py").env("BEEGATE_REPLAY_SUITE", suite), target)
     }
 
-    /// What clients see of brokers that are overloaded, or `lost`: of the process with this id.
+    /// Checks what clients see when brokers are overloaded, or when the broker process `lost` dies.
     pub fn hard_times(&self, target: &Target, lost: Option<u32>) -> Result<()> {
         let mut script = self.script("hard_times.py");
         script
@@ -89,12 +91,12 @@ impl Tours {
         with(&mut script, target)
     }
 
-    /// Asks a gateway, alone at its brokers, for everything that its OpenAPI document says, and for
-    /// what it says is wrong. The same questions every time.
+    /// Sends valid and invalid requests for every operation of the OpenAPI document, with a fixed
+    /// seed. The gateway must be the only one in its cluster.
     pub fn schema(&self, target: &Target) -> Result<()> {
         let bin = environment("schemathesis-venv", "schemathesis-requirements.txt")?;
         run(Command::new(bin.join("schemathesis"))
-            // It leaves what it found where it runs.
+            // It writes its findings into the working directory.
             .current_dir(cache()?)
             .env("PYTHONPATH", root().join(PYTHON_FOLDER))
             .env("SCHEMATHESIS_HOOKS", "schema_hooks")
@@ -106,13 +108,13 @@ impl Tours {
             .args(["--generation-database", "none", "--warnings", "off"]))
     }
 
-    /// A script beside the tours.
+    /// A command that runs a script of `tests/interop/python`.
     pub fn script(&self, name: &str) -> Command {
         script(&self.python, name)
     }
 }
 
-/// A script beside the tours, to be run by this Python.
+/// A command that runs a script of `tests/interop/python` with this Python.
 pub fn script(python: &Path, name: &str) -> Command {
     let mut command = Command::new(python);
     command.arg(format!("{PYTHON_FOLDER}/{name}"));
@@ -124,7 +126,7 @@ fn with(command: &mut Command, target: &Target) -> Result<()> {
     run(command)
 }
 
-/// Tells a tour where to go.
+/// Passes the target's addresses to a tour.
 pub fn point(command: &mut Command, target: &Target) {
     command
         .env("BEEGATE_TOUR_GRPC", &target.grpc)
@@ -140,13 +142,13 @@ pub fn python() -> Result<PathBuf> {
     Ok(environment("venv", "requirements.txt")?.join("python"))
 }
 
-/// The programs of a virtual environment in the cache, with what a list beside the tours names.
+/// Installs a requirements file into a cached virtual environment and returns its `bin` directory.
 pub fn environment(name: &str, requirements: &str) -> Result<PathBuf> {
     let requirements = root().join(PYTHON_FOLDER).join(requirements);
     let wanted = std::fs::read_to_string(&requirements)?;
     let venv = cache()?.join(name);
     let bin = venv.join("bin");
-    let stamp = venv.join("beegate-requirements.txt");
+    let stamp = venv.join("checked-requirements.txt");
     if std::fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted) {
         return Ok(bin);
     }
@@ -154,6 +156,7 @@ pub fn environment(name: &str, requirements: &str) -> Result<PathBuf> {
         .context("the interop suite needs python3 with its venv module")?;
     let mut pip = Command::new(bin.join("python"));
     run(pip.args(["-m", "pip", "install", "--quiet", "-r"]).arg(&requirements))?;
+    licences::check_python(&bin.join("python"))?;
     std::fs::write(&stamp, wanted)?;
     Ok(bin)
 }

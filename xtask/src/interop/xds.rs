@@ -1,7 +1,7 @@
-//! gRPC clients that balance by themselves over a fleet, while gateways come and go.
+//! gRPC clients that balance their load over a fleet through xDS, while gateways start and stop.
 //!
-//! The clients, in Go, Java and Python, call all the time; which gateways get their calls is read from
-//! the gateways' metrics. Their calls differ, so that they are told apart.
+//! The Go, Java and Python clients send requests continuously, each with a different rpc. The
+//! gateways' metrics show which gateways receive them.
 
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -11,35 +11,35 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 
-use super::libraries::{answers, attempt, java_program};
+use super::libraries::{attempt, java_program, require_program};
 use super::tours::{self, script};
 use crate::gateway::{Behind, Gateway, ask};
 use crate::{cache, run as execute, skipped};
 
 const GO_FOLDER: &str = "tests/interop/go-xds";
 const JAVA_FOLDER: &str = "tests/interop/java-xds";
-/// What clients dial; certificates of gateways must name it.
+/// The name that clients dial; the gateways' certificates must include it.
 const NAME: &str = "beegate";
-/// Enough for clients to hear of a change and turn to it.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// Calls that a gateway must get to count as one that gets calls.
+/// How long clients may take to receive a change and follow it.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// The number of requests from which a gateway counts as used.
 const ENOUGH: u64 = 40;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A client under load.
 struct Client {
     name: &'static str,
-    /// The rpc that only it calls.
+    /// The rpc that only this client calls.
     method: &'static str,
     child: Child,
 }
 
-/// Where a client is, and whom it asks for the gateways.
+/// A client's location and its xDS server.
 struct Place<'a> {
-    /// The server that tells of them.
+    /// The xDS server.
     ads: &'a str,
     rack: &'a str,
-    /// The authority of their certificates, where they speak TLS.
+    /// The gateways' certificate authority, if they use TLS.
     authority: Option<&'a Path>,
 }
 
@@ -68,12 +68,12 @@ impl Client {
         Ok(Self { name, method, child })
     }
 
-    /// Calls that each gateway got from it.
+    /// The number of this client's requests that each gateway received.
     fn calls(&self, gateways: &[&Gateway]) -> Result<Vec<u64>> {
         gateways.iter().map(|gateway| started(gateway, self.method)).collect()
     }
 
-    /// Waits until the gateways meant, and only they, get its calls, each about as many.
+    /// Waits until exactly the expected gateways receive its requests, in similar shares.
     fn goes_to(&self, gateways: &[&Gateway], meant: &[bool], why: &str) -> Result<()> {
         let (began, mut before) = (Instant::now(), self.calls(gateways)?);
         loop {
@@ -87,8 +87,8 @@ impl Client {
                 println!("{}: {why}: {got:?} after {:.1?}", self.name, began.elapsed());
                 return Ok(());
             }
-            ensure!(began.elapsed() < PATIENCE, "{}: {why}: calls go to {got:?}", self.name);
-            // Not yet as it is to be: what went before does not count.
+            ensure!(began.elapsed() < TIMEOUT, "{}: {why}: calls go to {got:?}", self.name);
+            // The distribution is not right yet, so restart the count.
             if strays || most > Some(ENOUGH * 4) {
                 before = now;
             }
@@ -96,12 +96,12 @@ impl Client {
         }
     }
 
-    /// Ends it; all its calls must have succeeded.
+    /// Stops the client; all its requests must have succeeded.
     fn end(mut self) -> Result<()> {
         drop(self.child.stdin.take());
         let began = Instant::now();
         while self.child.try_wait()?.is_none() {
-            ensure!(began.elapsed() < PATIENCE, "the client in {} does not end", self.name);
+            ensure!(began.elapsed() < TIMEOUT, "the client in {} does not exit", self.name);
             std::thread::sleep(PAUSE);
         }
         ensure!(self.child.wait()?.success(), "calls of the client in {} failed", self.name);
@@ -111,16 +111,16 @@ impl Client {
 
 impl Drop for Client {
     fn drop(&mut self) {
-        // Only where something failed; an error means that it has ended.
+        // It still runs only after a failure. An error means that it has exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
 }
 
-/// How many calls of this rpc a gateway got.
+/// The number of calls of this rpc that a gateway received.
 fn started(gateway: &Gateway, method: &str) -> Result<u64> {
     let (status, text) = ask("GET", gateway.monitoring, "/metrics", Duration::from_secs(5))?;
-    ensure!(status == 200, "metrics are answered with {status}");
+    ensure!(status == 200, "the metrics request returned {status}");
     let label = format!("grpc_method=\"{method}\"");
     let of = |line: &&str| line.starts_with("grpc_server_started_total{") && line.contains(&label);
     let Some(line) = text.lines().find(of) else { return Ok(0) };
@@ -130,7 +130,7 @@ fn started(gateway: &Gateway, method: &str) -> Result<u64> {
 /// A client that is not started yet.
 struct Program {
     name: &'static str,
-    /// The rpc that only it calls.
+    /// The rpc that only this client calls.
     method: &'static str,
     command: Command,
 }
@@ -141,9 +141,9 @@ impl Program {
         Ok(Self { name: "Python", method: "Topology", command })
     }
 
-    /// The one in Go, if it can be built here.
+    /// The Go client, if Go is installed.
     fn go() -> Result<Option<Self>> {
-        if skipped(answers("go", "version"))? {
+        if skipped(require_program("go", "version"))? {
             return Ok(None);
         }
         let binary = cache()?.join("go-xds");
@@ -155,19 +155,19 @@ impl Program {
         Ok(Some(Self { name: "Go", method: "Check", command: Command::new(binary) }))
     }
 
-    /// The one in Java, if it can be built here.
+    /// The Java client, if Java is installed.
     fn java() -> Result<Option<Self>> {
         let command = java_program(JAVA_FOLDER, "java-xds", "beegate.xds.Main")?;
         Ok(command.map(|command| Self { name: "Java", method: "Gateways", command }))
     }
 
-    /// All that keep to no rack.
+    /// All clients without a rack preference.
     fn others() -> Result<Vec<Self>> {
         Ok([Self::go()?, Self::java()?].into_iter().flatten().collect())
     }
 }
 
-/// A port that leads each connection to the first of these ports that takes it.
+/// A port that forwards each connection to the first of these ports that accepts it.
 fn forward(ports: Vec<u16>) -> Result<u16> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).context("a port in front")?;
     let port = listener.local_addr()?.port();
@@ -175,7 +175,7 @@ fn forward(ports: Vec<u16>) -> Result<u16> {
         for client in listener.incoming().flatten() {
             let server =
                 ports.iter().find_map(|port| TcpStream::connect(("127.0.0.1", *port)).ok());
-            // Without a server the client is left alone, and tries again.
+            // Without a server the connection is dropped, and the client retries.
             let Some(server) = server else { continue };
             if let Err(error) = super::rolling::join(client, server) {
                 eprintln!("forwarder: {error}");
@@ -191,19 +191,19 @@ pub fn run(binary: &Path, point: &[String]) -> Result<()> {
     encrypted(binary, point)
 }
 
-/// A gateway of the fleet that this is about.
+/// A gateway of the fleet under test.
 fn start(binary: &Path, point: &[String], name: &str, more: &[&str]) -> Result<Gateway> {
     let log = cache()?.join(format!("interop-xds-{name}.log"));
     let fleet = ["fleet.cluster_id=xds", "drain.delay=1s", "drain.timeout=20s"];
     Gateway::start(binary, Behind::Cluster(point), &[&fleet, more].concat(), log)
 }
 
-/// Gateways of two racks come and go.
+/// Gateways in two racks start and stop.
 fn changing(binary: &Path, point: &[String]) -> Result<()> {
     let start = |name, rack: &str| start(binary, point, name, &[&format!("fleet.rack_id={rack}")]);
     let (one, two, far) = (start("0", "a")?, start("1", "a")?, start("2", "b")?);
     let all = [&one, &two, &far];
-    // Python is first told by the gateway that will stop first.
+    // Python's initial xDS server is the gateway that stops first.
     let fronted = forward(all.iter().map(|gateway| gateway.grpc).collect())?;
     let place = |ads: &str, rack: &str| {
         let (ads, rack) = (ads.to_owned(), rack.to_owned());
@@ -226,14 +226,14 @@ fn changing(binary: &Path, point: &[String]) -> Result<()> {
         "one more in the first rack",
     )?;
     one.stop()?;
-    see(&[&two, &far, &new], &[true, false, true], &[true; 3], "the one that told Python left")?;
+    see(&[&two, &far, &new], &[true, false, true], &[true; 3], "Python's xDS server stopped")?;
     two.stop()?;
     new.stop()?;
     see(&[&far], &[true], &[true], "only the other rack is left")?;
     all_served(others.into_iter().chain([near]).collect(), far)
 }
 
-/// Gateways that speak TLS, to clients and as xDS servers; one leaves.
+/// Gateways that use TLS for clients and xDS; one of them stops.
 fn encrypted(binary: &Path, point: &[String]) -> Result<()> {
     let made = rcgen::generate_simple_self_signed(
         [NAME, "localhost", "127.0.0.1"].map(str::to_owned).to_vec(),
@@ -271,17 +271,17 @@ fn encrypted(binary: &Path, point: &[String]) -> Result<()> {
     all_served(clients, two)
 }
 
-/// The options of a JVM that trusts this certificate. Java's library asks the xDS server with the
-/// credentials of its JVM, whatever the bootstrap says.
+/// The options of a JVM that trusts this certificate. Java's library connects to the xDS server
+/// with the JVM's credentials, regardless of the bootstrap file.
 fn trust_store(certificate: &Path) -> Result<String> {
     const PASSWORD: &str = "changeit";
     let store = certificate.with_extension("p12");
-    // One from before would have the certificate of before.
+    // An existing trust store would contain an outdated certificate.
     std::fs::remove_file(&store).ok();
     let mut import = Command::new("keytool");
     import.args(["-importcert", "-noprompt", "-alias", NAME, "-storetype", "PKCS12"]);
     import.args(["-storepass", PASSWORD, "-file"]).arg(certificate).arg("-keystore").arg(&store);
-    if skipped(answers("keytool", "-help"))? {
+    if skipped(require_program("keytool", "-help"))? {
         return Ok(String::new());
     }
     execute(&mut import)?;
@@ -289,13 +289,13 @@ fn trust_store(certificate: &Path) -> Result<String> {
     Ok(format!("-Djavax.net.ssl.trustStore={store} -Djavax.net.ssl.trustStorePassword={PASSWORD}"))
 }
 
-/// No call may have failed, and no client refused what it was told by the last gateway.
+/// No request may have failed, and no client may have rejected an update from the last gateway.
 fn all_served(clients: Vec<Client>, last: Gateway) -> Result<()> {
     let ended: Vec<_> = clients.into_iter().map(Client::end).collect();
     ended.into_iter().collect::<Result<()>>()?;
     let log = last.stop_and_read()?;
     if log.contains("event=xds_refused_by_client") {
-        bail!("a client did not take what it was told:\n{log}");
+        bail!("a client rejected an xDS update:\n{log}");
     }
     Ok(())
 }

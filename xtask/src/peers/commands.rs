@@ -2,7 +2,6 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use beegate_proto::gateway as pb;
@@ -13,6 +12,8 @@ use tonic::metadata::MetadataValue;
 use tonic::transport::Channel;
 use tonic::{Request, Streaming};
 
+use super::process::TIMEOUT;
+
 /// A key of partition 2.
 const KEY: i64 = (2 << 51) + 7;
 const PROCESS: &str = "demo";
@@ -20,9 +21,27 @@ const MODEL: &[u8] = br#"<definitions xmlns="http://www.omg.org/spec/BPMN/201005
     targetNamespace="peers"><process id="demo" isExecutable="true"><startEvent id="start"/></process>
     </definitions>"#;
 
-/// What is newer than 8.6: since 8.what, the request, and value type and intent of the command that it becomes.
+/// A REST request: the first minor version that supports it, method, path, body, and the value type
+/// and intent of its command.
+type Case = (u32, &'static str, &'static str, &'static str, &'static str, &'static str);
+
+/// Operations and fields that were added after 8.6.
 #[rustfmt::skip]
-const NEWER: [(u32, &str, &str, &str, &str, &str); 38] = [
+const NEWER: &[Case] = &[
+    (8, "POST", "/v2/jobs/KEY/completion", r#"{"result":{"type":"userTask","corrections":{"assignee":"a","candidateUsers":["u"],"candidateGroups":["g"],"dueDate":"2030-01-01T00:00:00Z","followUpDate":"2030-01-01T00:00:00Z","priority":1}}}"#, "JOB", "COMPLETE"),
+    (8, "POST", "/v2/jobs/KEY/completion", r#"{"result":{"type":"userTask","denied":true,"deniedReason":"r"}}"#, "JOB", "COMPLETE"),
+    (8, "POST", "/v2/jobs/KEY/completion", r#"{"result":{"type":"adHocSubProcess","activateElements":[{"elementId":"a","variables":{"a":1}}],"isCompletionConditionFulfilled":true,"isCancelRemainingInstances":true}}"#, "JOB", "COMPLETE"),
+    (8, "POST", "/v2/process-instances", r#"{"processDefinitionId":"demo","tags":["t"],"startInstructions":[{"elementId":"a"}],"runtimeInstructions":[{"type":"TERMINATE_PROCESS_INSTANCE","afterElementId":"a"}]}"#, "PROCESS_INSTANCE_CREATION", "CREATE"),
+    (9, "POST", "/v2/process-instances", r#"{"processDefinitionId":"demo","businessId":"b"}"#, "PROCESS_INSTANCE_CREATION", "CREATE"),
+    (7, "POST", "/v2/process-instances/KEY/modification", r#"{"activateInstructions":[{"elementId":"a","variableInstructions":[{"variables":{"a":1},"scopeId":"s"}]}],"terminateInstructions":[{"elementInstanceKey":"KEY"}]}"#, "PROCESS_INSTANCE_MODIFICATION", "MODIFY"),
+    (9, "POST", "/v2/process-instances/KEY/modification", r#"{"moveInstructions":[{"sourceElementInstruction":{"sourceType":"byId","sourceElementId":"a"},"targetElementId":"b"}],"terminateInstructions":[{"elementId":"c"}]}"#, "PROCESS_INSTANCE_MODIFICATION", "MODIFY"),
+    (9, "POST", "/v2/resources/KEY/deletion", r#"{"deleteHistory":true}"#, "RESOURCE_DELETION", "DELETE"),
+    (9, "POST", "/v2/jobs/activation", r#"{"type":"t","timeout":1,"maxJobsToActivate":1,"requestTimeout":-1,"tenantFilter":"ASSIGNED"}"#, "JOB_BATCH", "ACTIVATE"),
+    (10, "POST", "/v2/jobs/activation", r#"{"type":"t","timeout":1,"maxJobsToActivate":1,"requestTimeout":-1,"withLease":true}"#, "JOB_BATCH", "ACTIVATE"),
+    (10, "POST", "/v2/jobs/KEY/completion", r#"{"businessId":"b","jobLeaseToken":"l"}"#, "JOB", "COMPLETE"),
+    (10, "POST", "/v2/messages/publication", r#"{"name":"m","correlationKey":"k","businessId":"b"}"#, "MESSAGE", "PUBLISH"),
+    (10, "POST", "/v2/expression/evaluation", r#"{"expression":"=a","scopeKey":"KEY","variables":{"a":1}}"#, "EXPRESSION", "EVALUATE"),
+    (10, "POST", "/v2/cluster-variables/global", r#"{"name":"a","value":1,"kind":"JSON","metadata":{"m":1}}"#, "CLUSTER_VARIABLE", "CREATE"),
     (7, "GET", "/v2/resources/KEY", "", "RESOURCE", "FETCH"),
     (8, "POST", "/v2/groups", r#"{"groupId":"a","name":"A"}"#, "GROUP", "CREATE"),
     (8, "PUT", "/v2/groups/a", r#"{"name":"B"}"#, "GROUP", "UPDATE"),
@@ -68,16 +87,18 @@ pub struct Client {
     runtime: Runtime,
     grpc: GatewayClient<Channel>,
     rest: u16,
-    /// The physical tenant that its calls name.
+    /// The physical tenant of its requests.
     tenant: Option<&'static str>,
+    /// The value of the Authorization header.
+    credentials: Option<String>,
 }
 
-/// Sends each request and collects what its command is called.
+/// Sends each request and collects the value type and intent of its command.
 macro_rules! calls {
     ($client:ident, $sent:ident, $($rpc:ident($request:expr) => $kind:literal $intent:literal;)*) => {$(
         let mut grpc = $client.grpc.clone();
-        let answer = $client.runtime.block_on(grpc.$rpc($client.named($request)));
-        answer.with_context(|| stringify!($rpc))?;
+        let response = $client.runtime.block_on(grpc.$rpc($client.grpc_request($request)));
+        response.with_context(|| stringify!($rpc))?;
         $sent.push(($kind.to_owned(), $intent.to_owned()));
     )*};
 }
@@ -87,38 +108,47 @@ impl Client {
     pub fn connect(grpc: u16, rest: u16) -> Result<Self> {
         let runtime = Runtime::new()?;
         let grpc = runtime.block_on(GatewayClient::connect(format!("http://127.0.0.1:{grpc}")))?;
-        Ok(Self { runtime, grpc, rest, tenant: None })
+        Ok(Self { runtime, grpc, rest, tenant: None, credentials: None })
     }
 
-    /// Names this physical tenant from now on.
+    /// Addresses this physical tenant.
     pub fn of_tenant(self, tenant: &'static str) -> Self {
         Self { tenant: Some(tenant), ..self }
     }
 
-    /// The request of a call over gRPC.
-    fn named<T>(&self, message: T) -> Request<T> {
+    /// Sends this Authorization header.
+    pub fn with_credentials(self, credentials: &str) -> Self {
+        Self { credentials: Some(credentials.to_owned()), ..self }
+    }
+
+    /// A gRPC request with the client's metadata.
+    fn grpc_request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(tenant) = self.tenant {
             let value = MetadataValue::from_static(tenant);
             request.metadata_mut().insert("camunda-physical-tenant", value);
         }
+        if let Some(credentials) = &self.credentials {
+            let value = credentials.parse().expect("credentials are ASCII");
+            request.metadata_mut().insert("authorization", value);
+        }
         request
     }
 
-    /// Creates so many instances.
+    /// Creates `count` instances.
     pub fn create(&mut self, count: usize, rest: bool) -> Result<()> {
         for _ in 0..count {
             if rest {
                 self.call("POST", "/v2/process-instances", r#"{"processDefinitionId":"demo"}"#)?;
             } else {
-                let request = self.named(creation());
+                let request = self.grpc_request(creation());
                 self.runtime.block_on(self.grpc.create_process_instance(request))?;
             }
         }
         Ok(())
     }
 
-    /// Sends one of each and tells value types and intents of the commands that must come of it.
+    /// Sends every request of 8.6 and returns the value types and intents of their commands.
     pub fn each_command(&mut self) -> Result<Vec<(String, String)>> {
         let mut sent = Vec::new();
         let json = || r#"{"a":1}"#.to_owned();
@@ -208,12 +238,13 @@ impl Client {
         Ok(sent)
     }
 
-    /// The same for what is newer than 8.6, to brokers of `8.minor`.
+    /// Like [`Client::each_command`], for the newer requests that brokers of `8.minor` support.
     pub fn newer_commands(&mut self, minor: u32) -> Result<Vec<(String, String)>> {
         let mut sent = Vec::new();
-        for (since, method, path, body, kind, intent) in NEWER {
+        let key = KEY.to_string();
+        for &(since, method, path, body, kind, intent) in NEWER {
             if since <= minor {
-                self.call(method, &path.replace("KEY", &KEY.to_string()), body)?;
+                self.call(method, &path.replace("KEY", &key), &body.replace("KEY", &key))?;
                 sent.push((kind.to_owned(), intent.to_owned()));
             }
         }
@@ -227,57 +258,86 @@ impl Client {
         Ok(sent)
     }
 
-    /// Opens a stream of jobs.
-    pub fn stream(&mut self, job_type: &str) -> Result<Streaming<pb::ActivatedJob>> {
+    /// Sends the requests that brokers of `8.minor` do not support. The gateway must refuse them,
+    /// because those brokers would ignore the new properties.
+    pub fn unsupported_commands(&self, minor: u32) -> Result<()> {
+        let key = KEY.to_string();
+        let mut unrefused = Vec::new();
+        for (_, method, path, body, ..) in NEWER.iter().filter(|case| case.0 > minor) {
+            let (status, response) =
+                self.request(method, &path.replace("KEY", &key), &body.replace("KEY", &key))?;
+            if !matches!(status, 400..=499 | 501) {
+                unrefused.push(format!("{method} {path} {body}: {status} {response}"));
+            }
+        }
+        ensure!(unrefused.is_empty(), "not refused by the gateway:\n{}", unrefused.join("\n"));
+        Ok(())
+    }
+
+    /// Opens a job stream.
+    pub fn stream(&self, job_type: &str) -> Result<Streaming<pb::ActivatedJob>> {
         let request = pb::StreamActivatedJobsRequest {
             r#type: job_type.to_owned(),
             worker: "peers".to_owned(),
             timeout: 10_000,
+            tenant_ids: vec!["<default>".to_owned()],
             ..Default::default()
         };
-        let request = self.named(request);
-        let opened = self.runtime.block_on(self.grpc.stream_activated_jobs(request))?;
+        let request = self.grpc_request(request);
+        let opened = self.runtime.block_on(self.grpc.clone().stream_activated_jobs(request))?;
         Ok(opened.into_inner())
     }
 
     /// Key of the next job.
     pub fn next(&self, jobs: &mut Streaming<pb::ActivatedJob>) -> Result<i64> {
-        let next = async { tokio::time::timeout(Duration::from_secs(10), jobs.message()).await };
+        let next = async { tokio::time::timeout(TIMEOUT, jobs.message()).await };
         let job = self.runtime.block_on(next).context("no job")??;
         Ok(job.context("the stream ended")?.key)
     }
 
-    /// A poll for jobs that waits for so many milliseconds: 0 as long as the gateway lets it, -1 not at all.
+    /// Polls for jobs. `request_timeout` is in milliseconds: 0 for the gateway's default, -1 to
+    /// return immediately.
     pub fn poll(
         &self,
         job_type: &str,
         request_timeout: i64,
     ) -> JoinHandle<Result<(), tonic::Status>> {
         let (mut grpc, request) =
-            (self.grpc.clone(), self.named(polling(job_type, request_timeout)));
+            (self.grpc.clone(), self.grpc_request(polling(job_type, request_timeout)));
         self.runtime.spawn(async move {
-            let mut answers = grpc.activate_jobs(request).await?.into_inner();
-            while answers.message().await?.is_some() {}
+            let mut responses = grpc.activate_jobs(request).await?.into_inner();
+            while responses.message().await?.is_some() {}
             Ok(())
         })
     }
 
+    /// Sends a REST request that must succeed.
     fn call(&self, method: &str, path: &str, body: &str) -> Result<()> {
+        let (status, body) = self.request(method, path, body)?;
+        ensure!(status < 300, "{method} {path}: {status} {body}");
+        Ok(())
+    }
+
+    /// Sends a REST request and returns the status and body of the response.
+    pub fn request(&self, method: &str, path: &str, body: &str) -> Result<(u16, String)> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.rest))?;
-        stream.set_read_timeout(Some(Duration::from_secs(20)))?;
-        let before = self.tenant.map(|tenant| format!("/physical-tenants/{tenant}"));
-        let before = before.unwrap_or_default();
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        let prefix = self.tenant.map_or(String::new(), |it| format!("/physical-tenants/{it}"));
+        let credentials = self
+            .credentials
+            .as_ref()
+            .map_or(String::new(), |it| format!("Authorization: {it}\r\n"));
         write!(
             stream,
-            "{method} {before}{path} HTTP/1.0\r\nHost: localhost\r\nContent-Type: application/json\r\n\
-             Content-Length: {}\r\n\r\n{body}",
+            "{method} {prefix}{path} HTTP/1.0\r\nHost: localhost\r\n{credentials}\
+             Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()
         )?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        let status = answer.split_whitespace().nth(1).context("no status line")?;
-        ensure!(status.starts_with('2'), "{method} {path}: {answer}");
-        Ok(())
+        let mut response = String::new();
+        stream.read_to_string(&mut response)?;
+        let status = response.split_whitespace().nth(1).context("no status line")?.parse()?;
+        let (_, body) = response.split_once("\r\n\r\n").context("no end of the headers")?;
+        Ok((status, body.to_owned()))
     }
 }
 

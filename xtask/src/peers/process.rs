@@ -1,70 +1,109 @@
-//! The peers' process: built by Maven into the cache, ordered on its standard input, heard on its output.
+//! The peers' JVM: built by Maven into the cache, controlled through its standard input and
+//! observed through its standard output.
 
 use std::io::{BufRead, BufReader, Write};
+use std::path::PathBuf;
 use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail};
 
-use super::Version;
-use crate::interop::{answers, compiled};
-use crate::{cache, java};
+use crate::interop::{compiled, require_program};
+use crate::{cache, java, ports};
 
 const SOURCES: &str = "tests/interop/peers";
-/// What the vendor's libraries are compiled for.
+/// The Java release that Camunda's libraries require.
 const JAVA: u32 = 21;
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The timeout of every wait in this suite.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Peers that run.
+/// A broker version and the library versions that its peers are built from. Not every library was
+/// published for every release.
+pub struct Version {
+    /// The minor version, as in 8.minor.
+    pub minor: u32,
+    /// The version that members announce, and that of `zeebe-protocol`.
+    pub full: &'static str,
+    cluster: &'static str,
+    utils: &'static str,
+}
+
+/// The supported versions, oldest first.
+pub const VERSIONS: [Version; 4] = [
+    Version { minor: 7, full: "8.7.26", cluster: "8.7.15", utils: "8.7.15" },
+    Version { minor: 8, full: "8.8.21", cluster: "8.8.9", utils: "8.8.9" },
+    Version { minor: 9, full: "8.9.0-rc2", cluster: "8.8.9", utils: "8.8.9" },
+    Version { minor: 10, full: "8.10.0", cluster: "8.10.0-alpha5-rc3", utils: "8.8.9" },
+];
+
+impl Version {
+    /// Builds the peers of this version unless they are cached, and returns their directory.
+    pub fn build(&self) -> Result<PathBuf> {
+        let options = [
+            format!("-Dcluster.version={}", self.cluster),
+            format!("-Dutils.version={}", self.utils),
+            format!("-Dprotocol.version={}", self.full),
+        ];
+        let options: Vec<&str> = options.iter().map(String::as_str).collect();
+        let name = format!("peers-8.{}", self.minor);
+        compiled(SOURCES, &name, &options, Some(&java::home_since(JAVA)?))
+    }
+}
+
+/// Fails if the programs that build peers are missing.
+pub fn tools() -> Result<()> {
+    java::home_since(JAVA)?;
+    require_program("mvn", "--version")
+}
+
+/// A running cluster of peers.
 pub struct Peers {
     child: Child,
-    orders: ChildStdin,
-    /// What they told: kind and parts.
-    lines: Arc<Mutex<Vec<Vec<String>>>>,
+    input: ChildStdin,
+    /// The events reported so far: the kind, then its fields.
+    events: Arc<Mutex<Vec<Vec<String>>>>,
+    /// The members' addresses.
+    pub contact_points: Vec<String>,
+    /// The URL of their REST API.
+    pub rest: String,
 }
 
-/// A command that arrived.
+/// A command that a peer received.
 #[derive(Clone, Debug)]
-pub struct Arrived {
-    /// What the subject began with.
+pub struct Received {
+    /// The prefix of the subject.
     pub prefix: String,
-    /// Where it went.
+    /// The addressed partition.
     pub partition: u16,
-    /// Value type and intent, as the version names them.
-    pub what: (String, String),
-    /// Who it said that calls: the claims of its token, as JSON.
-    pub claims: String,
+    /// Value type and intent, as this version names them.
+    pub kind: (String, String),
+    /// How the caller was encoded: `jwt`, `msgpack` or `none`.
+    pub encoding: String,
+    /// `ACCEPTED`, an error code or a rejection type.
+    pub outcome: String,
+    /// Why it was not accepted.
+    pub reason: String,
 }
 
-impl Arrived {
+impl Received {
     /// Its physical tenant, unless that is the default one.
     pub fn tenant(&self) -> Option<&str> {
         self.prefix.strip_suffix('-').filter(|name| *name != "default")
     }
 }
 
-/// Whether peers can be built here.
-pub fn tools() -> Result<()> {
-    java::home_since(JAVA)?;
-    answers("mvn", "--version")
-}
-
 impl Peers {
-    /// Builds and starts them; gives them back when they listen.
-    pub fn start(version: &Version, port: u16, members: u16, partitions: u16) -> Result<Self> {
-        let home = java::home_since(JAVA)?;
-        let options = [
-            format!("-Dcluster.version={}", version.cluster),
-            format!("-Dutils.version={}", version.utils),
-            format!("-Dprotocol.version={}", version.full),
-        ];
-        let options: Vec<&str> = options.iter().map(String::as_str).collect();
-        let built = compiled(SOURCES, &format!("peers-{}", version.name), &options, Some(&home))?;
-        let log = cache()?.join(format!("peers-{}.err", version.name));
-        let mut command = Command::new(home.join("bin").join("java"));
+    /// Starts members with one partition and no cluster configuration. With `zoned` they are
+    /// spread over zones and detect failures quickly.
+    pub fn start(version: &Version, members: u16, zoned: bool) -> Result<Self> {
+        let layout = if zoned { "zoned" } else { "plain" };
+        let log = cache()?.join(format!("peers-8.{}-{layout}.err", version.minor));
+        let built = version.build()?;
+        let port = consecutive_ports(members)?;
+        let mut command = Command::new(java::home_since(JAVA)?.join("bin").join("java"));
         command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m"]);
-        // Kryo looks into these.
+        // Kryo and the MsgPack library access these by reflection.
         for package in ["java.util", "java.nio", "sun.nio.ch", "jdk.internal.misc"] {
             command.arg(format!("--add-opens=java.base/{package}=ALL-UNNAMED"));
         }
@@ -74,96 +113,98 @@ impl Peers {
             .arg("-cp")
             .arg(format!("{0}/classes:{0}/libraries/*", built.display()))
             .args(["beegate.peers.Main", version.full])
-            .args([port, members, partitions].map(|number| number.to_string()))
+            .args([&port.to_string(), &members.to_string(), "1", layout])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(std::fs::File::create(&log)?);
         let mut child = command.spawn().context("cannot start the peers")?;
-        let (orders, output) = (child.stdin.take(), child.stdout.take());
-        let lines: Arc<Mutex<Vec<Vec<String>>>> = Arc::default();
-        let heard = Arc::clone(&lines);
-        let output = BufReader::new(output.context("no output")?);
+        let input = child.stdin.take().context("no standard input")?;
+        let output = BufReader::new(child.stdout.take().context("no standard output")?);
+        let events: Arc<Mutex<Vec<Vec<String>>>> = Arc::default();
+        let sink = Arc::clone(&events);
         std::thread::spawn(move || {
             for line in output.lines().map_while(Result::ok) {
-                let parts = line.split('\t').map(str::to_owned).collect();
-                heard.lock().unwrap_or_else(PoisonError::into_inner).push(parts);
+                let fields = line.split('\t').map(str::to_owned).collect();
+                sink.lock().unwrap_or_else(PoisonError::into_inner).push(fields);
             }
         });
-        let peers = Self { child, orders: orders.context("no input")?, lines };
-        peers.until("ready", |_| true).with_context(|| format!("see {}", log.display()))?;
+        let contact_points = (port..port + members).map(|it| format!("127.0.0.1:{it}")).collect();
+        let mut peers = Self { child, input, events, contact_points, rest: String::new() };
+        let ready = peers.wait_for("ready", 0, |_| true);
+        let ready = ready.with_context(|| format!("see {}", log.display()))?;
+        peers.rest = format!("http://127.0.0.1:{}", ready[0]);
         Ok(peers)
     }
 
-    /// Gives an order and waits until it is carried out.
-    pub fn order(&mut self, order: &str) -> Result<()> {
+    /// Sends a control command (see `Main.java`) and waits until it has been executed.
+    pub fn control(&mut self, command: &str) -> Result<()> {
         let before = self.mark();
-        writeln!(self.orders, "{order}")?;
-        self.orders.flush()?;
-        self.since(before, "done", |_| true).with_context(|| format!("after `{order}`"))?;
+        writeln!(self.input, "{command}")?;
+        self.input.flush()?;
+        self.wait_for("done", before, |_| true).with_context(|| format!("after `{command}`"))?;
         Ok(())
     }
 
-    /// How much they have told so far.
+    /// The current position in the list of events.
     pub fn mark(&self) -> usize {
-        self.told().len()
+        self.lock().len()
     }
 
-    /// The first of these lines, which may still have to come; without its kind.
-    pub fn until(&self, kind: &str, wanted: impl Fn(&[String]) -> bool) -> Result<Vec<String>> {
-        self.since(0, kind, wanted)
+    /// The fields of all events of this kind since `mark`.
+    pub fn events(&self, kind: &str, mark: usize) -> Vec<Vec<String>> {
+        let events = self.lock();
+        let matching = events.iter().skip(mark).filter(|fields| fields[0] == kind);
+        matching.map(|fields| fields[1..].to_vec()).collect()
     }
 
-    fn since(
+    /// Waits for the first matching event since `mark` and returns its fields.
+    pub fn wait_for(
         &self,
-        mark: usize,
         kind: &str,
-        wanted: impl Fn(&[String]) -> bool,
+        mark: usize,
+        matches: impl Fn(&[String]) -> bool,
     ) -> Result<Vec<String>> {
-        let began = Instant::now();
-        loop {
-            let found = self.of(kind, mark).into_iter().find(|parts| wanted(parts));
-            if let Some(parts) = found {
-                return Ok(parts);
-            }
-            ensure!(began.elapsed() < PATIENCE, "the peers did not tell `{kind}`");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        let mut found = None;
+        xtask::until(&format!("the peers report `{kind}`"), TIMEOUT, || {
+            found = self.events(kind, mark).into_iter().find(|fields| matches(fields));
+            Ok(found.is_some())
+        })?;
+        found.context("no event")
     }
 
-    /// Commands that arrived since then.
-    pub fn commands(&self, mark: usize) -> Vec<Arrived> {
-        let read = |parts: Vec<String>| {
-            let [_member, prefix, partition, value_type, intent, claims] = parts.try_into().ok()?;
-            let (partition, what) = (partition.parse().ok()?, (value_type, intent));
-            Some(Arrived { prefix, partition, what, claims })
+    /// The commands received since `mark`. A peer reports a command before it responds, but this
+    /// process may read the report later, so the call first waits for the output to catch up.
+    pub fn commands(&mut self, mark: usize) -> Result<Vec<Received>> {
+        self.control("flush")?;
+        let parse = |fields: Vec<String>| {
+            let Ok([prefix, partition, value_type, intent, encoding, outcome, reason]) =
+                <[String; 7]>::try_from(fields.clone())
+            else {
+                bail!("unexpected report of a command: {fields:?}");
+            };
+            let (partition, kind) = (partition.parse()?, (value_type, intent));
+            Ok(Received { prefix, partition, kind, encoding, outcome, reason })
         };
-        self.of("command", mark).into_iter().filter_map(read).collect()
+        self.events("command", mark).into_iter().map(parse).collect()
     }
 
-    /// What became of gateways as members: event and id.
-    pub fn membership(&self) -> Vec<(String, String)> {
-        let read = |parts: Vec<String>| {
-            let [_member, event, id] = parts.try_into().ok()?;
-            Some((event, id))
-        };
-        self.of("member", 0).into_iter().filter_map(read).collect()
-    }
-
-    fn of(&self, kind: &str, mark: usize) -> Vec<Vec<String>> {
-        let told = self.told();
-        let lines = told.iter().skip(mark).filter(|parts| parts[0] == kind);
-        lines.map(|parts| parts[1..].to_vec()).collect()
-    }
-
-    fn told(&self) -> std::sync::MutexGuard<'_, Vec<Vec<String>>> {
-        self.lines.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Vec<Vec<String>>> {
+        self.events.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Peers {
     fn drop(&mut self) {
-        // They end with their input, too; an error only means that they are gone.
+        // An error only means that the process has already exited.
         self.child.kill().ok();
         self.child.wait().ok();
     }
+}
+
+/// The first of `count` consecutive free ports.
+fn consecutive_ports(count: u16) -> Result<u16> {
+    let free = ports::free(usize::from(count) * 20)?;
+    let consecutive = |run: &&[u16]| run.windows(2).all(|pair| pair[1] == pair[0] + 1);
+    let found = free.windows(usize::from(count)).find(consecutive);
+    found.and_then(|run| run.first().copied()).context("no consecutive free ports")
 }

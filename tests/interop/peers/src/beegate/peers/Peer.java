@@ -1,149 +1,169 @@
 package beegate.peers;
 
 import io.atomix.cluster.AtomixCluster;
+import io.atomix.cluster.ClusterConfig;
 import io.atomix.cluster.ClusterMembershipEvent;
 import io.atomix.cluster.Member;
+import io.atomix.cluster.MemberId;
 import io.atomix.cluster.Node;
 import io.atomix.cluster.discovery.BootstrapDiscoveryProvider;
+import io.atomix.cluster.protocol.SwimMembershipProtocolConfig;
 import io.atomix.utils.net.Address;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
+import java.util.Objects;
 import java.util.Properties;
-import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
+import java.util.function.Supplier;
 
-/** One member. */
+/** One cluster member that looks like a broker. */
 final class Peer {
-  private static final String HOST = "127.0.0.1";
-  private static final String CONFIGURATION = "cluster-topology-sync";
-  /** More than any test has. */
+  /** More than any test uses. */
   private static final int PARTITIONS_MAX = 16;
 
+  private final Layout layout;
   private final int id;
-  private final int members;
-  private final int port;
-  private final String version;
   private final AtomixCluster cluster;
   private final Streams streams;
-  /** Where gateways are. */
-  private final Map<String, Address> gateways = new HashMap<>();
+  private final Gossiper gossiper;
 
-  private volatile byte[] configuration;
+  private volatile String version;
+  private int partitions;
 
-  Peer(int id, int members, int firstPort, int partitions, String version) throws Exception {
+  /** Starts the member. */
+  Peer(Layout layout, int id, int partitions, String version, Supplier<byte[]> configuration) throws Exception {
+    this.layout = layout;
     this.id = id;
-    streams = new Streams(id);
-    this.members = members;
-    this.port = firstPort + id;
+    this.partitions = partitions;
     this.version = version;
-    List<Node> others = new ArrayList<>();
-    for (int other = 0; other < members; other++) {
-      Address address = Address.from(HOST, firstPort + other);
-      others.add(Node.builder().withId("" + other).withAddress(address).build());
+    streams = new Streams(id);
+    List<Node> contactPoints = new ArrayList<>();
+    for (int other = 0; other < layout.members(); other++) {
+      contactPoints.add(Node.builder().withId(layout.id(other).id()).withAddress(layout.address(other)).build());
     }
     var properties = new Properties();
-    properties.setProperty("brokerInfo", info(partitions, "default"));
-    configuration = Configuration.of(members, partitions, "none", List.of());
-    cluster = AtomixCluster.builder(new SimpleMeterRegistry())
+    properties.setProperty("brokerInfo", BrokerInfo.encode(layout, id, partitions, version, "default"));
+    cluster = AtomixCluster.builder(clusterConfig(), new SimpleMeterRegistry())
         .withClusterId("zeebe-cluster")
-        .withMemberId("" + id)
-        .withAddress(Address.from(HOST, port))
-        .withMessagingInterface(HOST)
-        .withMessagingPort(port)
+        .withMemberId(layout.id(id))
+        .withAddress(layout.address(id))
+        .withMessagingInterface(Layout.HOST)
+        .withMessagingPort(layout.address(id).port())
         .withProperties(properties)
-        .withMembershipProvider(new BootstrapDiscoveryProvider(others))
+        .withMembershipProvider(new BootstrapDiscoveryProvider(contactPoints))
         .build();
-  }
-
-  void start() {
-    cluster.getMembershipService().addListener(this::changed);
+    cluster.getMembershipService().addListener(this::onMembershipEvent);
     cluster.start().join();
-    var messaging = cluster.getMessagingService();
-    messaging.registerHandler(CONFIGURATION, (from, told) -> answer(configuration));
+    gossiper = new Gossiper(cluster, configuration);
     prefixes().forEach(this::serve);
   }
 
-  /** Takes what gateways send to a partition group. */
+  private ClusterConfig clusterConfig() {
+    var config = new ClusterConfig();
+    config.getNodeConfig().setZoneId(layout.zone(id));
+    if (layout.zoned()) {
+      // This cluster is for restarts, and each waits until the others have removed the member.
+      config.setProtocolConfig(new SwimMembershipProtocolConfig()
+          .setProbeInterval(Duration.ofMillis(100))
+          .setFailureTimeout(Duration.ofMillis(500)));
+    }
+    return config;
+  }
+
+  void stop() {
+    gossiper.close();
+    cluster.stop().join();
+  }
+
+  static boolean isGateway(Member member) {
+    return !member.properties().containsKey("brokerInfo");
+  }
+
+  boolean knows(int other) {
+    return cluster.getMembershipService().getMember(layout.id(other)) != null;
+  }
+
+  private int minor() {
+    return minor(version);
+  }
+
+  static int minor(String version) {
+    return Integer.parseInt(version.split("\\.")[1]);
+  }
+
+  /** Subjects are prefixed with the partition group: optionally from 8.9 on, always from 8.11 on. */
+  private List<String> prefixes() {
+    return minor() < 9 ? List.of("") : minor() < 11 ? List.of("", "default-") : List.of("default-");
+  }
+
+  /** Handles the subjects of one partition group. */
   private void serve(String prefix) {
-    var messaging = cluster.getMessagingService();
     for (int partition = 1; partition <= PARTITIONS_MAX; partition++) {
       int number = partition;
-      messaging.registerHandler(prefix + "command-api-" + partition,
-          (from, request) -> answer(Commands.execute(id, prefix, number, request)));
+      handle(prefix + "command-api-" + partition, (from, request) -> execute(prefix, number, request));
     }
-    messaging.registerHandler(prefix + "stream-add", (from, request) -> answer(streams.add(from, prefix, request)));
-    messaging.registerHandler(prefix + "stream-remove", (from, request) -> answer(streams.remove(request)));
-    messaging.registerHandler(prefix + "stream-remove-all", (from, request) -> answer(streams.clear(from)));
+    handle(prefix + "stream-add", (from, request) -> streams.add(from, minor(), prefix, request));
+    handle(prefix + "stream-remove", (from, request) -> streams.remove(request));
+    handle(prefix + "stream-remove-all", (from, request) -> streams.clear(from));
   }
 
-  /** Has another partition group from now on. */
-  void open(String group, int partitions) throws Exception {
-    serve(group + "-");
-    cluster.getMembershipService().getLocalMember().properties()
-        .setProperty("brokerInfo:" + group, info(partitions, group));
+  private void handle(String subject, BiFunction<Address, byte[], byte[]> handler) {
+    cluster.getMessagingService().registerHandler(subject, handler, Runnable::run);
   }
 
-  /** What names of subjects begin with: from 8.9 on with the partition group's, too, from 8.11 on only so. */
-  private List<String> prefixes() {
-    int minor = Integer.parseInt(version.split("\\.")[1]);
-    return minor < 9 ? List.of("") : minor < 11 ? List.of("", "default-") : List.of("default-");
+  byte[] execute(String prefix, int partition, byte[] request) {
+    return CommandApi.execute(minor(), prefix, partition, request);
   }
 
-  private static CompletableFuture<byte[]> answer(byte[] bytes) {
-    return CompletableFuture.completedFuture(bytes);
-  }
-
-  private void changed(ClusterMembershipEvent event) {
+  private void onMembershipEvent(ClusterMembershipEvent event) {
     Member member = event.subject();
-    if (member.properties().containsKey("brokerInfo")) {
-      return;
-    }
-    Main.tell("member", "" + id, event.type().toString(), member.id().id());
-    synchronized (gateways) {
-      switch (event.type()) {
-        case MEMBER_ADDED -> gateways.put(member.id().id(), member.address());
-        case MEMBER_REMOVED -> gateways.remove(member.id().id());
-        default -> {}
-      }
-    }
-    if (event.type() == ClusterMembershipEvent.Type.MEMBER_ADDED) {
-      tellConfiguration();
+    if (isGateway(member)) {
+      Main.report("member", "" + id, event.type().toString(), member.id().id());
+    } else if (layout.zoned()) {
+      Main.report("identity", "" + id, member.id().id(), isIntact(member) ? "intact" : "broken");
     }
   }
 
-  /** Tells another cluster configuration from now on, and waits for the gateways' answers. */
-  void configure(byte[] changed) {
-    configuration = changed;
-    tellConfiguration().forEach(CompletableFuture::join);
+  /** Ids are equal if their strings are, but they are ordered by their zone and node index. */
+  private boolean isIntact(Member member) {
+    int number = member.address().port() - layout.firstPort();
+    MemberId expected = layout.id(number);
+    return member.id().compareTo(expected) == 0 && Objects.equals(member.zone(), layout.zone(number));
   }
 
-  /** A gateway refuses it from a member that it has not met yet. It then has it from another. */
-  private List<CompletableFuture<Void>> tellConfiguration() {
-    List<Address> all;
-    synchronized (gateways) {
-      all = List.copyOf(gateways.values());
-    }
-    return all.stream().map(gateway -> cluster.getMessagingService()
-        .sendAndReceive(gateway, CONFIGURATION, configuration, Duration.ofSeconds(10))
-        .handle((reply, error) -> error == null ? reply.length + " bytes" : error.toString())
-        .thenAccept(outcome -> Main.tell("configured", "" + id, outcome))).toList();
+  void syncWithGateways() {
+    gossiper.syncWithGateways();
   }
 
-  /** Announces another number of partitions; gossip carries it. */
-  void announce(int partitions) throws Exception {
-    cluster.getMembershipService().getLocalMember().properties().setProperty("brokerInfo", info(partitions, "default"));
+  void gossipToGateways(byte[] change) {
+    gossiper.gossipToGateways(change);
   }
 
-  /** Partitions are led in turn, and all members have all of them. */
-  private String info(int partitions, String group) throws Exception {
-    return Commands.info(id, members, partitions, HOST + ":" + port, version, group);
+  void setPartitions(int count) throws Exception {
+    partitions = count;
+    announce("brokerInfo", partitions, "default");
   }
 
-  /** Says once that there are jobs, as soon as gossip has brought a subscription. */
-  void available(String jobType, String prefix) throws InterruptedException {
+  /** Announces another version and reads callers as that version does. The schema stays. */
+  void setVersion(String other) throws Exception {
+    version = other;
+    announce("brokerInfo", partitions, "default");
+  }
+
+  void addGroup(String group, int count) throws Exception {
+    serve(group + "-");
+    announce("brokerInfo:" + group, count, group);
+  }
+
+  private void announce(String property, int count, String group) throws Exception {
+    String info = BrokerInfo.encode(layout, id, count, version, group);
+    cluster.getMembershipService().getLocalMember().properties().setProperty(property, info);
+  }
+
+  /** Publishes one notification of available jobs, as soon as somebody has subscribed. */
+  void notifyJobsAvailable(String jobType, String prefix) throws InterruptedException {
     String topic = prefix + "jobsAvailable";
     while (cluster.getEventService().getSubscribers(topic).isEmpty()) {
       Thread.sleep(10);
@@ -155,8 +175,8 @@ final class Peer {
     for (Streams.Stream stream : streams.of(jobType)) {
       cluster.getMessagingService()
           .sendAndReceive(stream.gateway(), "stream-push", stream.push(key), Duration.ofSeconds(5))
-          .whenComplete((reply, error) -> Main.tell("pushed", jobType,
-              error == null ? Streams.outcome(reply) : error.toString()));
+          .whenComplete((response, error) -> Main.report("pushed", jobType,
+              error == null ? Streams.outcome(response) : error.toString()));
     }
   }
 }

@@ -1,11 +1,14 @@
 package beegate.peers;
 
 import io.atomix.utils.net.Address;
+import java.lang.reflect.Type;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 
 /** The job streams that gateways registered at a member. */
 final class Streams {
@@ -20,33 +23,50 @@ final class Streams {
     this.member = member;
   }
 
-  /** A stream: its id as it came. */
+  /** A registered stream; the id is opaque. */
   record Stream(byte[] id, String type, Address gateway) {
     /** A request that pushes a job with this key and nothing else. */
     byte[] push(long key) {
-      byte[] name = type.getBytes(StandardCharsets.UTF_8);
-      // {"key": key, "record": {"type": type}} in MsgPack.
-      var job = ByteBuffer.allocate(32 + name.length);
-      job.put((byte) 0x82).put((byte) 0xa3).put("key".getBytes(StandardCharsets.UTF_8));
-      job.put((byte) 0xd3).putLong(key);
-      job.put((byte) 0xa6).put("record".getBytes(StandardCharsets.UTF_8));
-      job.put((byte) 0x81).put((byte) 0xa4).put("type".getBytes(StandardCharsets.UTF_8));
-      job.put((byte) (0xa0 | name.length)).put(name).flip();
-      var request = ByteBuffer.allocate(HEADER + ID + 4 + job.limit()).order(ByteOrder.LITTLE_ENDIAN);
-      header(request, ID, 402).put(id).putInt(job.limit()).put(job);
+      byte[] job = MsgPack.write(Map.of("key", key, "record", Map.of("type", type)));
+      var request = ByteBuffer.allocate(HEADER + ID + 4 + job.length).order(ByteOrder.LITTLE_ENDIAN);
+      header(request, ID, 402).put(id).putInt(job.length).put(job);
       return request.array();
     }
   }
 
-  synchronized byte[] add(Address gateway, String prefix, byte[] request) {
+  synchronized byte[] add(Address gateway, int minor, String prefix, byte[] request) {
     var input = ByteBuffer.wrap(request).order(ByteOrder.LITTLE_ENDIAN).position(HEADER);
     byte[] id = take(input, ID);
     String type = new String(take(input, input.getInt()), StandardCharsets.UTF_8);
-    String metadata = new String(take(input, input.getInt()), StandardCharsets.ISO_8859_1);
-    streams.add(new Stream(id, type, gateway));
-    // What it says of the caller, readable enough for a test to look for it.
-    Main.tell("stream", "" + member, type, metadata.replaceAll("[^ -~]", "."), prefix);
+    String outcome;
+    try {
+      boolean permitted = isPermitted(minor, MsgPack.readMap(take(input, input.getInt())));
+      // Brokers accept the stream of a caller without permission, but push nothing to it.
+      if (permitted) {
+        streams.add(new Stream(id, type, gateway));
+      }
+      outcome = permitted ? "ACCEPTED" : "FORBIDDEN";
+    } catch (Malformed | Rejection error) {
+      outcome = error.getMessage();
+    }
+    Main.report("stream", "" + member, type, outcome, prefix);
     return header(ByteBuffer.allocate(HEADER).order(ByteOrder.LITTLE_ENDIAN), 0, 403).array();
+  }
+
+  private static boolean isPermitted(int minor, Map<String, Object> metadata) throws Malformed, Rejection {
+    Map<String, Type> properties = new HashMap<>(Map.of(
+        "worker", String.class, "timeout", long.class, "variables", String[].class, "tenantIds", String[].class));
+    Map<Integer, Map<String, Type>> added = Map.of(
+        8, Map.of("claims", Map.class),
+        9, Map.of("tenantFilter", String.class),
+        10, Map.of("withLease", boolean.class));
+    added.forEach((since, more) -> properties.putAll(minor >= since ? more : Map.of()));
+    Schema.validate(properties, metadata);
+    if (minor < 8) {
+      return true;
+    }
+    Claims claims = Claims.fromDocument((byte[]) metadata.getOrDefault("claims", new byte[0]));
+    return claims.anonymous() || Directory.permits(Directory.owners(claims, minor));
   }
 
   synchronized byte[] remove(byte[] request) {
@@ -64,10 +84,10 @@ final class Streams {
     return streams.stream().filter(stream -> stream.type().equals(type)).toList();
   }
 
-  /** What the answer to a push says. */
+  /** Whether the gateway accepted a pushed job. */
   static String outcome(byte[] reply) {
     int template = ByteBuffer.wrap(reply).order(ByteOrder.LITTLE_ENDIAN).getShort(2);
-    return template == 405 ? "taken" : "refused";
+    return template == 405 ? "accepted" : "rejected";
   }
 
   private static ByteBuffer header(ByteBuffer out, int block, int template) {

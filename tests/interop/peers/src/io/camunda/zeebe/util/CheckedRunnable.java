@@ -2,7 +2,7 @@ package io.camunda.zeebe.util;
 
 import java.util.concurrent.Callable;
 
-/** Something to run that may fail. */
+/** A Runnable that can throw. */
 public interface CheckedRunnable {
   void run() throws Exception;
 

@@ -1,6 +1,6 @@
 package io.camunda.zeebe.util;
 
-/** What closes without an error. */
+/** A resource whose close method does not throw. */
 public interface CloseableSilently extends AutoCloseable {
   @Override
   void close();

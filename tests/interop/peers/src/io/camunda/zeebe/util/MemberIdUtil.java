@@ -1,11 +1,11 @@
 package io.camunda.zeebe.util;
 
-/** Ids of members in zones. */
+/** Member ids of zoned brokers, in the format that `MemberId` parses. */
 public final class MemberIdUtil {
   private MemberIdUtil() {}
 
   public static String memberIdString(String zone, int id) {
-    return zone == null || zone.isEmpty() ? "" + id : zone + "-" + id;
+    return zone == null || zone.isEmpty() ? "" + id : zone + "_" + id;
   }
 
   public static String validateZone(String zone) {

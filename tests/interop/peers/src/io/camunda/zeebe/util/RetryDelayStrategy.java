@@ -2,7 +2,7 @@ package io.camunda.zeebe.util;
 
 import java.time.Duration;
 
-/** Pauses between attempts. */
+/** The delay between retries. */
 public interface RetryDelayStrategy {
   Duration nextDelay();
 }

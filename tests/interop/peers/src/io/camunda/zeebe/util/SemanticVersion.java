@@ -4,7 +4,7 @@ import java.util.Comparator;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
-/** A version by its parts. */
+/** A parsed version. */
 public record SemanticVersion(
     int major, int minor, int patch, String preRelease, String buildMetadata)
     implements Comparable<SemanticVersion> {

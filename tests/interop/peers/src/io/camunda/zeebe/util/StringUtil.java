@@ -2,7 +2,7 @@ package io.camunda.zeebe.util;
 
 import java.nio.charset.StandardCharsets;
 
-/** Text as UTF-8. */
+/** UTF-8 conversions. */
 public final class StringUtil {
   private StringUtil() {}
 

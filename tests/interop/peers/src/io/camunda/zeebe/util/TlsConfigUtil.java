@@ -4,7 +4,7 @@ import java.io.File;
 import java.security.PrivateKey;
 import java.security.cert.X509Certificate;
 
-/** Peers speak without TLS. */
+/** Unused: the peers do not use TLS. */
 public final class TlsConfigUtil {
   private TlsConfigUtil() {}
 

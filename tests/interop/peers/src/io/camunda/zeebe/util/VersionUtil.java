@@ -1,6 +1,6 @@
 package io.camunda.zeebe.util;
 
-/** The version that members tell of themselves. */
+/** The version that members announce. */
 public final class VersionUtil {
   private VersionUtil() {}
 

@@ -1,6 +1,6 @@
 package io.camunda.zeebe.util;
 
-/** A mark. */
+/** A marker annotation. */
 public @interface VisibleForTesting {
   String value() default "";
 }

@@ -2,7 +2,7 @@ package io.camunda.zeebe.util.error;
 
 import org.slf4j.Logger;
 
-/** Told of errors that no program survives. */
+/** Handles fatal errors. */
 public interface FatalErrorHandler {
   void handleError(Throwable error);
 

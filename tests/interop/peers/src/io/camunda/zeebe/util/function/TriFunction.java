@@ -1,6 +1,6 @@
 package io.camunda.zeebe.util.function;
 
-/** A function of three. */
+/** A function of three arguments. */
 public interface TriFunction<A, B, C, R> {
   R apply(A first, B second, C third);
 }

@@ -4,7 +4,7 @@ import java.time.Duration;
 import org.slf4j.Logger;
 import org.slf4j.helpers.SubstituteLogger;
 
-/** Logs everything: a test has little to say. */
+/** Does not throttle, because tests log little. */
 public class ThrottledLogger extends SubstituteLogger {
   public ThrottledLogger(Logger log, Duration interval) {
     super(log.getName(), null, true);

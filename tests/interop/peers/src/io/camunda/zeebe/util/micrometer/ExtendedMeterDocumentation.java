@@ -3,7 +3,7 @@ package io.camunda.zeebe.util.micrometer;
 import io.micrometer.core.instrument.docs.MeterDocumentation;
 import java.time.Duration;
 
-/** What meters say of themselves; nobody reads it here. */
+/** Meter descriptions, which the peers do not use. */
 public interface ExtendedMeterDocumentation extends MeterDocumentation {
   default String getDescription() {
     return "";

@@ -3,7 +3,7 @@ package io.camunda.zeebe.util.micrometer;
 import io.camunda.zeebe.util.CloseableSilently;
 import io.micrometer.core.instrument.Timer;
 
-/** Times what runs until it is closed. */
+/** A timer that runs until it is closed. */
 public final class MicrometerUtil {
   private MicrometerUtil() {}
 
