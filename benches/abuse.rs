@@ -6,24 +6,17 @@
 //! Otherwise the benchmark would measure the attacker's own work instead of its effect on the
 //! gateway.
 
-#[path = "../tests/support/process.rs"]
-mod process;
-#[path = "../tests/support/raw.rs"]
-#[allow(dead_code, reason = "tests need more of it")]
-mod raw;
-
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
-
-use crate::process::{Process, never_sent};
-use crate::raw::{
+use harness::process::{Process, never_sent};
+use harness::raw::{
     CONTINUATION, DATA, END_HEADERS, HEADERS, PING, RST_STREAM, Raw, SETTINGS, frame, headers,
 };
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
 
 /// An attack on the gRPC port: its opening bytes, and the frames that are repeated until the
 /// connection closes.

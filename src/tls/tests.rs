@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use harness::certificates::{Authority, Issued};
 use rcgen::{CertificateParams, CustomExtension, DnType, SanType, date_time_ymd};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -14,10 +15,6 @@ use super::crypto::provider;
 use super::{ClusterTls, ServerTls, check, principal};
 use beegate_config::{ClientCertificates, Config};
 use beegate_model::PrincipalSource;
-use certificates::{Authority, Issued};
-
-#[path = "../../tests/support/certificates.rs"]
-mod certificates;
 
 /// A folder with the files of one table.
 struct Folder {

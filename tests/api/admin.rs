@@ -11,7 +11,7 @@ use beegate::model::{ActivateJobs, Frontend};
 use harness::PATIENCE;
 use serde_json::Value;
 
-use crate::http::{Request, Response};
+use crate::http::{Request, Response, get};
 use crate::rest::{config, gateway};
 use crate::rest_broker::view;
 
@@ -32,10 +32,6 @@ fn served<F: Future<Output = ()>>(
         handle.stop(false).await;
         shutdown.stop(Duration::ZERO).await;
     });
-}
-
-async fn get(to: SocketAddr, path: &str) -> Response {
-    Request::new("GET", path).send(to).await
 }
 
 async fn page(to: SocketAddr) -> Response {

@@ -10,7 +10,7 @@ use beegate::config::{Config, TopologyAddresses};
 use harness::Retry;
 use serde_json::{Value, json};
 
-use crate::http::{Request, Response};
+use crate::http::{Request, get};
 use crate::rest::{config, gateway};
 use crate::rest_broker::view;
 
@@ -43,10 +43,6 @@ fn served<F: Future<Output = ()>>(
         }
         shutdown.stop(Duration::ZERO).await;
     });
-}
-
-async fn get(to: SocketAddr, path: &str) -> Response {
-    Request::new("GET", path).send(to).await
 }
 
 #[test]

@@ -62,6 +62,11 @@ impl Request {
     }
 }
 
+/// Sends a GET request.
+pub async fn get(to: SocketAddr, path: &str) -> Response {
+    Request::new("GET", path).send(to).await
+}
+
 /// Sends these bytes and reads until the server closes the connection.
 pub async fn exchange(to: SocketAddr, request: &[u8]) -> Response {
     let exchange = async {

@@ -3,15 +3,8 @@
 use beegate::api::grpc::proto as pb;
 use tonic::{Code, Request as Call};
 
-use crate::bad_input::stand::{Stand, creation, process};
+use crate::bad_input::stand::{Stand, creation, empty_process};
 use crate::http::{Request, Response};
-
-fn quick(id: &str) -> String {
-    process(
-        id,
-        r#"<startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="e"/><endEvent id="e"/>"#,
-    )
-}
 
 fn with_key<T>(key: &str, request: T) -> Call<T> {
     let mut call = Call::new(request);
@@ -22,7 +15,7 @@ fn with_key<T>(key: &str, request: T) -> Call<T> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_same_call_over_grpc_creates_once() {
     let stand = Stand::start(|config| config.idempotency.enabled = true).await;
-    stand.deploy(&quick("quick")).await.expect("deployed");
+    stand.deploy(&empty_process("quick")).await.expect("deployed");
     let mut client = stand.client().await;
     let create = creation("quick", r#"{"a":1}"#);
     let first = client.create_process_instance(with_key("one", create.clone())).await;
@@ -56,7 +49,7 @@ async fn the_same_call_over_grpc_creates_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_same_request_over_rest_creates_once() {
     let stand = Stand::start(|config| config.idempotency.enabled = true).await;
-    stand.deploy(&quick("quick")).await.expect("deployed");
+    stand.deploy(&empty_process("quick")).await.expect("deployed");
     let create = async |key: &str, body: &str| -> Response {
         let request = Request::new("POST", "/v2/process-instances").json(body);
         request.header("Idempotency-Key", key).send(stand.rest).await

@@ -9,9 +9,6 @@ mod provider;
 mod quotas;
 mod recorded;
 mod streams;
-#[allow(dead_code, reason = "the unit tests of `auth` use the rest")]
-#[path = "../support/tokens.rs"]
-mod tokens;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -23,6 +20,7 @@ use beegate::api::grpc::proto::{self as pb};
 use beegate::auth::Authenticator;
 use beegate::broker;
 use beegate::config::Config;
+use harness::tokens::{self, RSA_1, RSA_2, Signer};
 use serde_json::{Value, json};
 use tonic::transport::Channel;
 use tonic::{Code, Request as Call, Status};
@@ -32,7 +30,6 @@ use tonic_health::pb::health_client::HealthClient;
 use crate::http::{Request, Response};
 use crate::whole::{Surfaces, beside, config};
 use provider::Provider;
-use tokens::{RSA_1, RSA_2, Signer};
 
 const CERTS: &str = "/realm/protocol/openid-connect/certs";
 const FOR_TOKEN: &str = "/api/tenants/for-token";

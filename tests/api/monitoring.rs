@@ -9,7 +9,7 @@ use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
 use beegate::model::Frontend;
 use serde_json::Value;
 
-use crate::http::{Request, Response};
+use crate::http::{Request, get};
 use crate::rest::{config, without_brokers};
 use crate::vectors::{request, steps};
 
@@ -33,10 +33,6 @@ fn served<F: Future<Output = ()>>(
             handle.stop(false).await;
         }
     });
-}
-
-async fn get(to: SocketAddr, path: &str) -> Response {
-    Request::new("GET", path).send(to).await
 }
 
 #[test]

@@ -7,11 +7,9 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
 
-use crate::bad_input::stand::{Stand, process};
+use crate::bad_input::stand::{Stand, empty_process};
 use crate::http::Request;
 
-const INNER: &str =
-    r#"<startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="e"/><endEvent id="e"/>"#;
 const PARENT: &str = "00f067aa0ba902b7";
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
@@ -94,7 +92,7 @@ async fn a_call_produces_a_span_with_queue_and_broker_children() {
     let (request_log, metrics) = (stand.gateway.request_log(), stand.gateway.metrics());
     let exporter =
         beegate::otlp::start(&stand.config.tracing, request_log, metrics).expect("starts");
-    stand.deploy(&process("traced", INNER)).await.expect("deployed");
+    stand.deploy(&empty_process("traced")).await.expect("deployed");
     let create = |flags: &str| {
         Request::new("POST", "/v2/process-instances")
             .json(r#"{"processDefinitionId":"traced"}"#)

@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::bad_input::stand::{Stand, creation, poll, process, task_process};
+use crate::bad_input::stand::{Stand, creation, empty_process, poll, task_process};
 use crate::http::Request;
 use crate::vectors::steps;
 
@@ -53,13 +53,6 @@ impl Admin {
 const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 const TRACE_ID: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
-fn quick(id: &str) -> String {
-    process(
-        id,
-        r#"<startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="e"/><endEvent id="e"/>"#,
-    )
-}
-
 fn number(entry: &Value, name: &str) -> u64 {
     entry[name].as_u64().unwrap_or_else(|| panic!("no {name} in {entry}"))
 }
@@ -68,7 +61,7 @@ fn number(entry: &Value, name: &str) -> u64 {
 async fn slow_calls_report_a_latency_breakdown() {
     let stand = Stand::start(|config| config.slow_log.threshold = Duration::ZERO).await;
     let admin = Admin::start(&stand.config, &stand.gateway);
-    stand.deploy(&quick("quick")).await.expect("deployed");
+    stand.deploy(&empty_process("quick")).await.expect("deployed");
     let mut client = stand.client().await;
     let created = client.create_process_instance(creation("quick", "{}")).await.expect("created");
     let created = created.into_inner().process_instance_key;
@@ -168,7 +161,7 @@ impl Tap {
 async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     let stand = Stand::start(|config| config.admin.tap_payloads = true).await;
     let admin = Admin::start(&stand.config, &stand.gateway);
-    stand.deploy(&quick("tapped")).await.expect("deployed");
+    stand.deploy(&empty_process("tapped")).await.expect("deployed");
     let mut plain = Tap::open(admin.address, "method=CreateProcessInstance", "*/*").await;
     let query = "status=200&payloads=true&min_ms=0";
     let mut with_payloads = Tap::open(admin.address, query, "text/event-stream").await;

@@ -7,7 +7,7 @@ use harness::PATIENCE;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::http::{Request, Response};
+use crate::http::{Request, get};
 use crate::rest::{config, without_brokers};
 
 const HEAD: &str = "--b\r\nContent-Disposition: form-data; ";
@@ -28,10 +28,6 @@ fn file(name: &str, file_name: &str, content: &str) -> String {
 
 fn metadata(name: &str, json: &str) -> String {
     format!("name=\"{name}\"\r\nContent-Type: application/json\r\n\r\n{json}")
-}
-
-async fn get(to: SocketAddr, path: &str) -> Response {
-    Request::new("GET", path).send(to).await
 }
 
 /// Runs `test` with a store of each kind.

@@ -1,7 +1,5 @@
 //! TLS: protocol negotiation, client certificates, and rotation under load.
 
-#[path = "../support/certificates.rs"]
-mod certificates;
 mod clients;
 mod cluster;
 mod rotation;
@@ -23,6 +21,7 @@ use beegate::broker::{self, BrokerHandle};
 use beegate::config::{ClientCertificates, Config, ServerTls};
 use bytes::Bytes;
 use harness::Retry;
+use harness::certificates::{Authority, Issued};
 use http_body_util::{BodyExt as _, Empty};
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -36,7 +35,6 @@ use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
 use crate::whole::{Surfaces, beside, config};
-use certificates::{Authority, Issued};
 
 /// A gateway with the embedded broker and TLS on every listener.
 struct Stage {

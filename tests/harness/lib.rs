@@ -1,8 +1,20 @@
 //! Test helpers shared by all crates.
+//!
+//! Modules with heavy dependencies are behind cargo features of the same name.
 
+#[cfg(feature = "certificates")]
+pub mod certificates;
+mod hex;
 pub mod ports;
+#[cfg(feature = "process")]
+pub mod process;
+pub mod raw;
+#[cfg(feature = "tokens")]
+pub mod tokens;
 
 use std::time::{Duration, Instant};
+
+pub use hex::{hex, unhex};
 
 /// An upper bound for any expected event, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(90);

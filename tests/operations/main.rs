@@ -10,9 +10,9 @@ mod idle;
 mod jvm_metrics;
 mod logging;
 mod metrics;
-#[path = "../support/process.rs"]
-mod process;
 mod reload;
 mod security;
 mod tutorial;
 mod verify;
+
+use harness::process;

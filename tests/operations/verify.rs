@@ -5,17 +5,10 @@ use std::net::TcpListener;
 use std::process::{Child, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use harness::Retry;
+use harness::{Retry, certificates, tokens};
 use serde_json::{Value, json};
 
 use crate::process::{Process, address, beegate, run};
-
-#[allow(dead_code, reason = "the TLS tests use the rest")]
-#[path = "../support/certificates.rs"]
-mod certificates;
-#[allow(dead_code, reason = "the authentication tests use the rest")]
-#[path = "../support/tokens.rs"]
-mod tokens;
 
 /// The hash of the password `right`, with few rounds.
 const RIGHT_HASH: &str =

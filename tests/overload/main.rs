@@ -3,19 +3,15 @@
 //!
 //! This is a separate test binary, because it would starve any test that ran concurrently.
 
-#[path = "../support/process.rs"]
-mod process;
-
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
+use harness::process::{Process, complete, creation, take};
 use harness::{PATIENCE, Retry};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
-
-use process::{Process, complete, creation, take};
 
 const JOBS: usize = 6;
 const CONNECTIONS: usize = 4;

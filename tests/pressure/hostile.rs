@@ -2,15 +2,14 @@
 //! request gets a response and uses memory proportional to its size.
 
 use std::io::Write as _;
-use std::pin::Pin;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use beegate::api::grpc::proto as pb;
 use bytes::Bytes;
 use flate2::{Compress, Compression, FlushCompress};
 use harness::PATIENCE;
-use http_body::{Body as HttpBody, Frame};
+use http_body::Frame;
+use http_body_util::StreamBody;
 use tonic::Code;
 use tonic::body::Body;
 use tonic::codegen::Service as _;
@@ -35,20 +34,6 @@ fn bomb() -> Vec<u8> {
     bomb
 }
 
-struct Whole(Option<Bytes>);
-
-impl HttpBody for Whole {
-    type Data = Bytes;
-    type Error = std::convert::Infallible;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        Poll::Ready(self.0.take().map(|bytes| Ok(Frame::data(bytes))))
-    }
-}
-
 /// Sends a message with the compressed flag set. Returns the gRPC status and message, which are
 /// empty on success.
 async fn send_compressed(channel: &mut Channel, message: &[u8]) -> (String, String) {
@@ -59,7 +44,9 @@ async fn send_compressed(channel: &mut Channel, message: &[u8]) -> (String, Stri
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .header("grpc-encoding", "gzip")
-        .body(Body::new(Whole(Some(framed.into()))))
+        .body(Body::new(StreamBody::new(tokio_stream::once(Ok::<_, tonic::Status>(
+            Frame::<Bytes>::data(framed.into()),
+        )))))
         .expect("a request");
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.expect("ready");
     let response = tokio::time::timeout(PATIENCE, channel.call(request)).await;

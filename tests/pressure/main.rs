@@ -6,10 +6,8 @@ mod budget;
 mod drain;
 mod fleet;
 mod hostile;
-#[path = "../support/process.rs"]
-mod process;
 mod proxies;
-#[path = "../support/raw.rs"]
-mod raw;
 mod rest;
 mod restart;
+
+use harness::{process, raw};

@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+pub use harness::{hex, unhex};
+
 /// The directory of an area.
 pub fn area(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/vectors").join(name)
@@ -15,21 +17,7 @@ pub fn text(area_name: &str, file: &str) -> String {
 
 /// The bytes of a vector file.
 pub fn bytes(area_name: &str, file: &str) -> Vec<u8> {
-    unhex(text(area_name, file).trim())
-}
-
-/// Bytes from hex digits.
-pub fn unhex(digits: &str) -> Vec<u8> {
-    assert!(digits.len().is_multiple_of(2), "odd number of hex digits");
-    (0..digits.len())
-        .step_by(2)
-        .map(|at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hex digits"))
-        .collect()
-}
-
-/// Hex digits of bytes, for readable failures.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    unhex(&text(area_name, file))
 }
 
 /// Passes every truncation and every single bit flip of `bytes` to `read`, which must not panic.

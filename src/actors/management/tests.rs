@@ -13,9 +13,7 @@ use beegate_routing::management::{Destination, Refusal};
 fn vector(name: &str) -> Bytes {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors").join(name);
     let text = std::fs::read_to_string(path).expect("a recording");
-    let digits: Vec<char> = text.chars().filter(|c| !c.is_whitespace()).collect();
-    let byte = |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).expect("hex");
-    digits.chunks(2).map(byte).collect()
+    harness::unhex(&text).into()
 }
 
 fn ids(ids: &[&str]) -> Vec<MemberId> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use harness::tokens::{RSA_1, RSA_2, Signer, encoded, jwks as document, token};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -11,11 +12,6 @@ use super::jwt::Token;
 use super::keys::{KeyCache, Lookup};
 use super::rules::{Rules, Verified};
 use beegate_model::Millis;
-
-#[path = "../../../tests/support/tokens.rs"]
-mod tokens;
-
-use tokens::{RSA_1, RSA_2, Signer, encoded, jwks as document, token};
 
 const NOW: Millis = Millis(1_700_000_000_000);
 const SECOND: i64 = 1_000;

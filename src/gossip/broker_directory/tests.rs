@@ -11,13 +11,8 @@ const NOW: Millis = Millis(1_700_000_000_000);
 
 macro_rules! vector {
     ($file:literal) => {
-        unhex(include_str!(concat!("../../../tests/vectors/cluster/", $file)))
+        harness::unhex(include_str!(concat!("../../../tests/vectors/cluster/", $file)))
     };
-}
-
-fn unhex(text: &str) -> Vec<u8> {
-    let digits: Vec<_> = text.trim().chars().map(|c| c.to_digit(16).unwrap() as u8).collect();
-    digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect()
 }
 
 fn member(info: &BrokerInfo) -> Member {

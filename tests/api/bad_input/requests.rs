@@ -1,12 +1,10 @@
 //! Tests of malformed requests on both frontends.
 
-use std::pin::Pin;
-use std::task::{Context, Poll};
-
 use ::http::{Request, Response, header};
 use bytes::Bytes;
 use harness::eventually;
-use http_body::{Body as HttpBody, Frame};
+use http_body::Frame;
+use http_body_util::StreamBody;
 use tonic::Code;
 use tonic::body::Body;
 use tonic::codegen::Service as _;
@@ -15,21 +13,6 @@ use tonic::transport::Channel;
 use super::stand::{Stand, creation, refused, task_process};
 
 const SERVICE: &str = "/gateway_protocol.Gateway/";
-
-/// A body of exactly these bytes.
-struct Whole(Option<Bytes>);
-
-impl HttpBody for Whole {
-    type Data = Bytes;
-    type Error = std::convert::Infallible;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        Poll::Ready(self.0.take().map(|bytes| Ok(Frame::data(bytes))))
-    }
-}
 
 /// Sends a raw body and returns the response's status code and message.
 async fn send(channel: &mut Channel, request: Request<Body>) -> Response<Body> {
@@ -42,7 +25,9 @@ fn post(rpc: &str, body: impl Into<Bytes>) -> Request<Body> {
     Request::post(format!("http://beegate{SERVICE}{rpc}"))
         .header(header::CONTENT_TYPE, "application/grpc")
         .header(header::TE, "trailers")
-        .body(Body::new(Whole(Some(body.into()))))
+        .body(Body::new(StreamBody::new(tokio_stream::once(Ok::<_, tonic::Status>(
+            Frame::<Bytes>::data(body.into()),
+        )))))
         .expect("a request")
 }
 

@@ -208,6 +208,14 @@ pub fn task_process(id: &str, job_type: &str) -> String {
     )
 }
 
+/// A process that completes immediately.
+pub fn empty_process(id: &str) -> String {
+    process(
+        id,
+        r#"<startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="e"/><endEvent id="e"/>"#,
+    )
+}
+
 /// A process that contains these elements.
 pub fn process(id: &str, inner: &str) -> String {
     format!(

@@ -61,11 +61,8 @@ pub fn exchanges() -> Vec<Value> {
     index["exchanges"].as_array().unwrap().clone()
 }
 
-fn hex(file: &str) -> Bytes {
-    let text = std::fs::read_to_string(vectors().join(file)).unwrap();
-    let text = text.trim();
-    let byte = |i: usize| u8::from_str_radix(&text[i..i + 2], 16).unwrap();
-    (0..text.len()).step_by(2).map(byte).collect()
+fn read_vector(file: &str) -> Bytes {
+    harness::unhex(&std::fs::read_to_string(vectors().join(file)).unwrap()).into()
 }
 
 pub fn endpoint(advertised: Address) -> Endpoint {
@@ -166,9 +163,9 @@ fn recorded() -> BTreeMap<CommandId, VecDeque<Bytes>> {
         if !request.starts_with("grpc/") {
             continue;
         }
-        let request = ExecuteCommandRequest::decode(&hex(request)).unwrap();
+        let request = ExecuteCommandRequest::decode(&read_vector(request)).unwrap();
         let id = (request.value_type, request.intent, request.value);
-        replies.entry(id).or_default().push_back(hex(response));
+        replies.entry(id).or_default().push_back(read_vector(response));
     }
     replies
 }

@@ -65,8 +65,7 @@ fn filled(value: &mut Value) {
 
 fn request(step: &Value) -> Bytes {
     if let Some(hex) = step["raw_request_hex"].as_str() {
-        let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-        return (0..hex.len()).step_by(2).map(byte).collect();
+        return harness::unhex(hex).into();
     }
     let mut json = step["request"].clone();
     filled(&mut json);

@@ -23,10 +23,8 @@ fn index() -> Value {
     serde_json::from_str(&text).unwrap()
 }
 
-fn hex(file: &str) -> Vec<u8> {
-    let text = std::fs::read_to_string(vectors().join(file)).unwrap();
-    let text = text.trim();
-    (0..text.len()).step_by(2).map(|i| u8::from_str_radix(&text[i..i + 2], 16).unwrap()).collect()
+fn read_vector(file: &str) -> Vec<u8> {
+    harness::unhex(&std::fs::read_to_string(vectors().join(file)).unwrap())
 }
 
 /// Replaces `{"$file": f}` by the file's content in base64.
@@ -130,7 +128,7 @@ fn recorded_requests_are_reproduced() {
         let Some(rpc) = input["rpc"].as_str().filter(|_| name.starts_with("grpc/")) else {
             continue;
         };
-        let bytes = hex(exchange["requestFile"].as_str().unwrap());
+        let bytes = read_vector(exchange["requestFile"].as_str().unwrap());
         let (key, value_type, intent, reference, value, authorization) = recorded(&bytes);
         let command = translate(rpc, &input["request"]).unwrap();
         assert_eq!(command.key.0, key, "{name}: key");
@@ -166,7 +164,7 @@ fn recorded_requests_are_reproduced() {
 
 /// The value in a recorded success reply and its key, or `None` for rejections and errors.
 fn recorded_reply(file: &str, kind: CommandKind) -> Option<Reply> {
-    let bytes = hex(file);
+    let bytes = read_vector(file);
     let template = u16::from_le_bytes([bytes[2], bytes[3]]);
     // Header 8, block 14: partition 2, key 8, record type, value type, intent, rejection type.
     if template != 21 || bytes[18] != 0 {

@@ -57,10 +57,7 @@ fn exchanges() -> Vec<Value> {
 
 fn bytes(file: &Value) -> Vec<u8> {
     let text = fs::read_to_string(folder().join(file.as_str().expect("a file"))).expect("hex");
-    let text = text.trim();
-    (0..text.len() / 2)
-        .map(|i| u8::from_str_radix(&text[2 * i..2 * i + 2], 16).expect("hex"))
-        .collect()
+    harness::unhex(&text)
 }
 
 /// The variable parts of a message: each a length of four bytes and that many bytes.

@@ -14,15 +14,12 @@ const FIRST: &str = include_str!("log_jobs.hex");
 /// A log from before global task listeners. It has a user task with a listener job of type `look`.
 const TASK: &str = include_str!("log_user_task.hex");
 
-fn bytes(line: &str) -> Vec<u8> {
-    let digit = |at| line.get(at..at + 2).and_then(|pair| u8::from_str_radix(pair, 16).ok());
-    (0..line.len()).step_by(2).map(|at| digit(at).expect("two digits")).collect()
-}
-
 fn restored(history: &str) -> Cluster {
     let mut cluster = Cluster::new(1);
     let mut restoration = Restoration::new(crate::Engine::new(cluster.engines[0].config.clone()));
-    history.lines().for_each(|line| restoration.history(&bytes(line)).expect("a readable log"));
+    history
+        .lines()
+        .for_each(|line| restoration.history(&harness::unhex(line)).expect("a readable log"));
     cluster.engines = vec![restoration.finish()];
     cluster
 }

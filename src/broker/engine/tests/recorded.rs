@@ -17,16 +17,6 @@ fn vectors() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../tests/vectors/command")
 }
 
-fn hex(name: &str) -> Vec<u8> {
-    let text = std::fs::read_to_string(vectors().join(name)).expect("a vector file");
-    let digits = text.trim().as_bytes();
-    let byte = |pair: &[u8]| {
-        let text = std::str::from_utf8(pair).expect("hex digits");
-        u8::from_str_radix(text, 16).expect("hex digits")
-    };
-    digits.chunks(2).map(byte).collect()
-}
-
 /// The fields of a payload after its eight bytes of header: the root block, then the var-data.
 struct Payload {
     block: Vec<u8>,
@@ -35,7 +25,8 @@ struct Payload {
 
 impl Payload {
     fn read(name: &str) -> Self {
-        let bytes = hex(name);
+        let text = std::fs::read_to_string(vectors().join(name)).expect("a vector file");
+        let bytes = harness::unhex(&text);
         let block_length = usize::from(u16::from_le_bytes([bytes[0], bytes[1]]));
         let (block, mut rest) = bytes[8..].split_at(block_length);
         let mut data = Vec::new();

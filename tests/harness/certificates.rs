@@ -14,7 +14,9 @@ pub struct Authority {
 
 /// A certificate with its key, both in PEM.
 pub struct Issued {
+    /// The certificate chain.
     pub chain: String,
+    /// The private key.
     pub key: String,
 }
 
@@ -43,7 +45,6 @@ impl Authority {
     }
 
     /// Returns a CRL that revokes these serial numbers.
-    #[allow(dead_code, reason = "not all tests need it")]
     pub fn revoked(&self, serials: &[u64]) -> String {
         let of = |serial: &u64| RevokedCertParams {
             serial_number: (*serial).into(),

@@ -2,26 +2,39 @@
 
 use std::time::Duration;
 
-use harness::PATIENCE;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 
+use crate::PATIENCE;
+
+/// The DATA frame type.
 pub const DATA: u8 = 0;
+/// The HEADERS frame type.
 pub const HEADERS: u8 = 1;
+/// The PRIORITY frame type.
 pub const PRIORITY: u8 = 2;
+/// The RST_STREAM frame type.
 pub const RST_STREAM: u8 = 3;
+/// The SETTINGS frame type.
 pub const SETTINGS: u8 = 4;
+/// The PING frame type.
 pub const PING: u8 = 6;
+/// The GOAWAY frame type.
 pub const GOAWAY: u8 = 7;
+/// The WINDOW_UPDATE frame type.
 pub const WINDOW_UPDATE: u8 = 8;
+/// The CONTINUATION frame type.
 pub const CONTINUATION: u8 = 9;
 
+/// The flag on the last frame of a stream.
 pub const END_STREAM: u8 = 1;
+/// The flag on the last frame of a header block.
 pub const END_HEADERS: u8 = 4;
 
 /// The client connection preface.
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
+/// Encodes a frame (RFC 9113 §4.1).
 pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).expect("small").to_be_bytes();
     let mut out = length[1..].to_vec();
@@ -83,6 +96,7 @@ pub fn frames(mut bytes: &[u8]) -> Vec<(u8, u32)> {
     found
 }
 
+/// A TCP connection to the server under test.
 pub struct Raw {
     stream: TcpStream,
 }

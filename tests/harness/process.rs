@@ -1,22 +1,22 @@
 //! Runs beegate as a child process, optionally with a separate broker, and reads its resource
 //! usage.
 
-#![allow(dead_code, reason = "each suite takes what it needs")]
-
 use std::io::{BufRead as _, BufReader};
+use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use beegate::broker::{self, BrokerHandle};
-use beegate::config::Config;
-use harness::{PATIENCE, Retry, soon};
+use beegate_broker::{self as broker, BrokerHandle};
+use beegate_config::Config;
+use beegate_proto::gateway as pb;
+use beegate_proto::gateway::gateway_client::GatewayClient;
 use tempfile::TempDir;
 use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
+
+use crate::{PATIENCE, Retry, soon};
 
 /// One mebibyte.
 pub const MIB: usize = 1 << 20;
@@ -33,10 +33,19 @@ command_port = 0
 internal_port = 0
 "#;
 
+/// The binary that `BEEGATE_BINARY` names, or else the one that cargo built for this test.
+fn binary() -> PathBuf {
+    if let Some(path) = std::env::var_os("BEEGATE_BINARY") {
+        return path.into();
+    }
+    // Cargo puts tests and benchmarks into `<profile>/deps`, and binaries into `<profile>`.
+    let test = std::env::current_exe().expect("the path of the test binary");
+    test.ancestors().nth(2).expect("the profile directory").join("beegate")
+}
+
 /// A command for the binary, with an empty environment.
 pub fn beegate() -> Command {
-    let binary = std::env::var_os("BEEGATE_BINARY");
-    let mut command = Command::new(binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_beegate").into()));
+    let mut command = Command::new(binary());
     command.env_clear();
     command
 }
@@ -60,9 +69,13 @@ pub struct Process {
     broker: Option<Arc<Broker>>,
     folder: TempDir,
     log: Mutex<mpsc::UnboundedReceiver<String>>,
+    /// The URL of the gRPC port.
     pub grpc: String,
+    /// The URL of the REST port.
     pub rest: String,
+    /// The URL of the admin port.
     pub admin: String,
+    /// The URL of the monitoring port.
     pub monitoring: String,
 }
 
@@ -70,6 +83,7 @@ pub struct Process {
 pub struct Broker(Option<BrokerHandle>);
 
 impl Broker {
+    /// Starts a broker on ephemeral ports.
     pub fn start() -> Arc<Self> {
         let mut config = Config::defaults();
         (config.broker.command_port, config.broker.internal_port) = (0, 0);
@@ -171,15 +185,18 @@ impl Process {
         write_config(&self.folder, lines);
     }
 
+    /// Returns the body of a GET request to one of the ports.
     pub async fn get(&self, url: &str, path: &str) -> String {
         let response = reqwest::get(format!("{url}{path}")).await.expect("a response");
         response.text().await.expect("a string")
     }
 
+    /// The effective configuration, from the admin port.
     pub async fn config(&self) -> serde_json::Value {
         serde_json::from_str(&self.get(&self.admin, "/config").await).expect("JSON")
     }
 
+    /// The process id.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 /// The first test-only RSA key, in PKCS#8.
 pub const RSA_1: &[u8] = include_bytes!("../keys/test-only-rsa-1.pk8");
+/// The second test-only RSA key, in PKCS#8.
 pub const RSA_2: &[u8] = include_bytes!("../keys/test-only-rsa-2.pk8");
 
 enum Pair {
@@ -56,6 +57,7 @@ pub struct Signer {
     pair: Pair,
 }
 
+/// Encodes bytes as unpadded base64url.
 pub fn encoded(bytes: impl AsRef<[u8]>) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(bytes)
 }
@@ -95,6 +97,7 @@ impl Signer {
         Self { kid: kid.to_owned(), algorithm: "ES512", pair: Pair::P521(key) }
     }
 
+    /// Returns the signature of a message.
     pub fn sign(&self, message: &[u8]) -> Vec<u8> {
         match &self.pair {
             Pair::Rsa(pair) => {
