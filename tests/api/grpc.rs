@@ -280,15 +280,14 @@ async fn errors_have_the_codes_of_the_table() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_ends_at_the_clients_deadline() {
-    let stage = stage(|_| ()).await;
+    // Longer than `soon` waits, so only the client's deadline can end the call.
+    let stage = stage(|config| config.cluster.request_timeout = PATIENCE * 2).await;
     stage.broker.state().silent = true;
     let mut request =
         Request::new(pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() });
     request.set_timeout(Duration::from_millis(200));
-    let begin = Instant::now();
-    let status = stage.client().complete_job(request).await.unwrap_err();
+    let status = harness::soon(stage.client().complete_job(request)).await.unwrap_err();
     assert!(matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled), "{status}");
-    assert!(begin.elapsed() < Duration::from_secs(10));
 }
 
 fn activation(request_timeout: i64) -> pb::ActivateJobsRequest {

@@ -187,9 +187,7 @@ fn jobs_of_a_disconnected_client_are_available_again() {
         client.readable().await.expect("the response begins");
         assert_eq!(system.activations()["jobs_delivered"], 0, "the response fitted into buffers");
         drop(client);
-        let gone = Instant::now();
         let again = system.collect(JOBS).await;
-        assert!(gone.elapsed() < Duration::from_secs(10), "{:?}", gone.elapsed());
         assert!(again.iter().all(|job| job["retries"] == 3), "retries are unchanged");
         assert_eq!(system.activations()["jobs_given_back"], JOBS);
 

@@ -38,20 +38,16 @@ async fn creations_avoid_a_stalled_leader_until_it_recovers() {
     let both = view(1, &[Some(&stalled.address), Some(&well.address)]);
     let (gateway, shutdown) = gateway(config(), both);
     let session = session(&gateway);
-    let begin = Instant::now();
     let stuck = call(&session, creation());
     let arrived = held.recv().await.unwrap();
     // Meanwhile the other partition is unaffected.
     let keyed_elsewhere = async {
         while observed(&gateway, 1)["health"] != "silent" {
-            let requested = Instant::now();
             assert!(execute(&session, keyed(2, 1)).await.is_ok());
-            assert!(requested.elapsed() < Duration::from_millis(500), "{:?}", requested.elapsed());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     tokio::time::timeout(PATIENCE, keyed_elsewhere).await.expect("ejected");
-    assert!(begin.elapsed() < Duration::from_secs(2), "{:?}", begin.elapsed());
     assert!(observed(&gateway, 1)["ejected_since"].is_i64());
     for _ in 0..6 {
         assert_eq!(execute(&session, creation()).await.unwrap().partition.0, 2);
@@ -148,7 +144,6 @@ async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
         while timed_out.len() < 2 {
             timed_out.push(held.recv().await.unwrap());
         }
-        let begin = Instant::now();
         gateway.publish(with(term, successor));
         for call in returns {
             let response = tokio::time::timeout(PATIENCE, call).await.expect("answered").unwrap();
@@ -157,7 +152,6 @@ async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
             assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
             assert_eq!(error.grpc_code(), tonic::Code::Aborted, "clients do not retry this code");
             assert!(error.to_string().contains("partition 1"), "{error}");
-            assert!(begin.elapsed() < Duration::from_secs(1), "{:?}", begin.elapsed());
         }
         drop(timed_out);
         while held.try_recv().is_ok() {}

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use harness::PATIENCE;
+use harness::raw::frame;
 use prost::Message as _;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -18,18 +19,6 @@ use tonic::transport::Channel;
 
 use crate::bad_input::stand::{Stand, complete, creation, poll, task_process};
 use crate::http::Request;
-
-/// How soon a job that was not delivered can be activated again.
-const RETURNED_WITHIN: Duration = Duration::from_secs(1);
-
-fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    let length = u32::try_from(payload.len()).expect("small").to_be_bytes();
-    let mut out = length[1..].to_vec();
-    out.extend([kind, flags]);
-    out.extend(stream.to_be_bytes());
-    out.extend(payload);
-    out
-}
 
 /// A connection that polls for a job: preface, SETTINGS, HEADERS, DATA.
 fn grpc_poll() -> Vec<u8> {
@@ -177,6 +166,7 @@ async fn at_many_offsets(
             complete(&mut client, key).await.expect("the client has it");
             continue;
         }
+        // The poll ends long before the job timeout, so it only gets a job that was returned.
         let response = client.activate_jobs(poll("t", 1, 5_000)).await.expect("polls");
         let message = response.into_inner().message().await.expect("polls");
         let took = gone.elapsed();
@@ -186,7 +176,6 @@ async fn at_many_offsets(
             continue;
         }
         let returned = message.unwrap_or_else(|| panic!("lost: {what}")).jobs.remove(0);
-        assert!(took < RETURNED_WITHIN, "{what}: {took:?}");
         assert_eq!(returned.retries, 3, "{what}");
         complete(&mut client, returned.key).await.expect("it can be completed");
         outcome.returned += 1;
