@@ -9,4 +9,3 @@ mod overload;
 mod replies;
 mod requests;
 mod soak;
-pub mod stand;

@@ -25,11 +25,11 @@ const KEY: i64 = (2 << 51) + 9;
 
 impl Cluster {
     async fn rest(&self, method: &str, path: &str, body: Value) -> Response {
-        Request::new(method, path).json(&body.to_string()).send(self.surfaces.rest).await
+        Request::new(method, path).json(&body.to_string()).send(self.frontends.rest).await
     }
 
     async fn grpc(&self) -> GatewayClient<tonic::transport::Channel> {
-        GatewayClient::new(self.surfaces.channel().await)
+        GatewayClient::new(self.frontends.channel().await)
     }
 }
 
@@ -232,7 +232,7 @@ async fn both_topologies_report_version_cluster_id_and_zone() {
         let (members, cluster_id) = (vec![member], Some("c-1".into()));
         cluster.gateway.publish(ClusterView { version: 2, members, cluster_id, ..view });
 
-        let rest = Request::new("GET", "/v2/topology").send(cluster.surfaces.rest).await.json();
+        let rest = Request::new("GET", "/v2/topology").send(cluster.frontends.rest).await.json();
         let rest =
             json!([rest["gatewayVersion"], rest["clusterId"], rest["brokers"][0]["brokerId"]]);
         let grpc =

@@ -11,7 +11,7 @@ use beegate::config::Config;
 use harness::eventually;
 use serde_json::Value;
 
-use crate::bad_input::stand::Stand;
+use crate::fixture::Fixture;
 use crate::http::Request;
 use crate::management::fits;
 use crate::rest::{config, without_brokers};
@@ -77,7 +77,7 @@ async fn replay(file: &str, to: SocketAddr) -> usize {
 #[test]
 fn health_is_as_recorded_while_brokers_come_and_go() {
     actix_rt::System::new().block_on(async {
-        let mut stand = Stand::start(|config| {
+        let mut fixture = Fixture::start(|config| {
             config.broker.partitions = 3;
             // Shorten only the time until a silent member is removed.
             config.cluster.membership.failure_timeout = Duration::from_secs(1);
@@ -85,15 +85,15 @@ fn health_is_as_recorded_while_brokers_come_and_go() {
             config.monitoring.management = true;
         })
         .await;
-        let (to, handle) = monitoring(&stand.config, &stand.gateway);
+        let (to, handle) = monitoring(&fixture.config, &fixture.gateway);
         assert_eq!(replay("01-health.json", to).await, 19);
 
-        stand.broker.take().expect("a broker").stop();
-        let gateway = stand.gateway.clone();
+        fixture.broker.take().expect("a broker").stop();
+        let gateway = fixture.gateway.clone();
         eventually("the broker is gone", || gateway.view().brokers.is_empty()).await;
         assert_eq!(replay("09-health-brokers-lost.json", to).await, 6);
         handle.stop(false).await;
-        stand.end().await;
+        fixture.end().await;
     });
 }
 

@@ -3,7 +3,7 @@
 use beegate::api::grpc::proto as pb;
 use tonic::{Code, Request as Call};
 
-use crate::bad_input::stand::{Stand, creation, empty_process};
+use crate::fixture::{Fixture, creation, empty_process};
 use crate::http::{Request, Response};
 
 fn with_key<T>(key: &str, request: T) -> Call<T> {
@@ -14,13 +14,13 @@ fn with_key<T>(key: &str, request: T) -> Call<T> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_same_call_over_grpc_creates_once() {
-    let stand = Stand::start(|config| config.idempotency.enabled = true).await;
-    stand.deploy(&empty_process("quick")).await.expect("deployed");
-    let mut client = stand.client().await;
+    let fixture = Fixture::start(|config| config.idempotency.enabled = true).await;
+    fixture.deploy(&empty_process("quick")).await.expect("deployed");
+    let mut client = fixture.client().await;
     let create = creation("quick", r#"{"a":1}"#);
     let first = client.create_process_instance(with_key("one", create.clone())).await;
     let first = first.expect("created").into_inner();
-    let mut other = stand.client().await;
+    let mut other = fixture.client().await;
     let again = other.create_process_instance(with_key("one", create.clone())).await;
     assert_eq!(again.expect("the response is replayed").into_inner(), first);
     let new = client.create_process_instance(with_key("two", create.clone())).await;
@@ -43,16 +43,16 @@ async fn the_same_call_over_grpc_creates_once() {
     let again = client.create_process_instance_with_result(call).await.expect("a result");
     assert_eq!(again.into_inner(), first.into_inner());
     drop((client, other));
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_same_request_over_rest_creates_once() {
-    let stand = Stand::start(|config| config.idempotency.enabled = true).await;
-    stand.deploy(&empty_process("quick")).await.expect("deployed");
+    let fixture = Fixture::start(|config| config.idempotency.enabled = true).await;
+    fixture.deploy(&empty_process("quick")).await.expect("deployed");
     let create = async |key: &str, body: &str| -> Response {
         let request = Request::new("POST", "/v2/process-instances").json(body);
-        request.header("Idempotency-Key", key).send(stand.rest).await
+        request.header("Idempotency-Key", key).send(fixture.rest).await
     };
     let body = r#"{"processDefinitionId":"quick"}"#;
     let instance = |response: &Response| {
@@ -68,5 +68,5 @@ async fn the_same_request_over_rest_creates_once() {
     assert!(refused.json()["detail"].as_str().is_some_and(|text| text.contains("idempotency")));
     let first = instance(&create("three", awaited).await);
     assert_eq!(instance(&create("three", awaited).await), first);
-    stand.end().await;
+    fixture.end().await;
 }

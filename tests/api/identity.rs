@@ -28,7 +28,7 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
 use crate::http::{Request, Response};
-use crate::whole::{Surfaces, beside, config};
+use crate::setup::{Frontends, beside, config};
 use provider::Provider;
 
 const CERTS: &str = "/realm/protocol/openid-connect/certs";
@@ -36,7 +36,7 @@ const FOR_TOKEN: &str = "/api/tenants/for-token";
 
 /// The frontends of a gateway with the embedded broker.
 #[derive(Clone)]
-struct Whole {
+struct Fixture {
     rest: SocketAddr,
     channel: Channel,
     authenticator: Authenticator,
@@ -45,10 +45,10 @@ struct Whole {
 }
 
 /// Runs `test` against a gateway that trusts a provider which publishes key `k1`.
-fn whole<F: Future<Output = ()>>(
+fn with_fixture<F: Future<Output = ()>>(
     tls: bool,
     configure: impl FnOnce(&mut Config, &Provider),
-    test: impl FnOnce(Whole, Provider) -> F,
+    test: impl FnOnce(Fixture, Provider) -> F,
 ) {
     let mut config = config();
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
@@ -59,11 +59,11 @@ fn whole<F: Future<Output = ()>>(
         config.validate().expect("a valid configuration");
         let (gateway, shutdown) = beside(&config, &broker).await;
         let authenticator = Authenticator::start(&config).expect("starts");
-        let surfaces = Surfaces::guarded(&config, &gateway, authenticator.clone());
+        let frontends = Frontends::guarded(&config, &gateway, authenticator.clone());
         let authenticator = authenticator.expect("authentication is on");
-        let (rest, channel) = (surfaces.rest, surfaces.channel().await);
-        test(Whole { rest, channel, authenticator, config, gateway }, provider).await;
-        surfaces.close().await;
+        let (rest, channel) = (frontends.rest, frontends.channel().await);
+        test(Fixture { rest, channel, authenticator, config, gateway }, provider).await;
+        frontends.close().await;
         shutdown.stop(Duration::ZERO).await;
     });
     broker.stop();
@@ -82,7 +82,7 @@ fn claims(name: &str) -> Value {
     json!({"sub": name, "aud": "zeebe-api", "exp": now() + 3600})
 }
 
-impl Whole {
+impl Fixture {
     async fn topology(&self, token: &str) -> Result<pb::TopologyResponse, Status> {
         self.topology_as(&format!("Bearer {token}")).await
     }
@@ -122,8 +122,8 @@ fn only_the_health_service_is_open() {
         provider.identity(config);
         config.grpc.reflection = true;
     };
-    whole(false, reflection, |whole, provider| async move {
-        let mut health = HealthClient::new(whole.channel.clone());
+    with_fixture(false, reflection, |fixture, provider| async move {
+        let mut health = HealthClient::new(fixture.channel.clone());
         health.check(HealthCheckRequest::default()).await.expect("serving");
         for path in [
             "/gateway_protocol.Gateway/Topology",
@@ -131,7 +131,7 @@ fn only_the_health_service_is_open() {
             "/gateway_protocol.Gateway/Nope",
             "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
         ] {
-            let mut client = tonic::client::Grpc::new(whole.channel.clone());
+            let mut client = tonic::client::Grpc::new(fixture.channel.clone());
             client.ready().await.expect("connected");
             let codec =
                 tonic_prost::ProstCodec::<pb::TopologyRequest, pb::TopologyResponse>::default();
@@ -148,7 +148,7 @@ fn only_the_health_service_is_open() {
 #[test]
 fn the_scheme_and_the_key_id_are_optional() {
     let identity = |config: &mut Config, provider: &Provider| provider.identity(config);
-    whole(false, identity, |whole, provider| async move {
+    with_fixture(false, identity, |fixture, provider| async move {
         let header = json!({"alg": "RS256", "typ": "JWT"});
         let signed_by =
             |signer: Signer| tokens::token(&header, &claims("good"), |signed| signer.sign(signed));
@@ -156,40 +156,40 @@ fn the_scheme_and_the_key_id_are_optional() {
         provider.grant(&nameless, &["t1"]);
         for scheme in ["Bearer ", "bearer ", "BEARER ", ""] {
             let value = format!("{scheme}{nameless}");
-            whole.topology_as(&value).await.expect("passes");
-            assert_eq!(whole.get_as("/v2/topology", &value).await.status, 200, "{scheme}");
+            fixture.topology_as(&value).await.expect("passes");
+            assert_eq!(fixture.get_as("/v2/topology", &value).await.status, 200, "{scheme}");
         }
         let forged = signed_by(Signer::rsa("k1", RSA_2, "RS256"));
-        assert!(whole.topology(&forged).await.is_err());
+        assert!(fixture.topology(&forged).await.is_err());
     });
 }
 
 #[test]
 fn tenants_are_fetched_once_and_outlast_an_outage() {
-    whole(
+    with_fixture(
         false,
         |config, provider| {
             provider.identity(config);
             provider.state.lock().unwrap().slow = true;
         },
-        |whole, provider| async move {
+        |fixture, provider| async move {
             let token = signer().token(&claims("good"));
             provider.grant(&token, &["t1"]);
-            let calls = (0..20).map(|_| whole.topology(&token));
+            let calls = (0..20).map(|_| fixture.topology(&token));
             let keys_come = async {
                 // It follows the others on their connection, so they are all waiting by now.
-                whole.topology("no token").await.expect_err("refused at once");
+                fixture.topology("no token").await.expect_err("refused at once");
                 provider.state.lock().unwrap().slow = false;
             };
             for response in futures::join!(futures::future::join_all(calls), keys_come).0 {
                 response.expect("passes");
             }
-            assert_eq!(whole.get("/v2/topology", &token).await.status, 200);
+            assert_eq!(fixture.get("/v2/topology", &token).await.status, 200);
             assert_eq!((provider.requests(CERTS), provider.requests(FOR_TOKEN)), (1, 1));
             provider.down(true);
-            whole.topology(&token).await.expect("passes");
+            fixture.topology(&token).await.expect("passes");
             let other = signer().token(&claims("other"));
-            let refused = whole.topology(&other).await.expect_err("tenants are not known");
+            let refused = fixture.topology(&other).await.expect_err("tenants are not known");
             assert_eq!(refused.code(), Code::Unauthenticated);
             assert!(refused.message().starts_with("Expected Identity"), "{refused}");
         },
@@ -203,42 +203,42 @@ fn without_a_cache_tenants_are_fetched_for_each_call() {
         config.authentication.tenants_cache = Duration::ZERO;
         config.authentication.tenants_outage = Duration::ZERO;
     };
-    whole(false, fresh, |whole, provider| async move {
+    with_fixture(false, fresh, |fixture, provider| async move {
         let token = signer().token(&claims("good"));
         provider.grant(&token, &["t1"]);
         for _ in 0..3 {
-            whole.topology(&token).await.expect("passes");
+            fixture.topology(&token).await.expect("passes");
         }
         assert_eq!((provider.requests(CERTS), provider.requests(FOR_TOKEN)), (1, 3));
         provider.down(true);
-        assert!(whole.topology(&token).await.is_err());
+        assert!(fixture.topology(&token).await.is_err());
     });
 }
 
 #[test]
 fn a_poll_over_rest_gets_no_jobs_of_foreign_tenants() {
-    whole(
+    with_fixture(
         false,
         |config, provider| provider.identity(config),
-        |whole, provider| async move {
+        |fixture, provider| async move {
             let token = signer().token(&claims("good"));
             provider.grant(&token, &["t1"]);
-            assert_eq!(whole.activation(&token, &json!(["t1"])).await.status, 200);
+            assert_eq!(fixture.activation(&token, &json!(["t1"])).await.status, 200);
             for tenants in [json!(["t1", "t2"]), json!(["<default>"]), json!([]), Value::Null] {
-                let refused = whole.activation(&token, &tenants).await;
+                let refused = fixture.activation(&token, &tenants).await;
                 assert_eq!(refused.status, 401, "{tenants}: {refused:?}");
                 let detail = refused.json()["detail"].clone();
                 let expected = "tenant is not authorized to perform this request";
                 assert!(detail.as_str().expect("text").ends_with(expected), "{detail}");
             }
-            let me = whole.get("/v2/authentication/me", &token).await.json();
+            let me = fixture.get("/v2/authentication/me", &token).await.json();
             assert_eq!(me["username"], "good");
             assert_eq!(
                 me["tenants"],
                 json!([{"tenantId": "t1", "name": "t1", "description": null}])
             );
             let body = json!({"processDefinitionId": "p", "tenantId": "<default>"});
-            assert_eq!(whole.post("/v2/process-instances", &token, &body).await.status, 401);
+            assert_eq!(fixture.post("/v2/process-instances", &token, &body).await.status, 401);
         },
     );
 }
@@ -251,16 +251,16 @@ fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_claim() 
         config.authentication.ca_file = keys.join("test-only-ca.pem").display().to_string();
         config.authentication.keys_cooldown = Duration::from_millis(500);
     };
-    whole(true, oidc, |whole, provider| async move {
+    with_fixture(true, oidc, |fixture, provider| async move {
         let mut claims = claims("good");
         claims["iss"] = json!(format!("{}/realm", provider.url));
         claims["tenants"] = json!(["t1"]);
         let token = signer().token(&claims);
-        assert_eq!(whole.activation(&token, &json!(["t1"])).await.status, 200);
-        assert_eq!(whole.activation(&token, &json!(["t2"])).await.status, 401);
+        assert_eq!(fixture.activation(&token, &json!(["t1"])).await.status, 200);
+        assert_eq!(fixture.activation(&token, &json!(["t2"])).await.status, 401);
         let mut other = claims.clone();
         other["iss"] = json!("https://elsewhere");
-        let refused = whole.get("/v2/topology", &signer().token(&other)).await;
+        let refused = fixture.get("/v2/topology", &signer().token(&other)).await;
         assert_eq!(refused.json()["detail"], "the provided claims are invalid");
 
         // Keys are rotated: both are valid, then only the new one.
@@ -268,8 +268,8 @@ fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_claim() 
         tokio::time::sleep(Duration::from_millis(500)).await;
         provider.state.lock().unwrap().keys = tokens::jwks(&[&signer(), &new]);
         let renewed = new.token(&claims);
-        assert_eq!(whole.get("/v2/topology", &renewed).await.status, 200);
-        whole.topology(&token).await.expect("the old one still counts");
+        assert_eq!(fixture.get("/v2/topology", &renewed).await.status, 200);
+        fixture.topology(&token).await.expect("the old one still counts");
 
         // Fetches stay bounded, however many unknown keys arrive and even if the provider is down.
         let before = provider.requests("/keys");
@@ -277,7 +277,7 @@ fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_claim() 
         provider.down(true);
         for i in 0..200 {
             let unknown = Signer::rsa(&format!("x{i}"), RSA_2, "RS256").token(&claims);
-            let refused = whole.topology(&unknown).await.expect_err("unknown");
+            let refused = fixture.topology(&unknown).await.expect_err("unknown");
             assert_eq!(refused.code(), Code::Unauthenticated);
         }
         let fetches = provider.requests("/keys") - before;
@@ -285,20 +285,20 @@ fn openid_connect_over_https_checks_the_issuer_and_takes_tenants_from_a_claim() 
         assert!((fetches as u128) <= allowed, "{fetches} fetches, {allowed} allowed");
         // Tokens that were never seen before pass in the outage.
         claims["sub"] = json!("another");
-        whole.topology(&new.token(&claims)).await.expect("passes");
-        assert_eq!(whole.get("/v2/topology", &signer().token(&claims)).await.status, 200);
+        fixture.topology(&new.token(&claims)).await.expect("passes");
+        assert_eq!(fixture.get("/v2/topology", &signer().token(&claims)).await.status, 200);
     });
 }
 
 #[test]
 fn keys_of_an_untrusted_provider_are_not_fetched() {
-    whole(
+    with_fixture(
         true,
         |config, provider| provider.oidc(config),
-        |whole, provider| async move {
+        |fixture, provider| async move {
             let mut claims = claims("good");
             claims["iss"] = json!(format!("{}/realm", provider.url));
-            let refused = whole.get("/v2/topology", &signer().token(&claims)).await;
+            let refused = fixture.get("/v2/topology", &signer().token(&claims)).await;
             assert_eq!(
                 (refused.status, refused.json()["detail"].clone()),
                 (401, json!("JWKS error"))

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::{Value, json};
 
-use crate::bad_input::stand::{Stand, empty_process};
+use crate::fixture::{Fixture, empty_process};
 use crate::http::Request;
 
 const PARENT: &str = "00f067aa0ba902b7";
@@ -83,24 +83,24 @@ fn split(received: &[u8]) -> Option<((String, Value), Vec<u8>)> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_produces_a_span_with_queue_and_broker_children() {
     let (collector, address) = Collector::start();
-    let stand = Stand::start(|config| {
+    let fixture = Fixture::start(|config| {
         config.tracing.otlp_endpoint = format!("http://{address}/");
         config.tracing.service_name = "gate".to_owned();
         config.tracing.sampling = 0.0;
     })
     .await;
-    let (request_log, metrics) = (stand.gateway.request_log(), stand.gateway.metrics());
+    let (request_log, metrics) = (fixture.gateway.request_log(), fixture.gateway.metrics());
     let exporter =
-        beegate::otlp::start(&stand.config.tracing, request_log, metrics).expect("starts");
-    stand.deploy(&empty_process("traced")).await.expect("deployed");
+        beegate::otlp::start(&fixture.config.tracing, request_log, metrics).expect("starts");
+    fixture.deploy(&empty_process("traced")).await.expect("deployed");
     let create = |flags: &str| {
         Request::new("POST", "/v2/process-instances")
             .json(r#"{"processDefinitionId":"traced"}"#)
             .header("traceparent", &format!("00-{TRACE}-{PARENT}-{flags}"))
             .header("tracestate", "vendor=1")
     };
-    assert_eq!(create("00").send(stand.rest).await.status, 200);
-    assert_eq!(create("01").send(stand.rest).await.status, 200);
+    assert_eq!(create("00").send(fixture.rest).await.status, 200);
+    assert_eq!(create("01").send(fixture.rest).await.status, 200);
     // The first export is rejected and then retried.
     harness::eventually("spans are exported", || !collector.spans().is_empty()).await;
     tokio::task::spawn_blocking(|| exporter.stop()).await.expect("stops");
@@ -128,5 +128,5 @@ async fn a_call_produces_a_span_with_queue_and_broker_children() {
     }
     assert_eq!(time(queue, end), time(broker, begin));
     assert!(time(broker, begin) < time(broker, end));
-    stand.end().await;
+    fixture.end().await;
 }

@@ -15,7 +15,7 @@ use tonic::{Code, Request as Call};
 
 use crate::grpc::broker::RecordedBroker;
 use crate::http::Request;
-use crate::whole::Surfaces;
+use crate::setup::Frontends;
 
 #[path = "../operations/exposition.rs"]
 mod exposition;
@@ -36,7 +36,7 @@ fn with_two_tenants<F: Future<Output = Stage>>(
     change: impl FnOnce(&mut Config),
     test: impl FnOnce(Stage) -> F,
 ) {
-    let mut config = crate::whole::config();
+    let mut config = crate::setup::config();
     change(&mut config);
     actix_rt::System::new().block_on(async {
         let default = RecordedBroker::start().await;
@@ -45,11 +45,11 @@ fn with_two_tenants<F: Future<Output = Stage>>(
         let mut view = ClusterView { partitions_count: 2, ..billing.view(2) };
         view.partitions.truncate(2);
         gateway.publish_group(TENANT, view);
-        let surfaces = Surfaces::open(&config, &gateway);
-        let (rest, client) = (surfaces.rest, GatewayClient::new(surfaces.channel().await));
+        let frontends = Frontends::open(&config, &gateway);
+        let (rest, client) = (frontends.rest, GatewayClient::new(frontends.channel().await));
         let stage = test(Stage { default, billing, rest, gateway, client }).await;
         drop(stage);
-        surfaces.close().await;
+        frontends.close().await;
         shutdown.stop(Duration::ZERO).await;
     });
 }

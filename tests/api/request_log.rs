@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::bad_input::stand::{Stand, creation, empty_process, poll, task_process};
+use crate::fixture::{Fixture, creation, empty_process, poll, task_process};
 use crate::http::Request;
 use crate::vectors::steps;
 
@@ -59,22 +59,22 @@ fn number(entry: &Value, name: &str) -> u64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_calls_report_a_latency_breakdown() {
-    let stand = Stand::start(|config| config.slow_log.threshold = Duration::ZERO).await;
-    let admin = Admin::start(&stand.config, &stand.gateway);
-    stand.deploy(&empty_process("quick")).await.expect("deployed");
-    let mut client = stand.client().await;
+    let fixture = Fixture::start(|config| config.slow_log.threshold = Duration::ZERO).await;
+    let admin = Admin::start(&fixture.config, &fixture.gateway);
+    fixture.deploy(&empty_process("quick")).await.expect("deployed");
+    let mut client = fixture.client().await;
     let created = client.create_process_instance(creation("quick", "{}")).await.expect("created");
     let created = created.into_inner().process_instance_key;
     let body = br#"{"processDefinitionId":"quick"}"#;
     let mut create = Request::new("POST", "/v2/process-instances").json("");
     create.body = Some(body.to_vec());
     let create = create.header("traceparent", TRACEPARENT);
-    assert_eq!(create.send(stand.rest).await.status, 200);
-    assert_eq!(stand.post("/v2/jobs/2251799813685249/completion", b"{}").await.status, 404);
+    assert_eq!(create.send(fixture.rest).await.status, 200);
+    assert_eq!(fixture.post("/v2/jobs/2251799813685249/completion", b"{}").await.status, 404);
     let refused = client.create_process_instance(creation("nobody", "{}")).await;
     assert_eq!(refused.expect_err("no such process").code(), tonic::Code::NotFound);
     // Long polls are expected to wait.
-    let none = stand.client().await.activate_jobs(poll("none", 1, -1)).await.expect("a response");
+    let none = fixture.client().await.activate_jobs(poll("none", 1, -1)).await.expect("a response");
     assert!(none.into_inner().message().await.expect("an end").is_none());
 
     let slow = admin.get("/requests/slow").await;
@@ -121,7 +121,7 @@ async fn slow_calls_report_a_latency_breakdown() {
     assert_eq!(tap("colour=red").send(admin.address).await.status, 400);
     admin.stop().await;
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }
 
 /// An open tap, read line by line.
@@ -159,18 +159,18 @@ impl Tap {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn taps_stream_completed_calls_with_payloads_only_on_request() {
-    let stand = Stand::start(|config| config.admin.tap_payloads = true).await;
-    let admin = Admin::start(&stand.config, &stand.gateway);
-    stand.deploy(&empty_process("tapped")).await.expect("deployed");
+    let fixture = Fixture::start(|config| config.admin.tap_payloads = true).await;
+    let admin = Admin::start(&fixture.config, &fixture.gateway);
+    fixture.deploy(&empty_process("tapped")).await.expect("deployed");
     let mut plain = Tap::open(admin.address, "method=CreateProcessInstance", "*/*").await;
     let query = "status=200&payloads=true&min_ms=0";
     let mut with_payloads = Tap::open(admin.address, query, "text/event-stream").await;
     let variables = r#"{"password":"s3cret"}"#;
-    let mut client = stand.client().await;
+    let mut client = fixture.client().await;
     client.create_process_instance(creation("nobody", "{}")).await.expect_err("no such process");
     client.create_process_instance(creation("tapped", variables)).await.expect("created");
     let body = format!(r#"{{"processDefinitionId":"tapped","variables":{variables}}}"#);
-    assert_eq!(stand.post("/v2/process-instances", body.as_bytes()).await.status, 200);
+    assert_eq!(fixture.post("/v2/process-instances", body.as_bytes()).await.status, 200);
 
     let (first, second) = (plain.call("").await, plain.call("").await);
     assert_eq!((&first["status"], &second["status"]), (&"NOT_FOUND".into(), &"OK".into()));
@@ -184,7 +184,7 @@ async fn taps_stream_completed_calls_with_payloads_only_on_request() {
     drop((plain, with_payloads));
     admin.stop().await;
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[test]
@@ -246,15 +246,15 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
     let folder = tempfile::tempdir().expect("a folder");
     let at = |name: &str| folder.path().join(name).display().to_string();
     let (access, audit) = (at("access.log"), at("audit.log"));
-    let stand = Stand::start(|config| {
+    let fixture = Fixture::start(|config| {
         (config.access_log.enabled, config.access_log.file) = (true, access.clone());
         config.access_log.format = LogFormat::Json;
         (config.audit_log.enabled, config.audit_log.file) = (true, audit.clone());
     })
     .await;
-    stand.gateway.request_log().open_logs(&stand.config).expect("the logs open");
-    stand.deploy(&task_process("work", "never")).await.expect("deployed");
-    let mut client = stand.client().await;
+    fixture.gateway.request_log().open_logs(&fixture.config).expect("the logs open");
+    fixture.deploy(&task_process("work", "never")).await.expect("deployed");
+    let mut client = fixture.client().await;
     client.topology(pb::TopologyRequest {}).await.expect("a topology");
     // The client cancels the call: with a reset over gRPC, by disconnecting over REST.
     let waits = pb::CreateProcessInstanceWithResultRequest {
@@ -264,17 +264,17 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
     };
     tokio::select! {
         result = client.create_process_instance_with_result(waits) => panic!("{result:?}"),
-        () = eventually("the instance exists", || stand.count("process_instances") == 1) => {}
+        () = eventually("the instance exists", || fixture.count("process_instances") == 1) => {}
     }
     let body =
         r#"{"type":"never-ever","timeout":1000,"maxJobsToActivate":1,"requestTimeout":60000}"#;
     let bytes = Request::new("POST", "/v2/jobs/activation").json(body).bytes();
-    let is_waiting = || stand.work().iter().any(|work| work.contains("open=1"));
+    let is_waiting = || fixture.work().iter().any(|work| work.contains("open=1"));
     tokio::select! {
-        response = crate::http::exchange(stand.rest, &bytes) => panic!("{response:?}"),
+        response = crate::http::exchange(fixture.rest, &bytes) => panic!("{response:?}"),
         () = eventually("the poll waits", is_waiting) => {}
     }
-    assert_eq!(stand.post("/v2/nothing-here", b"{}").await.status, 404);
+    assert_eq!(fixture.post("/v2/nothing-here", b"{}").await.status, 404);
 
     let lines = |file: &str| -> Vec<Value> {
         let text = std::fs::read_to_string(file).expect("readable");
@@ -305,5 +305,5 @@ async fn every_call_is_in_the_access_log_and_changes_in_the_audit_log() {
     assert_eq!(methods(&audit), [deploy.clone(), create.clone()]);
     assert_eq!(lines(&audit)[0]["resource_name"], "p.bpmn");
     drop(client);
-    stand.stop_under_clients().await;
+    fixture.stop_with_clients_connected().await;
 }

@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 
 use crate::http::Request;
-use crate::whole::{Surfaces, beside, config};
+use crate::setup::{Frontends, beside, config};
 
 const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -56,11 +56,11 @@ fn system_with<F: Future<Output = ()>>(
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
     actix_rt::System::new().block_on(async {
         let (gateway, shutdown) = beside(&config, &broker).await;
-        let surfaces = Surfaces::open(&config, &gateway);
-        let system = System { rest: surfaces.rest, grpc: surfaces.grpc, gateway };
+        let frontends = Frontends::open(&config, &gateway);
+        let system = System { rest: frontends.rest, grpc: frontends.grpc, gateway };
         system.deploy().await;
         test(system).await;
-        surfaces.close().await;
+        frontends.close().await;
         shutdown.stop(Duration::ZERO).await;
     });
     broker.stop();

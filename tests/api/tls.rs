@@ -34,7 +34,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::whole::{Surfaces, beside, config};
+use crate::setup::{Frontends, beside, config};
 
 /// A gateway with the embedded broker and TLS on every listener.
 struct Stage {
@@ -93,14 +93,14 @@ fn with_stage<F: Future<Output = ()>>(
 }
 
 struct Running {
-    surfaces: Surfaces,
+    frontends: Frontends,
     handles: Vec<beegate::api::server::ServerHandle>,
     shutdown: Shutdown,
 }
 
 impl Running {
     async fn stop(self) {
-        self.surfaces.close().await;
+        self.frontends.close().await;
         for handle in self.handles {
             handle.stop(false).await;
         }
@@ -115,15 +115,15 @@ async fn start(
     files: tempfile::TempDir,
 ) -> (Stage, Running) {
     let (gateway, shutdown) = beside(config, broker).await;
-    let surfaces = Surfaces::open(config, &gateway);
+    let frontends = Frontends::open(config, &gateway);
     let mut handles = Vec::new();
     let mut serve = |listening: Listening| {
         handles.push(listening.server.handle());
         listening.addresses[0]
     };
     let stage = Stage {
-        grpc: surfaces.grpc,
-        rest: surfaces.rest,
+        grpc: frontends.grpc,
+        rest: frontends.rest,
         admin: serve(
             serve_admin(config, gateway.clone(), Lifecycle::default(), Vec::new())
                 .expect("listens"),
@@ -135,7 +135,7 @@ async fn start(
         files,
         gateway,
     };
-    (stage, Running { surfaces, handles, shutdown })
+    (stage, Running { frontends, handles, shutdown })
 }
 
 /// Writes a certificate and its key to the gateway's files.

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 
-use crate::bad_input::stand::Stand;
+use crate::fixture::Fixture;
 use discovery::aggregated_discovery_service_client::AggregatedDiscoveryServiceClient as Client;
 use discovery::{DeltaDiscoveryRequest, DiscoveryRequest, DiscoveryResponse};
 
@@ -38,9 +38,9 @@ struct XdsStream {
 }
 
 impl XdsStream {
-    async fn open(stand: &Stand) -> Result<Self, Status> {
+    async fn open(fixture: &Fixture) -> Result<Self, Status> {
         let (requests, outgoing) = mpsc::channel(16);
-        let mut client = Client::new(stand.channel().await);
+        let mut client = Client::new(fixture.channel().await);
         let responses = client.stream_aggregated_resources(ReceiverStream::new(outgoing)).await?;
         Ok(Self { requests, responses: responses.into_inner() })
     }
@@ -89,9 +89,9 @@ fn localities(response: &DiscoveryResponse) -> Vec<(u32, String, Vec<u32>)> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_receive_the_gateways_and_every_change() {
     use ResourceType::{Cluster, Endpoints, Listener, Route};
-    let stand = Stand::start(in_fleet).await;
-    stand.gateway.fleet().serve(stand.grpc.port(), None);
-    let mut xds = XdsStream::open(&stand).await.expect("opens");
+    let fixture = Fixture::start(in_fleet).await;
+    fixture.gateway.fleet().serve(fixture.grpc.port(), None);
+    let mut xds = XdsStream::open(&fixture).await.expect("opens");
     for kind in [Listener, Route, Cluster] {
         xds.subscribe(kind, "", None).await;
         let response = xds.next_response().await;
@@ -100,15 +100,15 @@ async fn clients_receive_the_gateways_and_every_change() {
     }
     xds.subscribe(Endpoints, "", None).await;
     let alone = xds.next_response().await;
-    let first = u32::from(stand.grpc.port());
+    let first = u32::from(fixture.grpc.port());
     assert_eq!(localities(&alone), [(0, "zone-a".to_owned(), vec![first])]);
     xds.subscribe(Endpoints, &alone.nonce, Some("not today")).await;
 
-    let mut config = stand.config.clone();
+    let mut config = fixture.config.clone();
     in_fleet(&mut config);
     config.fleet.rack_id = "zone-b".to_owned();
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let broker = stand.broker.as_ref().expect("a broker");
+    let broker = fixture.broker.as_ref().expect("a broker");
     let member = MemberOptions::beside(broker.internal_address());
     let started = Gateway::start(config, member, metrics::Registry::default(), fatal).await;
     let (other, other_stop) = started.expect("starts");
@@ -122,7 +122,7 @@ async fn clients_receive_the_gateways_and_every_change() {
     other_stop.stop(Duration::ZERO).await;
 
     let mut text = metrics::Exposition::default();
-    stand.gateway.metrics().expose(&mut text);
+    fixture.gateway.metrics().expose(&mut text);
     let text = text.finish();
     for line in [
         "beegate_xds_streams 1",
@@ -132,18 +132,18 @@ async fn clients_receive_the_gateways_and_every_change() {
         assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");
     }
     drop(xds);
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_sizes_and_client_counts_are_limited() {
-    let stand = Stand::start(|config| {
+    let fixture = Fixture::start(|config| {
         in_fleet(config);
         config.fleet.xds_clients = 3;
     })
     .await;
-    stand.gateway.fleet().serve(stand.grpc.port(), None);
-    let mut greedy = XdsStream::open(&stand).await.expect("opens");
+    fixture.gateway.fleet().serve(fixture.grpc.port(), None);
+    let mut greedy = XdsStream::open(&fixture).await.expect("opens");
     let request = DiscoveryRequest {
         type_url: ResourceType::Listener.url(),
         resource_names: (0..65).map(|number| number.to_string()).collect(),
@@ -151,14 +151,14 @@ async fn request_sizes_and_client_counts_are_limited() {
     };
     greedy.requests.send(request).await.expect("open");
     assert_eq!(greedy.recv().await.expect_err("too many").code(), Code::InvalidArgument);
-    let mut large = XdsStream::open(&stand).await.expect("opens");
+    let mut large = XdsStream::open(&fixture).await.expect("opens");
     let request = DiscoveryRequest { type_url: "x".repeat(40_000), ..DiscoveryRequest::default() };
     large.requests.send(request).await.expect("open");
     assert_eq!(large.recv().await.expect_err("too large").code(), Code::OutOfRange);
 
     let mut streams = Vec::new();
     let refused = loop {
-        match XdsStream::open(&stand).await {
+        match XdsStream::open(&fixture).await {
             Ok(xds) => streams.push(xds),
             Err(refused) => break refused,
         }
@@ -169,35 +169,35 @@ async fn request_sizes_and_client_counts_are_limited() {
     drop((greedy, large, streams));
 
     let none = tokio_stream::empty::<DeltaDiscoveryRequest>();
-    let delta = Client::new(stand.channel().await).delta_aggregated_resources(none).await;
+    let delta = Client::new(fixture.channel().await).delta_aggregated_resources(none).await;
     let delta = delta.expect_err("not served");
     assert_eq!(delta.code(), Code::Unimplemented);
     assert!(delta.message().contains("StreamAggregatedResources"), "{delta:?}");
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_silent_client_times_out() {
-    let stand = Stand::start(|config| {
+    let fixture = Fixture::start(|config| {
         in_fleet(config);
         config.abuse.body_timeout = Duration::from_millis(200);
     })
     .await;
-    let mut silent = XdsStream::open(&stand).await.expect("opens");
+    let mut silent = XdsStream::open(&fixture).await.expect("opens");
     assert_eq!(silent.recv().await.expect_err("times out").code(), Code::DeadlineExceeded);
     drop(silent);
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn streams_end_when_the_gateway_stops() {
-    let stand = Stand::start(in_fleet).await;
-    stand.gateway.fleet().serve(stand.grpc.port(), None);
-    let mut xds = XdsStream::open(&stand).await.expect("opens");
+    let fixture = Fixture::start(in_fleet).await;
+    fixture.gateway.fleet().serve(fixture.grpc.port(), None);
+    let mut xds = XdsStream::open(&fixture).await.expect("opens");
     xds.subscribe(ResourceType::Endpoints, "", None).await;
     xds.next_response().await;
     let ended = tokio::spawn(async move { xds.recv().await });
-    stand.stop_under_clients().await;
+    fixture.stop_with_clients_connected().await;
     let ended = ended.await.expect("no panic");
     assert!(matches!(ended, Ok(None)), "{ended:?}");
 }
@@ -217,17 +217,17 @@ async fn xds_is_not_served_without_a_fleet() {
         },
     ];
     for change in changes {
-        let stand = Stand::start(change).await;
-        let refused = XdsStream::open(&stand).await.err().expect("not there");
+        let fixture = Fixture::start(change).await;
+        let refused = XdsStream::open(&fixture).await.err().expect("not there");
         assert_eq!(refused.code(), Code::Unimplemented, "{refused:?}");
-        stand.end().await;
+        fixture.end().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn callers_must_authenticate_unless_anonymous_access_is_enabled() {
     for anonymous in [false, true] {
-        let stand = Stand::start(|config| {
+        let fixture = Fixture::start(|config| {
             in_fleet(config);
             config.fleet.xds_anonymous = anonymous;
             config.authentication.mode = AuthenticationMode::Basic;
@@ -236,19 +236,19 @@ async fn callers_must_authenticate_unless_anonymous_access_is_enabled() {
             config.authentication.users = vec![User { name, password_hash, tenants: vec![] }];
         })
         .await;
-        stand.gateway.fleet().serve(stand.grpc.port(), None);
-        let opened = XdsStream::open(&stand).await;
+        fixture.gateway.fleet().serve(fixture.grpc.port(), None);
+        let opened = XdsStream::open(&fixture).await;
         match opened {
             Err(refused) => assert_eq!((anonymous, refused.code()), (false, Code::Unauthenticated)),
             Ok(mut xds) => {
                 assert!(anonymous);
                 xds.subscribe(ResourceType::Endpoints, "", None).await;
                 xds.next_response().await;
-                let other = stand.client().await.topology(pb::TopologyRequest {}).await;
+                let other = fixture.client().await.topology(pb::TopologyRequest {}).await;
                 let refused = other.expect_err("only this is open");
                 assert_eq!(refused.code(), Code::Unauthenticated);
             }
         }
-        stand.end().await;
+        fixture.end().await;
     }
 }

@@ -42,7 +42,7 @@ impl Retry {
     /// Waits before the next attempt, with increasing delays. Fails the test after [`PATIENCE`].
     pub async fn pause(&mut self, what: &str) {
         let waited = self.since.get_or_insert_with(Instant::now).elapsed();
-        assert!(waited < PATIENCE, "after {PATIENCE:?}: {what}");
+        assert!(waited < PATIENCE, "after {waited:?}: {what}");
         let pause = (waited / 20).clamp(Duration::from_millis(2), Duration::from_millis(50));
         tokio::time::sleep(pause).await;
     }

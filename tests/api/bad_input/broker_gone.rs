@@ -8,13 +8,13 @@ use beegate::model::{Key, PartitionId};
 use harness::{PATIENCE, eventually, soon};
 use tonic::{Code, Status};
 
-use super::stand::{Stand, complete, creation, task_process};
+use crate::fixture::{Fixture, complete, creation, task_process};
 use crate::http::Request;
 
 /// The request timeout.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Stand {
+impl Fixture {
     async fn stop_broker(&mut self) {
         let broker = self.broker.take().expect("runs");
         tokio::task::spawn_blocking(|| broker.stop()).await.expect("stops");
@@ -58,13 +58,13 @@ where
 async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
     // An ephemeral port could be reused by another test's broker while this one is down.
     let ports = harness::ports::free(2).expect("free ports");
-    let mut stand = Stand::start(|config| {
+    let mut fixture = Fixture::start(|config| {
         config.cluster.request_timeout = TIMEOUT;
         (config.broker.command_port, config.broker.internal_port) = (ports[0], ports[1]);
     })
     .await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    let client = stand.client().await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    let client = fixture.client().await;
 
     // Start calls that await their instance's result, and a load of short commands.
     let held: Vec<_> = (0..6)
@@ -78,12 +78,12 @@ async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
             tokio::spawn(async move { client.create_process_instance_with_result(request).await })
         })
         .collect();
-    let rest = stand.rest;
+    let rest = fixture.rest;
     let held_rest = tokio::spawn(async move {
         let body = r#"{"processDefinitionId":"p","awaitCompletion":true}"#;
         Request::new("POST", "/v2/process-instances").json(body).send(rest).await
     });
-    eventually("instances", || stand.count("process_instances") == 7).await;
+    eventually("instances", || fixture.count("process_instances") == 7).await;
     let load: Vec<_> = (0..8)
         .map(|_| {
             let client = client.clone();
@@ -109,8 +109,8 @@ async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
             }))
         })
         .collect();
-    eventually("the load is running", || stand.count("process_instances") > 7 + 8).await;
-    stand.stop_broker().await;
+    eventually("the load is running", || fixture.count("process_instances") > 7 + 8).await;
+    fixture.stop_broker().await;
 
     // These commands were sent and may have been executed, so they are not retried.
     for call in held {
@@ -135,7 +135,7 @@ async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
     // Without a broker, REST fails immediately and gRPC waits for a leader until the timeout.
     let key = Key::new(PartitionId(1), 7).0;
     for path in [format!("/v2/jobs/{key}/completion"), "/v2/signals/broadcast".to_owned()] {
-        let response = stand.post(&path, br#"{"signalName":"s"}"#).await;
+        let response = fixture.post(&path, br#"{"signalName":"s"}"#).await;
         assert_eq!(response.status, 503, "{path}: {response:?}");
     }
     let begin = Instant::now();
@@ -143,40 +143,40 @@ async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
     assert_eq!(late.code(), Code::DeadlineExceeded, "{late}");
     assert!(begin.elapsed() >= TIMEOUT);
 
-    stand.start_broker();
-    let took = stand.recovered().await;
+    fixture.start_broker();
+    let took = fixture.recovered().await;
     println!("recovered in {took:?}");
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    stand.client().await.create_process_instance(creation("p", "{}")).await.expect("creates");
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    fixture.client().await.create_process_instance(creation("p", "{}")).await.expect("creates");
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }
 
 /// The gateway has declared the broker dead before a new one starts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broker_declared_dead_is_rediscovered() {
-    let mut stand = Stand::start(|config| {
+    let mut fixture = Fixture::start(|config| {
         config.cluster.request_timeout = TIMEOUT;
         config.cluster.membership.probe_interval = Duration::from_millis(200);
         config.cluster.membership.failure_timeout = Duration::from_secs(1);
     })
     .await;
-    stand.stop_broker().await;
-    eventually("the broker is declared dead", || stand.gateway.view().brokers.is_empty()).await;
-    stand.start_broker();
-    let took = stand.recovered().await;
+    fixture.stop_broker().await;
+    eventually("the broker is declared dead", || fixture.gateway.view().brokers.is_empty()).await;
+    fixture.start_broker();
+    let took = fixture.recovered().await;
     println!("rediscovered in {took:?}");
-    stand.end().await;
+    fixture.end().await;
 }
 
 /// A worker's poll and stream survive a broker restart and receive the new broker's jobs.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn polls_and_streams_survive_a_broker_restart() {
-    let mut stand = Stand::start(|config| config.cluster.request_timeout = TIMEOUT).await;
-    let mut client = stand.client().await;
+    let mut fixture = Fixture::start(|config| config.cluster.request_timeout = TIMEOUT).await;
+    let mut client = fixture.client().await;
     let mut poller = client.clone();
     let polled = tokio::spawn(async move {
-        let response = poller.activate_jobs(super::stand::poll("polled", 1, 60_000)).await?;
+        let response = poller.activate_jobs(crate::fixture::poll("polled", 1, 60_000)).await?;
         response.into_inner().message().await
     });
     let open = pb::StreamActivatedJobsRequest {
@@ -186,16 +186,17 @@ async fn polls_and_streams_survive_a_broker_restart() {
         ..Default::default()
     };
     let mut stream = client.stream_activated_jobs(open).await.expect("opens").into_inner();
-    eventually("the poll waits", || stand.work().iter().any(|work| work.contains("open=1"))).await;
-    stand.stop_broker().await;
-    stand.start_broker();
-    stand.recovered().await;
+    eventually("the poll waits", || fixture.work().iter().any(|work| work.contains("open=1")))
+        .await;
+    fixture.stop_broker().await;
+    fixture.start_broker();
+    fixture.recovered().await;
     for id in ["polled", "pushed"] {
-        stand.deploy(&task_process(id, id)).await.expect("deploys");
+        fixture.deploy(&task_process(id, id)).await.expect("deploys");
     }
     eventually("the stream is registered again", || {
         // Query the new broker, because the gateway may not have noticed that the old one is gone.
-        let broker = stand.broker.as_ref().expect("a broker").observe();
+        let broker = fixture.broker.as_ref().expect("a broker").observe();
         broker["job_stream_registrations"] == 1
     })
     .await;
@@ -208,7 +209,7 @@ async fn polls_and_streams_survive_a_broker_restart() {
     let pushed = tokio::time::timeout(PATIENCE, stream.message()).await;
     let pushed = pushed.expect("pushed").expect("a job").expect("a message");
     complete(&mut client, pushed.key).await.expect("completes");
-    stand.engines_empty().await;
+    fixture.engines_empty().await;
     drop((client, stream));
-    stand.end().await;
+    fixture.end().await;
 }

@@ -7,14 +7,14 @@ use harness::eventually;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::stand::{Stand, complete, creation, poll, take, task_process};
+use crate::fixture::{Fixture, complete, creation, poll, take, task_process};
 use crate::http::Request;
 
 const CALLS: u64 = 200;
 
 /// The call that the n-th client makes before it disconnects.
-async fn call(stand: &Stand, number: u64) {
-    let mut client = stand.client().await;
+async fn call(fixture: &Fixture, number: u64) {
+    let mut client = fixture.client().await;
     match number % 5 {
         0 => {
             let created = client.create_process_instance(creation("p", r#"{"a":1}"#)).await;
@@ -49,7 +49,7 @@ async fn call(stand: &Stand, number: u64) {
             let request = Request::new("POST", "/v2/process-instances")
                 .json(r#"{"processDefinitionId":"p"}"#)
                 .bytes();
-            let mut stream = TcpStream::connect(stand.rest).await.expect("connects");
+            let mut stream = TcpStream::connect(fixture.rest).await.expect("connects");
             // Some clients disconnect in the middle of their request.
             let sent = request.len() - usize::try_from(number % 3).expect("small") * 10;
             stream.write_all(&request[..sent]).await.expect("writes");
@@ -63,39 +63,39 @@ async fn call(stand: &Stand, number: u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cancelled_calls_leak_nothing_and_lose_no_jobs() {
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     // A deterministic sequence of delays, from zero to slightly after the response.
     let (mut rng, mut max_delay) = (1u64, 30_000);
     for round in 0..CALLS / 20 {
         let calls = (0..20).map(|index| {
             rng = rng.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             let delay = Duration::from_micros((rng >> 33) % max_delay);
-            let stand = &stand;
+            let fixture = &fixture;
             async move {
                 // Dropping the future cancels the call.
-                drop(tokio::time::timeout(delay, call(stand, round * 20 + index)).await);
+                drop(tokio::time::timeout(delay, call(fixture, round * 20 + index)).await);
             }
         });
         futures::future::join_all(calls).await;
         // Responses take longer on a busy machine.
-        if stand.count("process_instances") == 0 {
+        if fixture.count("process_instances") == 0 {
             max_delay *= 2;
         }
     }
-    stand.quiet().await;
+    fixture.wait_until_idle().await;
     // Jobs in transit to a disconnected client are returned. Jobs that a client received but did
     // not complete stay locked until their timeout and do not count as lost.
     eventually("every instance has its job", || {
         let jobs = ["jobs_activatable", "jobs_activated", "jobs_failed"];
-        let jobs: u64 = jobs.iter().map(|state| stand.count(state)).sum();
-        jobs == stand.count("process_instances")
+        let jobs: u64 = jobs.iter().map(|state| fixture.count(state)).sum();
+        jobs == fixture.count("process_instances")
     })
     .await;
-    assert_eq!(stand.count("jobs_failed"), 0, "returned jobs keep their retries");
-    assert!(stand.count("process_instances") > 0, "some calls succeeded");
+    assert_eq!(fixture.count("jobs_failed"), 0, "returned jobs keep their retries");
+    assert!(fixture.count("process_instances") > 0, "some calls succeeded");
 
-    let mut client = stand.client().await;
+    let mut client = fixture.client().await;
     loop {
         let jobs = take(&mut client, "t", 50).await;
         if jobs.is_empty() {
@@ -105,7 +105,7 @@ async fn cancelled_calls_leak_nothing_and_lose_no_jobs() {
             complete(&mut client, job.key).await.expect("completes");
         }
     }
-    eventually("all jobs are activated", || stand.count("jobs_activatable") == 0).await;
+    eventually("all jobs are activated", || fixture.count("jobs_activatable") == 0).await;
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }

@@ -5,7 +5,7 @@ use beegate::model::{Key, PartitionId};
 use harness::eventually;
 use tonic::Code;
 
-use super::stand::{Stand, complete, creation, process, refused, take, task_process};
+use crate::fixture::{Fixture, complete, creation, process, refused, take, task_process};
 use crate::http::Request;
 
 /// An XML entity that expands to a gigabyte, and one that reads a file.
@@ -58,10 +58,10 @@ fn invalid_models() -> Vec<(String, &'static [&'static str])> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_models_are_rejected_with_the_cause() {
-    let stand = Stand::start(|_| ()).await;
+    let fixture = Fixture::start(|_| ()).await;
     for (xml, fragments) in invalid_models() {
         let excerpt: String = xml.chars().take(200).collect();
-        let (code, message) = refused(stand.deploy(&xml).await);
+        let (code, message) = refused(fixture.deploy(&xml).await);
         assert_eq!(code, Code::InvalidArgument, "{excerpt}: {message}");
         let start = "Command 'CREATE' rejected with code 'INVALID_ARGUMENT': Expected to deploy \
                      new resources, but encountered the following errors:";
@@ -76,22 +76,22 @@ async fn invalid_models_are_rejected_with_the_cause() {
         let mut request = Request::new("POST", "/v2/deployments")
             .header("Content-Type", "multipart/form-data; boundary=b");
         request.body = Some(body.into_bytes());
-        let response = request.send(stand.rest).await;
+        let response = request.send(fixture.rest).await;
         assert_eq!(response.status, 400, "{excerpt}: {response:?}");
     }
-    assert_eq!(stand.count("process_definitions"), 0);
-    stand.end().await;
+    assert_eq!(fixture.count("process_definitions"), 0);
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failing_expression_raises_an_incident_that_can_be_resolved() {
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&condition("decides", "=assert(a, a != null) &gt; 1")).await.expect("deploys");
-    let mut client = stand.client().await;
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&condition("decides", "=assert(a, a != null) &gt; 1")).await.expect("deploys");
+    let mut client = fixture.client().await;
     let created = client.create_process_instance(creation("decides", "{}")).await;
     let instance = created.expect("created").into_inner().process_instance_key;
-    eventually("an incident", || stand.count("incidents") == 1).await;
-    let engines = stand.engines();
+    eventually("an incident", || fixture.count("incidents") == 1).await;
+    let engines = fixture.engines();
     let open = engines.iter().find_map(|engine| engine["open_incidents"].get(0));
     let open = open.expect("an open incident").clone();
     assert_eq!(open["element_id"], "choice", "{open}");
@@ -107,27 +107,27 @@ async fn a_failing_expression_raises_an_incident_that_can_be_resolved() {
     let incident = open["key"].as_i64().expect("a key");
     let resolve = pb::ResolveIncidentRequest { incident_key: incident, ..Default::default() };
     client.resolve_incident(resolve).await.expect("resolves");
-    eventually("a job", || stand.count("jobs_activatable") == 1).await;
+    eventually("a job", || fixture.count("jobs_activatable") == 1).await;
     let job = take(&mut client, "chosen", 1).await.remove(0);
     assert_eq!(job.process_instance_key, instance);
     complete(&mut client, job.key).await.expect("completes");
     let (code, _) = refused(client.resolve_incident(resolve).await);
     assert_eq!(code, Code::NotFound, "it is resolved");
-    stand.engines_empty().await;
+    fixture.engines_empty().await;
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unknown_processes_and_keys_are_not_found_and_unknown_partitions_are_unavailable() {
-    let stand = Stand::start(|_| ()).await;
-    let mut client = stand.client().await;
+    let fixture = Fixture::start(|_| ()).await;
+    let mut client = fixture.client().await;
     let text = "Command 'CREATE' rejected with code 'NOT_FOUND': Expected to find process \
                 definition with process ID 'cvec-nope', but none found";
     let unknown = refused(client.create_process_instance(creation("cvec-nope", "{}")).await);
     assert_eq!(unknown, (Code::NotFound, text.to_owned()));
     let response =
-        stand.post("/v2/process-instances", br#"{"processDefinitionId":"cvec-nope"}"#).await;
+        fixture.post("/v2/process-instances", br#"{"processDefinitionId":"cvec-nope"}"#).await;
     assert_eq!((response.status, &response.json()["detail"]), (404, &text.into()));
 
     for partition in 1..=3 {
@@ -142,7 +142,7 @@ async fn unknown_processes_and_keys_are_not_found_and_unknown_partitions_are_una
         assert_eq!(refused(client.set_variables(set).await).0, Code::NotFound);
         for path in ["jobs/{}/completion", "process-instances/{}/cancellation"] {
             let path = format!("/v2/{}", path.replace("{}", &key.to_string()));
-            let response = stand.post(&path, b"{}").await;
+            let response = fixture.post(&path, b"{}").await;
             assert_eq!((response.status, &response.json()["title"]), (404, &"NOT_FOUND".into()));
         }
     }
@@ -155,10 +155,10 @@ async fn unknown_processes_and_keys_are_not_found_and_unknown_partitions_are_una
             key >> 51
         );
         assert_eq!((code, message), (Code::Unavailable, expected));
-        let response = stand.post(&format!("/v2/jobs/{key}/completion"), b"{}").await;
+        let response = fixture.post(&format!("/v2/jobs/{key}/completion"), b"{}").await;
         assert_eq!(response.status, 503, "{key}: {response:?}");
     }
-    stand.engines_empty().await;
+    fixture.engines_empty().await;
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }

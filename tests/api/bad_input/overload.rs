@@ -4,7 +4,7 @@ use beegate::api::grpc::proto as pb;
 use harness::eventually;
 use tonic::Code;
 
-use super::stand::{Stand, complete, creation, refused, take, task_process};
+use crate::fixture::{Fixture, complete, creation, refused, take, task_process};
 
 fn with_result() -> pb::CreateProcessInstanceWithResultRequest {
     pb::CreateProcessInstanceWithResultRequest {
@@ -16,9 +16,9 @@ fn with_result() -> pb::CreateProcessInstanceWithResultRequest {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_over_the_limit_are_rejected_without_waiting() {
-    let stand = Stand::start(|config| config.limits.in_flight = 8).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    let client = stand.client().await;
+    let fixture = Fixture::start(|config| config.limits.in_flight = 8).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    let client = fixture.client().await;
     // Four calls that await their instance's result use up the capacity for such calls.
     let held: Vec<_> = (0..4)
         .map(|_| {
@@ -28,7 +28,7 @@ async fn requests_over_the_limit_are_rejected_without_waiting() {
             )
         })
         .collect();
-    eventually("four instances", || stand.count("process_instances") == 4).await;
+    eventually("four instances", || fixture.count("process_instances") == 4).await;
     // They stay open until their jobs are completed below, so a queued request would hang.
     for _ in 0..20 {
         let (code, message) =
@@ -38,11 +38,11 @@ async fn requests_over_the_limit_are_rejected_without_waiting() {
                         requested, 4 reserved for calls that do not await a result";
         assert_eq!(message, expected);
         let body = br#"{"processDefinitionId":"p","awaitCompletion":true}"#;
-        let response = stand.post("/v2/process-instances", body).await;
+        let response = fixture.post("/v2/process-instances", body).await;
         assert_eq!((response.status, response.header("retry-after")), (503, Some("1")));
     }
     // Workers still have capacity to complete the jobs that those calls wait for.
-    let mut worker = stand.client().await;
+    let mut worker = fixture.client().await;
     for job in take(&mut worker, "t", 10).await {
         complete(&mut worker, job.key).await.expect("completes");
     }
@@ -50,20 +50,20 @@ async fn requests_over_the_limit_are_rejected_without_waiting() {
         let ended = tokio::time::timeout(harness::PATIENCE, call).await.expect("in time");
         ended.expect("not cancelled").expect("the instance ended");
     }
-    stand.engines_empty().await;
+    fixture.engines_empty().await;
     drop((client, worker));
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_bytes_and_per_session_limits_are_enforced() {
-    let stand = Stand::start(|config| {
+    let fixture = Fixture::start(|config| {
         config.limits.request_bytes = 10_000;
         config.limits.in_flight_per_session = 1;
     })
     .await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    let mut client = stand.client().await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    let mut client = fixture.client().await;
     let large = format!(r#"{{"a":"{}"}}"#, "x".repeat(20_000));
     let (code, message) = refused(client.create_process_instance(creation("p", &large)).await);
     assert_eq!(code, Code::ResourceExhausted);
@@ -73,19 +73,19 @@ async fn request_bytes_and_per_session_limits_are_enforced() {
         tokio::spawn(
             async move { waiting.create_process_instance_with_result(with_result()).await },
         );
-    eventually("an instance", || stand.count("process_instances") == 1).await;
+    eventually("an instance", || fixture.count("process_instances") == 1).await;
     let (code, message) = refused(client.create_process_instance(creation("p", "{}")).await);
     assert_eq!(code, Code::ResourceExhausted);
     let prefix = "gateway limit `limits.in_flight_per_session` reached";
     assert!(message.starts_with(prefix), "{message}");
     // Each connection has a separate budget.
-    let mut other = stand.client().await;
+    let mut other = fixture.client().await;
     for job in take(&mut other, "t", 10).await {
         complete(&mut other, job.key).await.expect("completes");
     }
     let ended = tokio::time::timeout(harness::PATIENCE, held).await.expect("in time");
     ended.expect("not cancelled").expect("the instance ended");
-    stand.engines_empty().await;
+    fixture.engines_empty().await;
     drop((client, other));
-    stand.end().await;
+    fixture.end().await;
 }

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Code;
 use tonic::transport::Channel;
 
-use super::stand::{Stand, creation, refused};
+use crate::fixture::{Fixture, creation, refused};
 use crate::grpc::broker::{RecordedBroker, endpoint};
 
 fn encoded(message: &impl Message) -> Bytes {
@@ -30,7 +30,7 @@ fn encoded(message: &impl Message) -> Bytes {
     out.freeze()
 }
 
-/// The reply to a creation with this value.
+/// The response to a creation, with this record value.
 fn created(value: &'static [u8]) -> ExecuteCommandResponse {
     ExecuteCommandResponse {
         partition: 1,
@@ -120,7 +120,7 @@ async fn a_malformed_reply_is_an_internal_error_and_keeps_the_connection_open() 
         let cause = message.strip_prefix(start).unwrap_or_else(|| panic!("{excerpt:?}: {message}"));
         assert!(cause.len() > 10, "{excerpt:?} has no cause: {message}");
         // A poll continues with the next partition (command-api §4.1), so it returns no jobs.
-        let jobs = super::stand::take(&mut client, "t", 1).await;
+        let jobs = crate::fixture::take(&mut client, "t", 1).await;
         assert_eq!(jobs, [], "{excerpt:?}");
     }
     *response.lock().expect("not poisoned") = encoded(&created(&[0x80]));
@@ -146,8 +146,8 @@ async fn send_command(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_broker_rejects_malformed_requests() {
-    let stand = Stand::start(|_| ()).await;
-    let to = stand.broker.as_ref().expect("runs").command_address().clone();
+    let fixture = Fixture::start(|_| ()).await;
+    let to = fixture.broker.as_ref().expect("runs").command_address().clone();
     let messenger =
         Messenger::new(endpoint(Address::new("127.0.0.1", 1)), MessengerOptions::default());
     let kinds = [
@@ -204,10 +204,10 @@ async fn the_broker_rejects_malformed_requests() {
         // Both a close and a reset are acceptable.
         drop(tokio::time::timeout(harness::PATIENCE, closed).await.expect("in time"));
     }
-    let mut client = stand.client().await;
+    let mut client = fixture.client().await;
     let message = pb::PublishMessageRequest { name: "m".into(), ..Default::default() };
     client.publish_message(message).await.expect("the broker still works");
-    stand.engines_empty().await;
+    fixture.engines_empty().await;
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }

@@ -10,7 +10,7 @@ use tonic::body::Body;
 use tonic::codegen::Service as _;
 use tonic::transport::Channel;
 
-use super::stand::{Stand, creation, refused, task_process};
+use crate::fixture::{Fixture, creation, refused, task_process};
 
 const SERVICE: &str = "/gateway_protocol.Gateway/";
 
@@ -69,8 +69,8 @@ const RPCS: [&str; 19] = [
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn malformed_grpc_messages_get_the_recorded_status() {
-    let stand = Stand::start(|_| ()).await;
-    let mut channel = stand.channel().await;
+    let fixture = Fixture::start(|_| ()).await;
+    let mut channel = fixture.channel().await;
     let malformed = (2, "Application error processing RPC".to_owned());
     // Truncated length, unterminated varint, wrong wire type, unterminated group, field number 0.
     for message in [
@@ -94,13 +94,13 @@ async fn malformed_grpc_messages_get_the_recorded_status() {
         assert_eq!(status(&response), malformed, "{message:02x?}");
     }
     drop(channel);
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn broken_grpc_framing_gets_the_recorded_status() {
-    let stand = Stand::start(|_| ()).await;
-    let mut channel = stand.channel().await;
+    let fixture = Fixture::start(|_| ()).await;
+    let mut channel = fixture.channel().await;
     let internal = |text: &str| (13, text.to_owned());
     let cut = internal("Encountered end-of-stream mid-frame");
     let compressed = internal("Can't decode compressed gRPC message as compression not configured");
@@ -135,7 +135,7 @@ async fn broken_grpc_framing_gets_the_recorded_status() {
     let two = framed(0, 0, b"");
     assert_eq!(send(&mut channel, post("Topology", two)).await.status(), 200);
     drop(channel);
-    stand.end().await;
+    fixture.end().await;
 }
 
 /// Variables that both frontends must reject, each with part of the expected gRPC error message.
@@ -166,9 +166,9 @@ fn invalid_documents() -> Vec<(String, &'static str)> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_variables_are_rejected_and_unusual_ones_are_accepted() {
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "odd")).await.expect("deploys");
-    let mut client = stand.client().await;
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "odd")).await.expect("deploys");
+    let mut client = fixture.client().await;
     for (text, prefix) in invalid_documents() {
         let excerpt: String = text.chars().take(40).collect();
         let (code, message) = refused(client.create_process_instance(creation("p", &text)).await);
@@ -176,33 +176,33 @@ async fn invalid_variables_are_rejected_and_unusual_ones_are_accepted() {
         assert!(message.starts_with(prefix), "{excerpt}: {message}");
         assert!(message.len() < 8192, "{excerpt}: {} bytes", message.len());
         let body = format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#);
-        let response = stand.post("/v2/process-instances", body.as_bytes()).await;
+        let response = fixture.post("/v2/process-instances", body.as_bytes()).await;
         assert_eq!(response.status, 400, "{excerpt}: {response:?}");
         assert_eq!(response.header("content-type"), Some("application/problem+json"));
         assert_eq!(response.json()["status"], 400);
     }
-    assert_eq!(stand.count("process_instances"), 0, "nothing was executed");
+    assert_eq!(fixture.count("process_instances"), 0, "nothing was executed");
     let text = r#"{"a":1,"a":2,"max":18446744073709551615,"huge":1e400}"#;
     client.create_process_instance(creation("p", text)).await.expect("created");
     let body = format!(r#"{{"processDefinitionId":"p","variables":{text}}}"#);
-    let response = stand.post("/v2/process-instances", body.as_bytes()).await;
+    let response = fixture.post("/v2/process-instances", body.as_bytes()).await;
     assert_eq!(response.status, 200, "{response:?}");
-    let jobs = super::stand::take(&mut client, "odd", 10).await;
+    let jobs = crate::fixture::take(&mut client, "odd", 10).await;
     assert_eq!(jobs.len(), 2);
     for job in jobs {
         let variables: serde_json::Value = serde_json::from_str(&job.variables).expect("JSON");
         let expected = serde_json::json!({"a": 2, "max": u64::MAX, "huge": "Infinity"});
         assert_eq!(variables, expected);
-        super::stand::complete(&mut client, job.key).await.expect("completes");
+        crate::fixture::complete(&mut client, job.key).await.expect("completes");
     }
-    stand.engines_empty().await;
+    fixture.engines_empty().await;
     drop(client);
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn malformed_rest_bodies_are_rejected() {
-    let stand = Stand::start(|_| ()).await;
+    let fixture = Fixture::start(|_| ()).await;
     let bodies: [&[u8]; 9] = [
         b"",
         b"{",
@@ -223,7 +223,7 @@ async fn malformed_rest_bodies_are_rejected() {
     ];
     for path in paths {
         for body in bodies {
-            let response = stand.post(path, body).await;
+            let response = fixture.post(path, body).await;
             let client_error = (400..500).contains(&response.status);
             assert!(client_error, "{path} {}: {response:?}", body.escape_ascii());
             assert_eq!(response.json()["status"], response.status, "{path}");
@@ -231,18 +231,18 @@ async fn malformed_rest_bodies_are_rejected() {
     }
     for key in ["0", "-1", "abc", "99999999999999999999", "1e3", "%00"] {
         let path = format!("/v2/process-instances/{key}/cancellation");
-        let response = stand.post(&path, b"{}").await;
+        let response = fixture.post(&path, b"{}").await;
         let wanted = if matches!(key, "0" | "-1") { 503 } else { 400 };
         assert_eq!(response.status, wanted, "{path}: {response:?}");
     }
-    stand.end().await;
+    fixture.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "large")).await.expect("deploys");
-    let mut client = stand.client().await;
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "large")).await.expect("deploys");
+    let mut client = fixture.client().await;
     let variables = |bytes: usize| format!(r#"{{"a":"{}"}}"#, "x".repeat(bytes));
     let (code, message) =
         refused(client.create_process_instance(creation("p", &variables(5_000_000))).await);
@@ -251,7 +251,7 @@ async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
     let rest = |bytes: usize| {
         format!(r#"{{"processDefinitionId":"p","variables":{}}}"#, variables(bytes)).into_bytes()
     };
-    let response = stand.post("/v2/process-instances", &rest(5_000_000)).await;
+    let response = fixture.post("/v2/process-instances", &rest(5_000_000)).await;
     assert_eq!(response.status, 413, "{response:?}");
 
     // Within the gateway's limit but too large for the broker's batch, so the broker rejects it.
@@ -260,13 +260,13 @@ async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
     assert_eq!(code, Code::InvalidArgument, "{message}");
     let prefix = "Command 'CREATE' rejected with code 'EXCEEDED_BATCH_RECORD_SIZE': ";
     assert!(message.starts_with(prefix), "{message}");
-    let response = stand.post("/v2/process-instances", &rest(3_900_000)).await;
+    let response = fixture.post("/v2/process-instances", &rest(3_900_000)).await;
     assert_eq!((response.status, &response.json()["title"]), (413, &"MESSAGE_TOO_LARGE".into()));
-    assert_eq!(stand.count("process_instances"), 0);
+    assert_eq!(fixture.count("process_instances"), 0);
 
     // Commands that modify an instance are rejected in the same way.
     client.create_process_instance(creation("p", "{}")).await.expect("created");
-    let job = super::stand::take(&mut client, "large", 1).await.remove(0);
+    let job = crate::fixture::take(&mut client, "large", 1).await.remove(0);
     let set = beegate::api::grpc::proto::SetVariablesRequest {
         element_instance_key: job.process_instance_key,
         variables: variables(3_900_000),
@@ -281,11 +281,11 @@ async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
     };
     let (code, message) = refused(client.complete_job(complete).await);
     assert_eq!(code, Code::InvalidArgument, "{message}");
-    super::stand::complete(&mut client, job.key).await.expect("the job is still there");
-    stand.engines_empty().await;
+    crate::fixture::complete(&mut client, job.key).await.expect("the job is still there");
+    fixture.engines_empty().await;
     drop(client);
-    eventually("gone", || stand.sessions() == 0).await;
-    stand.end().await;
+    eventually("gone", || fixture.sessions() == 0).await;
+    fixture.end().await;
 }
 
 /// Brackets and values in any order.

@@ -1,13 +1,13 @@
 //! Checks that a large amount of ordinary work leaks no state.
 
-use super::stand::{Stand, complete, creation, take, task_process};
+use crate::fixture::{Fixture, complete, creation, take, task_process};
 
 /// Number of concurrent calls.
 const CONCURRENCY: usize = 32;
 
 /// Creates and completes `instances` instances.
-async fn work(stand: &Stand, instances: usize) {
-    let client = stand.client().await;
+async fn work(fixture: &Fixture, instances: usize) {
+    let client = fixture.client().await;
     let mut left = instances;
     while left > 0 {
         let batch = left.min(CONCURRENCY);
@@ -37,9 +37,9 @@ async fn work(stand: &Stand, instances: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn engines_are_empty_after_the_work() {
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    work(&stand, 500).await;
-    stand.engines_empty().await;
-    stand.end().await;
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    work(&fixture, 500).await;
+    fixture.engines_empty().await;
+    fixture.end().await;
 }

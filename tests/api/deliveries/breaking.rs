@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tonic::transport::Channel;
 
-use crate::bad_input::stand::{Stand, complete, creation, poll, task_process};
+use crate::fixture::{Fixture, complete, creation, poll, task_process};
 use crate::http::Request;
 
 /// A connection that polls for a job: preface, SETTINGS, HEADERS, DATA.
@@ -142,13 +142,13 @@ struct Outcome {
 
 /// Disconnects at every `step`-th byte of the response.
 async fn at_many_offsets(
-    stand: &Stand,
+    fixture: &Fixture,
     to: SocketAddr,
     request: &[u8],
     job: FindJob,
     step: usize,
 ) -> Outcome {
-    let mut client = stand.client().await;
+    let mut client = fixture.client().await;
     let mut outcome = Outcome { delivered: 0, returned: 0, slowest: Duration::ZERO };
     create(&mut client).await;
     let first = read_all(to, request, job).await;
@@ -191,17 +191,17 @@ async fn create(client: &mut GatewayClient<Channel>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_job_is_delivered_or_returned_wherever_its_response_is_cut() {
-    let stand = Stand::start(|config| config.long_polling.probe_timeout = PATIENCE * 10).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
-    let surfaces = [
-        ("gRPC", stand.grpc, grpc_poll(), grpc_job as FindJob, 5),
-        ("REST", stand.rest, rest_poll(), rest_job, 11),
+    let fixture = Fixture::start(|config| config.long_polling.probe_timeout = PATIENCE * 10).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    let frontends = [
+        ("gRPC", fixture.grpc, grpc_poll(), grpc_job as FindJob, 5),
+        ("REST", fixture.rest, rest_poll(), rest_job, 11),
     ];
-    for (name, address, request, job, step) in surfaces {
-        let outcome = at_many_offsets(&stand, address, &request, job, step).await;
+    for (name, address, request, job, step) in frontends {
+        let outcome = at_many_offsets(&fixture, address, &request, job, step).await;
         let Outcome { delivered, returned, slowest } = outcome;
         eprintln!("{name}: {delivered} delivered, {returned} returned within {slowest:?}");
         assert!(delivered > 0 && returned > 10, "{name}: {delivered} {returned}");
     }
-    stand.end().await;
+    fixture.end().await;
 }

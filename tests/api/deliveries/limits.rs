@@ -6,23 +6,23 @@ use beegate::api::grpc::proto as pb;
 use harness::eventually;
 use serde_json::{Value, json};
 
-use crate::bad_input::stand::{Stand, poll, process, take, task_process};
+use crate::fixture::{Fixture, poll, process, take, task_process};
 use crate::http::Request;
 
 const MEBIBYTE: usize = 1 << 20;
 
-async fn create(stand: &Stand, id: &str, size: usize) {
+async fn create(fixture: &Fixture, id: &str, size: usize) {
     let variables = json!({ "text": "x".repeat(size) });
     let body = json!({ "processDefinitionId": id, "variables": variables }).to_string();
-    let response = stand.post("/v2/process-instances", body.as_bytes()).await;
+    let response = fixture.post("/v2/process-instances", body.as_bytes()).await;
     assert_eq!(response.status, 200, "{response:?}");
 }
 
-async fn rest_poll(stand: &Stand, max: usize) -> Vec<Value> {
+async fn rest_poll(fixture: &Fixture, max: usize) -> Vec<Value> {
     let body = json!({ "type": "t", "timeout": 3_600_000, "maxJobsToActivate": max,
         "requestTimeout": -1 });
     let request = Request::new("POST", "/v2/jobs/activation").json(&body.to_string());
-    let response = request.send(stand.rest).await;
+    let response = request.send(fixture.rest).await;
     assert_eq!(response.status, 200, "{response:?}");
     response.json()["jobs"].as_array().expect("jobs").clone()
 }
@@ -30,14 +30,14 @@ async fn rest_poll(stand: &Stand, max: usize) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rest_response_takes_no_more_jobs_once_it_is_large() {
     const JOBS: usize = 30;
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     for _ in 0..JOBS {
-        create(&stand, "p", MEBIBYTE - 1000).await;
+        create(&fixture, "p", MEBIBYTE - 1000).await;
     }
     let (mut keys, mut responses) = (BTreeSet::new(), 0);
     while keys.len() < JOBS {
-        let jobs = rest_poll(&stand, JOBS).await;
+        let jobs = rest_poll(&fixture, JOBS).await;
         // The limit of 4 MiB, plus the rest of the batch that reaches it.
         assert!(jobs.len() <= 8, "{} jobs in one response", jobs.len());
         keys.extend(jobs.iter().map(|job| job["jobKey"].as_i64().expect("a key")));
@@ -45,35 +45,35 @@ async fn a_rest_response_takes_no_more_jobs_once_it_is_large() {
         assert!(responses < 200, "{} of {JOBS} jobs came", keys.len());
     }
     assert!(responses >= JOBS / 8);
-    stand.quiet().await;
+    fixture.wait_until_idle().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
-    let stand = Stand::start(|config| config.grpc.max_message_size = 64 * 1024).await;
+    let fixture = Fixture::start(|config| config.grpc.max_message_size = 64 * 1024).await;
     let task = r#"<startEvent id="start"/><sequenceFlow id="f1" sourceRef="start" targetRef="task"/>
         <serviceTask id="task"><extensionElements><zeebe:taskDefinition type="t" retries="1"/>
         </extensionElements></serviceTask>
         <sequenceFlow id="f2" sourceRef="task" targetRef="end"/><endEvent id="end"/>"#;
-    stand.deploy(&process("p", task)).await.expect("deploys");
-    create(&stand, "p", 100_000).await;
-    let mut client = stand.client().await;
+    fixture.deploy(&process("p", task)).await.expect("deploys");
+    create(&fixture, "p", 100_000).await;
+    let mut client = fixture.client().await;
     // A waiting poll would otherwise activate the job in a loop.
     let waits = client.activate_jobs(poll("t", 5, 1_500)).await.expect("polls");
     assert!(waits.into_inner().message().await.expect("an empty OK").is_none());
-    eventually("an incident", || stand.count("incidents") == 1).await;
-    let actors = stand.gateway.actors();
+    eventually("an incident", || fixture.count("incidents") == 1).await;
+    let actors = fixture.gateway.actors();
     let jobs = actors.iter().find(|actor| actor.kind == "job-activation").expect("jobs");
     assert_eq!(jobs.observed["jobs_given_back"], 1, "{}", jobs.observed);
 
     // Small jobs next to a large one are still delivered.
-    create(&stand, "p", 10).await;
-    create(&stand, "p", 100_000).await;
-    create(&stand, "p", 10).await;
+    create(&fixture, "p", 10).await;
+    create(&fixture, "p", 100_000).await;
+    create(&fixture, "p", 10).await;
     let mut small = Vec::new();
     take_until(&mut small, &mut client, 2).await;
     assert!(small.iter().all(|job| job.variables.len() < 100));
-    eventually("another incident", || stand.count("incidents") == 2).await;
+    eventually("another incident", || fixture.count("incidents") == 2).await;
 }
 
 /// Polls until it has this many jobs.

@@ -10,7 +10,7 @@ use harness::{PATIENCE, eventually};
 use serde_json::json;
 use tonic::transport::Channel;
 
-use crate::bad_input::stand::{Stand, complete, creation, poll, task_process};
+use crate::fixture::{Fixture, complete, creation, poll, task_process};
 
 /// The smallest window that HTTP/2 clients commonly have.
 pub(super) const WINDOW: usize = 65_535;
@@ -27,22 +27,22 @@ pub(super) fn open(job_type: &str) -> pb::StreamActivatedJobsRequest {
 }
 
 /// A client on its own connection, with a window of [`WINDOW`] bytes.
-pub(super) async fn narrow(stand: &Stand) -> GatewayClient<Channel> {
-    let endpoint = Channel::from_shared(format!("http://{}", stand.grpc)).expect("an address");
+pub(super) async fn narrow(fixture: &Fixture) -> GatewayClient<Channel> {
+    let endpoint = Channel::from_shared(format!("http://{}", fixture.grpc)).expect("an address");
     let window = u32::try_from(WINDOW).expect("small");
     let endpoint = endpoint.initial_stream_window_size(window);
     GatewayClient::new(endpoint.connect().await.expect("connects"))
 }
 
-fn streams(stand: &Stand) -> serde_json::Value {
-    let actors = stand.gateway.actors();
+fn streams(fixture: &Fixture) -> serde_json::Value {
+    let actors = fixture.gateway.actors();
     let actor = actors.iter().find(|actor| actor.kind == "job-streams");
     actor.expect("job streams").observed.clone()
 }
 
-pub(super) async fn registered(stand: &Stand, clients: usize) {
+pub(super) async fn registered(fixture: &Fixture, clients: usize) {
     eventually("the broker knows the stream", || {
-        let streams = streams(stand);
+        let streams = streams(fixture);
         let mut listed = streams["shown"].as_array().into_iter().flatten();
         streams["clients"] == clients && listed.all(|one| one["brokers"] == 1)
     })
@@ -53,15 +53,15 @@ pub(super) async fn registered(stand: &Stand, clients: usize) {
 async fn a_client_that_does_not_read_holds_no_more_than_its_windows() {
     const JOBS: u64 = 60;
     let window = u64::try_from(WINDOW / SIZE).expect("small");
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     // Both are clients of one logical stream.
-    let mut blocked = narrow(&stand).await;
+    let mut blocked = narrow(&fixture).await;
     let unread = blocked.stream_activated_jobs(open("t")).await.expect("opens");
-    let mut reader = narrow(&stand).await;
+    let mut reader = narrow(&fixture).await;
     let mut reads = reader.stream_activated_jobs(open("t")).await.expect("opens").into_inner();
-    registered(&stand, 2).await;
-    assert_eq!(streams(&stand)["streams"], 1);
+    registered(&fixture, 2).await;
+    assert_eq!(streams(&fixture)["streams"], 1);
 
     let read = Arc::new(AtomicU64::new(0));
     let count = Arc::clone(&read);
@@ -71,29 +71,29 @@ async fn a_client_that_does_not_read_holds_no_more_than_its_windows() {
             count.fetch_add(1, SeqCst);
         }
     });
-    let mut client = stand.client().await;
+    let mut client = fixture.client().await;
     let variables = json!({ "text": "x".repeat(SIZE) }).to_string();
     for _ in 0..JOBS {
         client.create_process_instance(creation("p", &variables)).await.expect("creates");
     }
     // The client's window, the job that does not fit into it, and those queued in the gateway. All
     // others reach the reader.
-    let max = window + 1 + stand.config.limits.pushed_bytes as u64 / SIZE as u64 + 1;
+    let max = window + 1 + fixture.config.limits.pushed_bytes as u64 / SIZE as u64 + 1;
     eventually("the reader has all others", || {
-        let held = stand.count("jobs_activated");
+        let held = fixture.count("jobs_activated");
         held + read.load(SeqCst) == JOBS && (window + 1..=max).contains(&held)
     })
     .await;
 
     // When it disconnects, the jobs beyond its window are returned or go to the reader.
     drop((unread, blocked));
-    eventually("what waited in the gateway is back", || stand.count("jobs_activated") == window)
+    eventually("what waited in the gateway is back", || fixture.count("jobs_activated") == window)
         .await;
-    assert_eq!(stand.count("incidents") + stand.count("jobs_failed"), 0);
+    assert_eq!(fixture.count("incidents") + fixture.count("jobs_failed"), 0);
     // The jobs within its window stay locked, because they had reached it.
     reading.abort();
     drop(client);
-    stand.quiet().await;
+    fixture.wait_until_idle().await;
 }
 
 /// Creates many instances at once while each worker receives jobs on its own stream. Every third
@@ -101,11 +101,11 @@ async fn a_client_that_does_not_read_holds_no_more_than_its_windows() {
 async fn burst(workers: usize) {
     const JOBS: usize = 1_000;
     const AT_ONCE: usize = 100;
-    let stand = Stand::start(|_| ()).await;
-    stand.deploy(&task_process("p", "t")).await.expect("deploys");
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     let (arrived, mut jobs) = tokio::sync::mpsc::unbounded_channel();
     for worker in 0..workers {
-        let (mut client, arrived) = (stand.client().await, arrived.clone());
+        let (mut client, arrived) = (fixture.client().await, arrived.clone());
         let mut stream = client.stream_activated_jobs(open("t")).await.expect("opens").into_inner();
         let pause = Duration::from_millis(if worker % 3 == 2 { 30 } else { 0 });
         tokio::spawn(async move {
@@ -115,9 +115,9 @@ async fn burst(workers: usize) {
             }
         });
     }
-    registered(&stand, workers).await;
+    registered(&fixture, workers).await;
     let creators = (0..AT_ONCE).map(|_| {
-        let creating = stand.client();
+        let creating = fixture.client();
         async move {
             let mut client = creating.await;
             for _ in 0..JOBS / AT_ONCE {
@@ -129,10 +129,10 @@ async fn burst(workers: usize) {
     let mut keys = std::collections::BTreeSet::new();
     for _ in 0..JOBS {
         let key = tokio::time::timeout(PATIENCE, jobs.recv()).await;
-        let key = key.unwrap_or_else(|_| panic!("{} of {JOBS}: {}", keys.len(), streams(&stand)));
+        let key = key.unwrap_or_else(|_| panic!("{} of {JOBS}: {}", keys.len(), streams(&fixture)));
         assert!(keys.insert(key.expect("workers run")), "a job came twice");
     }
-    assert_eq!(streams(&stand)["refused"], 0, "nothing is left to polls");
+    assert_eq!(streams(&fixture)["refused"], 0, "nothing is left to polls");
     assert!(jobs.try_recv().is_err());
 }
 
@@ -146,8 +146,8 @@ async fn bursts_of_jobs_are_pushed_to_the_last() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
     const STREAMS: usize = 40;
-    let stand = Stand::start(|_| ()).await;
-    let client = stand.client().await;
+    let fixture = Fixture::start(|_| ()).await;
+    let client = fixture.client().await;
     let mut ends = Vec::new();
     for _ in 0..STREAMS {
         let mut client = client.clone();
@@ -155,21 +155,21 @@ async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
             let mut stream = client.stream_activated_jobs(open("t")).await?.into_inner();
             stream.message().await.map(|job| job.is_none())
         }));
-        let mut client = stand.client().await;
+        let mut client = fixture.client().await;
         ends.push(tokio::spawn(async move {
             let mut response = client.activate_jobs(poll("t", 1, 600_000)).await?.into_inner();
             response.message().await.map(|message| message.is_none())
         }));
     }
-    registered(&stand, STREAMS).await;
+    registered(&fixture, STREAMS).await;
     eventually("all polls wait", || {
-        let actors = stand.gateway.actors();
+        let actors = fixture.gateway.actors();
         let jobs = actors.iter().find(|actor| actor.kind == "job-activation");
         jobs.expect("job activation").observed["open"] == STREAMS
     })
     .await;
     drop(client);
-    let stopped = tokio::spawn(stand.drain());
+    let stopped = tokio::spawn(fixture.drain());
     for end in ends {
         let end = tokio::time::timeout(PATIENCE, end).await.expect("ends").expect("no panic");
         assert_eq!(end.map_err(|status| status.to_string()), Ok(true), "an empty OK");

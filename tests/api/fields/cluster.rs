@@ -23,7 +23,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::grpc::broker::endpoint;
-use crate::whole::Surfaces;
+use crate::setup::Frontends;
 
 /// What reached the cluster.
 #[derive(Default)]
@@ -39,7 +39,7 @@ pub struct Received {
 
 pub struct Cluster {
     pub gateway: Gateway,
-    pub surfaces: Surfaces,
+    pub frontends: Frontends,
     pub received: Arc<Mutex<Received>>,
     _stop: (Shutdown, DropGuard),
 }
@@ -49,7 +49,7 @@ impl Cluster {
     pub async fn start(version: &str, change: impl FnOnce(&mut Config)) -> Self {
         let (received, stop) = (Arc::default(), CancellationToken::new());
         let broker = start_broker(&received, &stop).await;
-        let mut config = crate::whole::config();
+        let mut config = crate::setup::config();
         config.rest.reads_from = vec![start_rest_api(&received).await];
         config.rest.keys = Keys::String;
         (config.multi_tenancy.enabled, config.multi_tenancy.open) = (true, true);
@@ -62,8 +62,8 @@ impl Cluster {
         view.brokers[0].internal_address = broker.to_string();
         let (gateway, shutdown) = crate::rest::gateway(&config, view);
         gateway.announce_broker(BrokerId(0));
-        let surfaces = Surfaces::open(&config, &gateway);
-        Self { gateway, surfaces, received, _stop: (shutdown, stop.drop_guard()) }
+        let frontends = Frontends::open(&config, &gateway);
+        Self { gateway, frontends, received, _stop: (shutdown, stop.drop_guard()) }
     }
 
     /// The commands since the last call.

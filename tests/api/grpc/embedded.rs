@@ -4,7 +4,7 @@ use beegate::broker::{self, BrokerHandle};
 use harness::{PATIENCE, Retry, eventually};
 
 use super::*;
-use crate::whole::{Surfaces, beside};
+use crate::setup::{Frontends, beside};
 
 const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -22,23 +22,23 @@ const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 struct System {
     client: GatewayClient<Channel>,
     gateway: Gateway,
-    _surfaces: Surfaces,
+    _frontends: Frontends,
     shutdown: Option<Shutdown>,
     _broker: BrokerHandle,
 }
 
 async fn system() -> System {
-    let mut config = crate::whole::config();
+    let mut config = crate::setup::config();
     // No probe may rescue a poll that misses its notification before the test times out.
     config.long_polling.probe_timeout = Duration::from_secs(600);
     let broker = broker::start(&config.broker, &config.cluster).unwrap();
     let (gateway, shutdown) = beside(&config, &broker).await;
-    let surfaces = Surfaces::open(&config, &gateway);
-    let mut client = GatewayClient::new(surfaces.channel().await);
+    let frontends = Frontends::open(&config, &gateway);
+    let mut client = GatewayClient::new(frontends.channel().await);
     let resource = pb::Resource { name: "p.bpmn".into(), content: PROCESS.into() };
     let deploy = pb::DeployResourceRequest { resources: vec![resource], tenant_id: String::new() };
     client.deploy_resource(deploy).await.unwrap();
-    System { client, gateway, _surfaces: surfaces, shutdown: Some(shutdown), _broker: broker }
+    System { client, gateway, _frontends: frontends, shutdown: Some(shutdown), _broker: broker }
 }
 
 impl System {

@@ -54,26 +54,26 @@ fn forged(provider: &Provider) -> Vec<(&'static str, String, &'static str)> {
 
 #[test]
 fn forged_tokens_are_refused_on_both_frontends() {
-    whole(
+    with_fixture(
         false,
         |config, provider| provider.oidc(config),
-        |whole, provider| async move {
+        |fixture, provider| async move {
             let mut valid = claims("good");
             valid["iss"] = json!(format!("{}/realm", provider.url));
             let valid = signer().token(&valid);
             for (what, token, detail) in forged(&provider) {
-                let refused = whole.topology(&token).await.expect_err(what);
+                let refused = fixture.topology(&token).await.expect_err(what);
                 assert_eq!(refused.code(), Code::Unauthenticated, "{what}: {refused}");
                 assert!(refused.message().starts_with("Failed to parse bearer token"), "{what}");
-                let refused = whole.get("/v2/topology", &token).await;
+                let refused = fixture.get("/v2/topology", &token).await;
                 assert_eq!(
                     (refused.status, &refused.json()["detail"]),
                     (401, &json!(detail)),
                     "{what}"
                 );
             }
-            whole.topology(&valid).await.expect("passes");
-            assert_eq!(whole.get("/v2/topology", &valid).await.status, 200);
+            fixture.topology(&valid).await.expect("passes");
+            assert_eq!(fixture.get("/v2/topology", &valid).await.status, 200);
 
             // Unknown keys, repeated or all different, cause almost no requests to the provider.
             let (before, started) = (provider.requests("/keys"), Instant::now());
@@ -81,7 +81,7 @@ fn forged_tokens_are_refused_on_both_frontends() {
             for i in 0..60 {
                 let other = Signer::rsa(&format!("y{i}"), RSA_2, "RS256").token(&claims("good"));
                 for token in [&same, &other] {
-                    assert_eq!(whole.get("/v2/topology", token).await.status, 401);
+                    assert_eq!(fixture.get("/v2/topology", token).await.status, 401);
                 }
             }
             let fetches = provider.requests("/keys") - before;

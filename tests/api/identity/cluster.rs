@@ -38,7 +38,7 @@ fn short_cache(config: &mut Config, api: &Provider) {
     config.authentication.cluster_cache = Duration::from_millis(50);
 }
 
-impl Whole {
+impl Fixture {
     /// The gRPC code and the HTTP status of a topology request with this `authorization` header.
     async fn outcome(&self, header: Option<&str>) -> (Code, u16) {
         let (grpc, rest) = match header {
@@ -94,18 +94,18 @@ const UNAVAILABLE: (Code, u16) = (Code::Unavailable, 503);
 
 #[test]
 fn the_cluster_decides_who_may_call() {
-    whole(false, cluster, |whole, api| async move {
-        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+    with_fixture(false, cluster, |fixture, api| async move {
+        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
         let forged = format!("Bearer {}", signer().token(&claims("demo")));
         for wrong in [&basic_header("demo", "wrong"), &forged, "Digest x"] {
-            assert_eq!(whole.outcome(Some(wrong)).await, REFUSED, "{wrong}");
+            assert_eq!(fixture.outcome(Some(wrong)).await, REFUSED, "{wrong}");
         }
         let checks = api.cluster(|cluster| cluster.checks);
-        assert_eq!(whole.outcome(None).await, REFUSED);
+        assert_eq!(fixture.outcome(None).await, REFUSED);
         assert_eq!(api.cluster(|cluster| cluster.checks), checks, "nothing to check");
-        let anonymous = Request::new("POST", "/v2/setup/user").json("{}").send(whole.rest).await;
+        let anonymous = Request::new("POST", "/v2/setup/user").json("{}").send(fixture.rest).await;
         assert_eq!(anonymous.status, 201, "the cluster's public paths stay public");
-        assert_eq!(whole.get_as(ME, &demo()).await.json()["displayName"], "From the cluster");
+        assert_eq!(fixture.get_as(ME, &demo()).await.json()["displayName"], "From the cluster");
     });
 }
 
@@ -115,27 +115,27 @@ fn concurrent_first_calls_share_one_check_whose_result_is_cached() {
         cluster(config, api);
         api.state.lock().unwrap().slow = true;
     };
-    whole(false, stalled, |whole, api| async move {
+    with_fixture(false, stalled, |fixture, api| async move {
         let header = demo();
-        let calls = futures::future::join_all((0..50).map(|_| whole.topology_as(&header)));
+        let calls = futures::future::join_all((0..50).map(|_| fixture.topology_as(&header)));
         let release = async {
             // It follows the others on their connection, so they are all waiting by now.
-            whole.topology_as("Digest x").await.expect_err("refused without a check");
+            fixture.topology_as("Digest x").await.expect_err("refused without a check");
             api.state.lock().unwrap().slow = false;
         };
         for response in futures::join!(calls, release).0 {
             response.expect("accepted");
         }
-        assert_eq!(whole.outcome(Some(&header)).await, ACCEPTED);
+        assert_eq!(fixture.outcome(Some(&header)).await, ACCEPTED);
         assert_eq!(api.cluster(|cluster| cluster.checks), 1);
     });
 }
 
 #[test]
 fn a_changed_password_applies_when_the_cache_expires_and_ends_job_streams() {
-    whole(false, short_cache, |whole, api| async move {
+    with_fixture(false, short_cache, |fixture, api| async move {
         let (old, new) = (demo(), basic_header("demo", "new"));
-        let mut stream = whole.open_stream(Some(&old)).await;
+        let mut stream = fixture.open_stream(Some(&old)).await;
         let checks = api.cluster(|cluster| cluster.checks);
         tokio::select! {
             end = stream.message() => panic!("ended with valid credentials: {end:?}"),
@@ -147,17 +147,17 @@ fn a_changed_password_applies_when_the_cache_expires_and_ends_job_streams() {
         });
         let end = end_of(stream).await;
         assert_eq!((end.code(), end.message()), (Code::Unauthenticated, "Invalid credentials"));
-        assert_eq!(whole.outcome(Some(&old)).await, REFUSED);
-        assert_eq!(whole.outcome(Some(&new)).await, ACCEPTED);
+        assert_eq!(fixture.outcome(Some(&old)).await, REFUSED);
+        assert_eq!(fixture.outcome(Some(&new)).await, ACCEPTED);
     });
 }
 
 #[test]
 fn long_polls_end_when_the_user_is_deleted() {
-    whole(false, short_cache, |whole, api| async move {
+    with_fixture(false, short_cache, |fixture, api| async move {
         let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
             "requestTimeout": 3_000_000});
-        let rest = whole.post_as_demo("/v2/jobs/activation", &body);
+        let rest = fixture.post_as_demo("/v2/jobs/activation", &body);
         let mut call = Call::new(pb::ActivateJobsRequest {
             r#type: "t".to_owned(),
             timeout: 1_000,
@@ -166,7 +166,7 @@ fn long_polls_end_when_the_user_is_deleted() {
             ..pb::ActivateJobsRequest::default()
         });
         call.metadata_mut().insert("authorization", demo().parse().expect("a header"));
-        let mut client = GatewayClient::new(whole.channel.clone());
+        let mut client = GatewayClient::new(fixture.channel.clone());
         let grpc = async { client.activate_jobs(call).await?.into_inner().message().await };
         let delete = async {
             // Each poll causes at most one check when it starts, so the third one is a recheck.
@@ -176,14 +176,14 @@ fn long_polls_end_when_the_user_is_deleted() {
         let (rest, grpc, ()) = soon(async { futures::join!(rest, grpc, delete) }).await;
         assert_eq!((rest.status, rest.json()), (200, json!({"jobs": []})));
         assert_eq!(grpc.expect("ends without jobs"), None);
-        assert_eq!(whole.outcome(Some(&demo())).await, REFUSED, "the next call gets the error");
+        assert_eq!(fixture.outcome(Some(&demo())).await, REFUSED, "the next call gets the error");
     });
 }
 
 #[test]
 fn a_job_stream_ends_when_its_caller_loses_a_tenant() {
-    whole(false, short_cache, |whole, api| async move {
-        let stream = whole.open_stream(Some(&demo())).await;
+    with_fixture(false, short_cache, |fixture, api| async move {
+        let stream = fixture.open_stream(Some(&demo())).await;
         api.cluster(|cluster| cluster.add(&demo(), current_user(Some("demo"), &["t1"])));
         assert_eq!(end_of(stream).await.message(), Refusal::Changed.grpc_message());
     });
@@ -191,13 +191,13 @@ fn a_job_stream_ends_when_its_caller_loses_a_tenant() {
 
 #[test]
 fn an_outage_never_grants_access() {
-    whole(false, short_cache, |whole, api| async move {
-        let stream = whole.open_stream(Some(&demo())).await;
+    with_fixture(false, short_cache, |fixture, api| async move {
+        let stream = fixture.open_stream(Some(&demo())).await;
         api.down(true);
         assert_eq!(end_of(stream).await.code(), Code::Unavailable);
-        assert_eq!(whole.outcome(Some(&demo())).await, UNAVAILABLE);
+        assert_eq!(fixture.outcome(Some(&demo())).await, UNAVAILABLE);
         api.down(false);
-        whole.await_outcome(Some(&demo()), ACCEPTED).await;
+        fixture.await_outcome(Some(&demo()), ACCEPTED).await;
     });
 }
 
@@ -208,8 +208,8 @@ fn an_api_that_hangs_is_an_outage() {
         config.authentication.timeout = Duration::from_millis(100);
         api.state.lock().unwrap().slow = true;
     };
-    whole(false, hanging, |whole, _| async move {
-        assert_eq!(whole.outcome(Some(&demo())).await, UNAVAILABLE);
+    with_fixture(false, hanging, |fixture, _| async move {
+        assert_eq!(fixture.outcome(Some(&demo())).await, UNAVAILABLE);
     });
 }
 
@@ -220,8 +220,8 @@ fn the_next_address_is_tried_when_one_fails() {
         let port = harness::ports::free(1).expect("a port")[0];
         config.rest.reads_from.insert(0, format!("http://127.0.0.1:{port}"));
     };
-    whole(false, two, |whole, _| async move {
-        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+    with_fixture(false, two, |fixture, _| async move {
+        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
     });
 }
 
@@ -231,14 +231,14 @@ fn an_api_that_cannot_verify_credentials_lets_nobody_in() {
         cluster(config, api);
         config.authentication.cluster_cache = Duration::ZERO;
     };
-    whole(false, uncached, |whole, api| async move {
+    with_fixture(false, uncached, |fixture, api| async move {
         for (security, refusal) in [
             (Security::Careless, Refusal::Unprotected),
             (Security::NoSecondaryStorage, Refusal::NoUserEndpoint),
             (Security::Unprotected, Refusal::Rejected),
         ] {
             api.cluster(|cluster| cluster.security = security);
-            let status = whole.topology_as(&demo()).await.expect_err("refused");
+            let status = fixture.topology_as(&demo()).await.expect_err("refused");
             assert_eq!(status.message(), refusal.grpc_message(), "{security:?}");
         }
     });
@@ -246,13 +246,13 @@ fn an_api_that_cannot_verify_credentials_lets_nobody_in() {
 
 #[test]
 fn a_token_keeps_its_claims_and_counts_for_one_physical_tenant() {
-    whole(false, cluster, |whole, api| async move {
+    with_fixture(false, cluster, |fixture, api| async move {
         let expiry = now() + 3600;
         let claims = json!({"client_id": "worker", "org": {"roles": ["billing"]}, "exp": expiry});
         let header = format!("Bearer {}", signer().token(&claims));
         api.cluster(|cluster| cluster.add(&header, current_user(None, &["t1"])));
         let authenticate = async |tenant: Option<&Arc<str>>| {
-            whole.authenticator.authenticate(Some(header.as_bytes()), None, None, tenant).await
+            fixture.authenticator.authenticate(Some(header.as_bytes()), None, None, tenant).await
         };
         let Ok(Access::Cluster(identity, _)) = authenticate(None).await else { panic!("refused") };
         assert_eq!(identity.subject.client_id.as_deref(), Some("worker"));
@@ -269,10 +269,10 @@ fn a_token_keeps_its_claims_and_counts_for_one_physical_tenant() {
 
 #[test]
 fn brokers_decide_about_tenants() {
-    whole(false, cluster, |whole, _| async move {
+    with_fixture(false, cluster, |fixture, _| async move {
         let publish = async |tenant: Value| {
             let body = json!({"name": "m", "correlationKey": "k", "tenantId": tenant});
-            whole.post_as_demo("/v2/messages/publication", &body).await
+            fixture.post_as_demo("/v2/messages/publication", &body).await
         };
         assert_eq!(publish(json!("t1")).await.json()["tenantId"], "t1");
         assert_eq!(publish(Value::Null).await.json()["tenantId"], "<default>");
@@ -288,11 +288,11 @@ fn documents_in_the_gateways_own_store_need_the_clusters_permission() {
         cluster(config, api);
         config.documents.store = DocumentStore::InMemory;
     };
-    whole(false, own_store, |whole, api| async move {
+    with_fixture(false, own_store, |fixture, api| async move {
         let status = async |method: &str, path: &str| {
             let request = Request::new(method, path).header("Authorization", &demo());
             let request = if method == "POST" { request.json("{}") } else { request };
-            request.send(whole.rest).await.status
+            request.send(fixture.rest).await.status
         };
         let requests = [
             ("GET", "/v2/documents/d"),
@@ -321,14 +321,14 @@ fn without_a_mode_a_secured_cluster_is_never_open() {
         auto(config, api);
         api.state.lock().unwrap().slow = true;
     };
-    whole(false, stalled, |whole, api| async move {
-        let mut early = std::pin::pin!(whole.authenticator.authenticate(None, None, None, None));
+    with_fixture(false, stalled, |fixture, api| async move {
+        let mut early = std::pin::pin!(fixture.authenticator.authenticate(None, None, None, None));
         assert!(futures::poll!(&mut early).is_pending(), "calls wait for the first probe");
         api.state.lock().unwrap().slow = false;
         assert_eq!(early.await.err(), Some(Refusal::NoAuthorization));
-        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
         api.cluster(|cluster| cluster.security = Security::Unprotected);
-        assert_eq!(whole.outcome(None).await, REFUSED);
+        assert_eq!(fixture.outcome(None).await, REFUSED);
     });
 }
 
@@ -339,19 +339,19 @@ fn without_a_mode_the_gateway_closes_once_the_cluster_turns_out_to_be_secured() 
         api.cluster(|cluster| cluster.security = Security::Unprotected);
         api.down(true);
     };
-    whole(false, down, |whole, api| async move {
-        let protection = || whole.authenticator.protection();
-        assert_eq!(whole.outcome(None).await, ACCEPTED);
+    with_fixture(false, down, |fixture, api| async move {
+        let protection = || fixture.authenticator.protection();
+        assert_eq!(fixture.outcome(None).await, ACCEPTED);
         assert_eq!(protection(), Some(Protection::Unknown));
         api.down(false);
         eventually("an open API", || protection() == Some(Protection::Open)).await;
-        assert_eq!(whole.outcome(Some(&basic_header("any", "thing"))).await, ACCEPTED);
+        assert_eq!(fixture.outcome(Some(&basic_header("any", "thing"))).await, ACCEPTED);
 
-        let stream = whole.open_stream(None).await;
+        let stream = fixture.open_stream(None).await;
         api.cluster(|cluster| cluster.security = Security::Protected);
         assert_eq!(end_of(stream).await.code(), Code::Unauthenticated);
-        assert_eq!(whole.outcome(None).await, REFUSED);
-        assert_eq!(whole.outcome(Some(&demo())).await, ACCEPTED);
+        assert_eq!(fixture.outcome(None).await, REFUSED);
+        assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
     });
 }
 
@@ -360,9 +360,9 @@ fn a_secured_cluster_without_a_rest_address_refuses_calls_with_the_reason() {
     let secured = |config: &mut Config, _: &Provider| {
         config.authentication.secured_by = Some("CAMUNDA_SECURITY_AUTHORIZATIONS_ENABLED".into());
     };
-    whole(false, secured, |whole, _| async move {
-        assert_eq!(whole.outcome(None).await, UNAVAILABLE);
-        let status = whole.topology_as(&demo()).await.expect_err("refused");
+    with_fixture(false, secured, |fixture, _| async move {
+        assert_eq!(fixture.outcome(None).await, UNAVAILABLE);
+        let status = fixture.topology_as(&demo()).await.expect_err("refused");
         assert!(status.message().contains("`rest.reads_from`"), "{status}");
     });
 }
@@ -378,21 +378,22 @@ fn mode_none_ignores_the_clusters_security() {
 
 #[test]
 fn status_and_license_need_no_credentials_except_as_in_8_6() {
-    let anonymous =
-        async |whole: &Whole, path: &str| Request::new("GET", path).send(whole.rest).await.status;
+    let anonymous = async |fixture: &Fixture, path: &str| {
+        Request::new("GET", path).send(fixture.rest).await.status
+    };
     let oidc = |config: &mut Config, provider: &Provider| provider.oidc(config);
     for configure in [cluster, oidc] {
-        whole(false, configure, |whole, _| async move {
-            assert_eq!(anonymous(&whole, "/v2/status").await, 204);
-            assert_eq!(anonymous(&whole, "/v2/license").await, 200);
-            assert_eq!(anonymous(&whole, "/v2/topology").await, 401);
+        with_fixture(false, configure, |fixture, _| async move {
+            assert_eq!(anonymous(&fixture, "/v2/status").await, 204);
+            assert_eq!(anonymous(&fixture, "/v2/license").await, 200);
+            assert_eq!(anonymous(&fixture, "/v2/topology").await, 401);
         });
     }
     let exact = |config: &mut Config, provider: &Provider| {
         provider.oidc(config);
         config.compatibility.exact = true;
     };
-    whole(false, exact, |whole, _| async move {
-        assert_eq!(anonymous(&whole, "/v2/license").await, 401);
+    with_fixture(false, exact, |fixture, _| async move {
+        assert_eq!(anonymous(&fixture, "/v2/license").await, 401);
     });
 }

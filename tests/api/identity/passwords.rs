@@ -42,7 +42,7 @@ fn basic(config: &mut Config, _: &Provider) {
         vec![TenantRule { user: "demo".to_owned(), ..rule(&["t2"]) }];
 }
 
-impl Whole {
+impl Fixture {
     /// Whether both frontends accept this header. They must agree.
     async fn accepts(&self, value: &str) -> bool {
         let grpc = self.topology_as(value).await;
@@ -66,9 +66,9 @@ impl Whole {
 
 #[test]
 fn a_password_authenticates_on_both_frontends() {
-    whole(false, basic, |whole, _| async move {
+    with_fixture(false, basic, |fixture, _| async move {
         let demo = basic_header("demo", "s3cret");
-        assert!(whole.accepts(&demo).await);
+        assert!(fixture.accepts(&demo).await);
         for wrong in [
             &basic_header("demo", "other"),
             &basic_header("nobody", "s3cret"),
@@ -76,39 +76,39 @@ fn a_password_authenticates_on_both_frontends() {
             "Bearer abc",
             &signer().token(&claims("demo")),
         ] {
-            assert!(!whole.accepts(wrong).await, "{wrong}");
+            assert!(!fixture.accepts(wrong).await, "{wrong}");
         }
-        let refused = whole.get_as("/v2/nope", &basic_header("demo", "x")).await;
+        let refused = fixture.get_as("/v2/nope", &basic_header("demo", "x")).await;
         let challenge = refused.header("www-authenticate").expect("a challenge");
         assert!(challenge.starts_with("Basic realm="), "{challenge}");
         assert_eq!(refused.json()["detail"], "Wrong user or password");
-        let anonymous = Request::new("GET", "/v2/topology").send(whole.rest).await;
+        let anonymous = Request::new("GET", "/v2/topology").send(fixture.rest).await;
         assert_eq!((anonymous.status, &anonymous.json()["detail"]), (401, &json!("Access Denied")));
-        let me = whole.get_as("/v2/authentication/me", &demo).await.json();
+        let me = fixture.get_as("/v2/authentication/me", &demo).await.json();
         assert_eq!(me["username"], "demo");
 
         // Users and mappings are replaced at run time.
-        assert_eq!(whole.tenants_of(&demo).await, ["t1", "t2"]);
-        let mut config = whole.config.clone();
+        assert_eq!(fixture.tenants_of(&demo).await, ["t1", "t2"]);
+        let mut config = fixture.config.clone();
         config.authentication.users =
             vec![user("demo", OTHER, &["t3"]), user("new", S3CRET, &["t4"])];
         config.authentication.tenant_mapping.clear();
-        whole.authenticator.reconfigure(&config);
-        assert!(!whole.accepts(&demo).await);
-        assert_eq!(whole.tenants_of(&basic_header("demo", "other")).await, ["t3"]);
-        assert!(whole.accepts(&basic_header("new", "s3cret")).await);
+        fixture.authenticator.reconfigure(&config);
+        assert!(!fixture.accepts(&demo).await);
+        assert_eq!(fixture.tenants_of(&basic_header("demo", "other")).await, ["t3"]);
+        assert!(fixture.accepts(&basic_header("new", "s3cret")).await);
     });
 }
 
 #[test]
 fn tenants_of_users_are_checked_as_those_of_tokens() {
-    whole(false, basic, |whole, _| async move {
+    with_fixture(false, basic, |fixture, _| async move {
         let poll = async |tenants: Value| {
             let body = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1,
                 "requestTimeout": -1, "tenantIds": tenants});
             let request = Request::new("POST", "/v2/jobs/activation").json(&body.to_string());
             let request = request.header("Authorization", &basic_header("demo", "s3cret"));
-            request.send(whole.rest).await.status
+            request.send(fixture.rest).await.status
         };
         assert_eq!(poll(json!(["t1", "t2"])).await, 200);
         assert_eq!(poll(json!(["t3"])).await, 401);
@@ -120,7 +120,7 @@ fn tenants_of_users_are_checked_as_those_of_tokens() {
             });
             let value = basic_header("demo", "s3cret").parse().expect("a header");
             call.metadata_mut().insert("authorization", value);
-            let mut client = GatewayClient::new(whole.channel.clone());
+            let mut client = GatewayClient::new(fixture.channel.clone());
             client.publish_message(call).await.map(|_| ()).map_err(|status| status.code())
         };
         assert_eq!(publish("t2").await, Ok(()));
@@ -142,22 +142,22 @@ fn tenants_of_tokens_are_mapped_from_their_claims() {
         config.authentication.tenant_mapping =
             vec![rule("groups", "billing", &["t1"]), rule("azp", "worker", &["t2"])];
     };
-    whole(false, mapped, |whole, provider| async move {
+    with_fixture(false, mapped, |fixture, provider| async move {
         let mut claims = claims("somebody");
         claims["iss"] = json!(format!("{}/realm", provider.url));
         claims["groups"] = json!(["x", "billing"]);
         let billing = signer().token(&claims);
-        assert_eq!(whole.activation(&billing, &json!(["t1"])).await.status, 200);
-        assert_eq!(whole.activation(&billing, &json!(["t2"])).await.status, 401);
+        assert_eq!(fixture.activation(&billing, &json!(["t1"])).await.status, 200);
+        assert_eq!(fixture.activation(&billing, &json!(["t2"])).await.status, 401);
         claims["azp"] = json!("worker");
         let both = signer().token(&claims);
-        assert_eq!(whole.activation(&both, &json!(["t1", "t2"])).await.status, 200);
+        assert_eq!(fixture.activation(&both, &json!(["t1", "t2"])).await.status, 200);
         // A cached token is mapped again.
-        let mut config = whole.config.clone();
+        let mut config = fixture.config.clone();
         config.authentication.tenant_mapping[0].tenants = vec!["t9".to_owned()];
-        whole.authenticator.reconfigure(&config);
-        assert_eq!(whole.activation(&billing, &json!(["t1"])).await.status, 401);
-        assert_eq!(whole.activation(&billing, &json!(["t9"])).await.status, 200);
+        fixture.authenticator.reconfigure(&config);
+        assert_eq!(fixture.activation(&billing, &json!(["t1"])).await.status, 401);
+        assert_eq!(fixture.activation(&billing, &json!(["t9"])).await.status, 200);
         assert_eq!(provider.requests(FOR_TOKEN), 0);
     });
 }
@@ -169,9 +169,9 @@ fn configured_tenants_are_added_to_those_of_identity() {
         let (claim, value) = ("sub".parse().expect("a path"), "good".to_owned());
         config.authentication.tenant_mapping = vec![TenantRule { claim, value, ..rule(&["t2"]) }];
     };
-    whole(false, mapped, |whole, provider| async move {
+    with_fixture(false, mapped, |fixture, provider| async move {
         let token = signer().token(&claims("good"));
         provider.grant(&token, &["t1"]);
-        assert_eq!(whole.tenants_of(&format!("Bearer {token}")).await, ["t1", "t2"]);
+        assert_eq!(fixture.tenants_of(&format!("Bearer {token}")).await, ["t1", "t2"]);
     });
 }

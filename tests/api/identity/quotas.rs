@@ -15,16 +15,16 @@ const MANY: usize = 200;
 /// A gateway with tokens and multi-tenancy. `alice` and `bob` have two tenants each.
 fn with_callers<F: Future<Output = ()>>(
     configure: impl FnOnce(&mut Config),
-    test: impl FnOnce(Whole, [String; 2]) -> F,
+    test: impl FnOnce(Fixture, [String; 2]) -> F,
 ) {
     let configure = |config: &mut Config, provider: &Provider| {
         provider.identity(config);
         configure(config);
     };
-    whole(false, configure, |whole, provider| async move {
+    with_fixture(false, configure, |fixture, provider| async move {
         let tokens = ["alice", "bob"].map(|name| signer().token(&claims(name)));
         tokens.iter().for_each(|token| provider.grant(token, &["t1", "t2"]));
-        test(whole, tokens).await;
+        test(fixture, tokens).await;
     });
 }
 
@@ -35,7 +35,7 @@ fn with<T>(token: &str, message: T) -> Call<T> {
     call
 }
 
-impl Whole {
+impl Fixture {
     fn client(&self) -> GatewayClient<Channel> {
         GatewayClient::new(self.channel.clone())
     }
@@ -108,21 +108,21 @@ fn a_rate_limit_affects_only_its_caller() {
     let quotas = |config: &mut Config| {
         (config.quotas.client.rate, config.quotas.client.burst) = (1, 2);
     };
-    with_callers(quotas, |whole, [alice, bob]| async move {
+    with_callers(quotas, |fixture, [alice, bob]| async move {
         let mut refusal = None;
         for _ in 0..MANY {
-            refusal = quota_of(&whole.publish(&alice, "t1").await);
+            refusal = quota_of(&fixture.publish(&alice, "t1").await);
             if refusal.is_some() {
                 break;
             }
         }
         assert_eq!(refusal.as_deref(), Some("quotas.client.rate"));
-        let mut response = whole.publish_over_rest(&alice).await;
+        let mut response = fixture.publish_over_rest(&alice).await;
         for _ in 0..MANY {
             if response.status == 429 {
                 break;
             }
-            response = whole.publish_over_rest(&alice).await;
+            response = fixture.publish_over_rest(&alice).await;
         }
         assert_eq!(response.status, 429, "{response:?}");
         assert_eq!(response.header("retry-after"), Some("1"));
@@ -133,13 +133,13 @@ fn a_rate_limit_affects_only_its_caller() {
         assert_eq!(detail, expected);
 
         for _ in 0..10 {
-            assert_eq!(whole.complete(&alice).await.code(), Code::NotFound, "never refused");
+            assert_eq!(fixture.complete(&alice).await.code(), Code::NotFound, "never refused");
         }
-        assert_eq!(quota_of(&whole.publish(&bob, "t1").await), None);
-        assert_ne!(whole.publish_over_rest(&bob).await.status, 429);
-        assert!(whole.exceeded(r#"of="client",quota="rate",result="refused""#) >= 2);
+        assert_eq!(quota_of(&fixture.publish(&bob, "t1").await), None);
+        assert_ne!(fixture.publish_over_rest(&bob).await.status, 429);
+        assert!(fixture.exceeded(r#"of="client",quota="rate",result="refused""#) >= 2);
 
-        let snapshot = whole.gateway.quotas();
+        let snapshot = fixture.gateway.quotas();
         let first = &snapshot["clients"]["busiest"][0];
         assert_eq!((&first["name"], &first["source"]), (&json!("alice"), &json!("token")));
         assert!(first["over"]["rate"].as_u64() >= Some(2), "{snapshot}");
@@ -155,31 +155,31 @@ fn quotas_are_reloaded_and_have_a_dry_run() {
     let before = config.quotas.clone();
     with_callers(
         |config| config.quotas = before,
-        |whole, [alice, bob]| async move {
+        |fixture, [alice, bob]| async move {
             let is_refused = async |token: &str| {
                 for _ in 0..MANY {
-                    if quota_of(&whole.publish(token, "t1").await).is_some() {
+                    if quota_of(&fixture.publish(token, "t1").await).is_some() {
                         return true;
                     }
                 }
                 false
             };
             assert!(is_refused(&alice).await);
-            whole.change(&mut config, |quotas| quotas.dry_run = true);
+            fixture.change(&mut config, |quotas| quotas.dry_run = true);
             for _ in 0..20 {
-                assert_eq!(quota_of(&whole.publish(&alice, "t1").await), None);
+                assert_eq!(quota_of(&fixture.publish(&alice, "t1").await), None);
             }
-            assert!(whole.exceeded(r#"of="client",quota="rate",result="dry_run""#) > 0);
-            whole.change(&mut config, |quotas| {
+            assert!(fixture.exceeded(r#"of="client",quota="rate",result="dry_run""#) > 0);
+            fixture.change(&mut config, |quotas| {
                 quotas.dry_run = false;
                 quotas.clients = vec!["alice rate=0".to_owned()];
             });
             for _ in 0..20 {
-                assert_eq!(quota_of(&whole.publish(&alice, "t1").await), None);
+                assert_eq!(quota_of(&fixture.publish(&alice, "t1").await), None);
             }
             assert!(is_refused(&bob).await, "the default quota applies to other clients");
-            whole.change(&mut config, |quotas| quotas.client.rate = 0);
-            assert_eq!(quota_of(&whole.publish(&bob, "t1").await), None);
+            fixture.change(&mut config, |quotas| quotas.client.rate = 0);
+            assert_eq!(quota_of(&fixture.publish(&bob, "t1").await), None);
         },
     );
 }
@@ -190,23 +190,23 @@ fn open_polls_and_streams_count_for_their_tenants_until_they_end() {
         config.quotas.tenant.concurrency = 1;
         config.quotas.tenant.streams = 1;
     };
-    with_callers(quotas, |whole, [alice, bob]| async move {
+    with_callers(quotas, |fixture, [alice, bob]| async move {
         let open = |tenant: &'static str, what: &'static str| {
-            let snapshot = whole.gateway.quotas();
+            let snapshot = fixture.gateway.quotas();
             let all = snapshot["tenants"]["busiest"].as_array().expect("a list").clone();
             all.iter().any(|one| one["name"] == tenant && one[what] == 1)
         };
-        let (mut client, request) = (whole.client(), with(&alice, whole.poll("t1")));
+        let (mut client, request) = (fixture.client(), with(&alice, fixture.poll("t1")));
         let poll = actix_rt::spawn(async move { client.activate_jobs(request).await.map(drop) });
         eventually("the poll waits", || open("t1", "open_calls")).await;
-        let refused = quota_of(&whole.publish(&bob, "t1").await);
+        let refused = quota_of(&fixture.publish(&bob, "t1").await);
         assert_eq!(refused.as_deref(), Some("quotas.tenant.concurrency"));
-        assert_eq!(quota_of(&whole.publish(&bob, "t2").await), None, "another tenant's");
-        let second = whole.client().activate_jobs(with(&bob, whole.poll("t1"))).await.map(drop);
+        assert_eq!(quota_of(&fixture.publish(&bob, "t2").await), None, "another tenant's");
+        let second = fixture.client().activate_jobs(with(&bob, fixture.poll("t1"))).await.map(drop);
         assert_eq!(quota_of(&second).as_deref(), Some("quotas.tenant.concurrency"));
         poll.abort();
         eventually("the poll is over", || !open("t1", "open_calls")).await;
-        assert_eq!(quota_of(&whole.publish(&bob, "t1").await), None);
+        assert_eq!(quota_of(&fixture.publish(&bob, "t1").await), None);
 
         let request = |token: &str| {
             let tenant_ids = vec!["t1".to_owned()];
@@ -220,9 +220,9 @@ fn open_polls_and_streams_count_for_their_tenants_until_they_end() {
             };
             with(token, request)
         };
-        let stream = whole.client().stream_activated_jobs(request(&alice)).await.expect("opens");
+        let stream = fixture.client().stream_activated_jobs(request(&alice)).await.expect("opens");
         eventually("the stream is open", || open("t1", "open_streams")).await;
-        let second = whole.client().stream_activated_jobs(request(&bob)).await;
+        let second = fixture.client().stream_activated_jobs(request(&bob)).await;
         let refused = match second {
             Ok(stream) => stream.into_inner().message().await.map(drop),
             Err(refused) => Err(refused),

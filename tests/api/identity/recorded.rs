@@ -142,7 +142,7 @@ fn replay_rest(exact: bool) {
         as_recorded(config, provider);
         config.compatibility.exact = exact;
     };
-    whole(false, configure, |whole, provider| async move {
+    with_fixture(false, configure, |fixture, provider| async move {
         let mut names = tokens(&provider);
         let newer = if exact { Newer::None } else { Newer::Any };
         let mut checked = 0;
@@ -151,9 +151,9 @@ fn replay_rest(exact: bool) {
             let step = filled(&step, &names);
             let request = crate::vectors::request(&step);
             let begin = Instant::now();
-            let mut response = request.send(whole.rest).await;
+            let mut response = request.send(fixture.rest).await;
             while response.status == 404 && early(&name, begin) {
-                response = request.send(whole.rest).await;
+                response = request.send(fixture.rest).await;
             }
             let expected = &step["expect"];
             assert_eq!(expected["status"], response.status, "{name}: {response:?}");
@@ -184,7 +184,7 @@ fn rest_responds_exactly_as_recorded() {
 }
 
 /// The messages of a call, and its final status.
-async fn call(whole: &Whole, step: &Value) -> (Vec<Value>, Status) {
+async fn call(fixture: &Fixture, step: &Value) -> (Vec<Value>, Status) {
     let pool = DescriptorPool::decode(pb::FILE_DESCRIPTOR_SET).expect("descriptors");
     let service = pool.get_service_by_name("gateway_protocol.Gateway").expect("the service");
     let rpc = step["rpc"].as_str().expect("an rpc");
@@ -197,7 +197,7 @@ async fn call(whole: &Whole, step: &Value) -> (Vec<Value>, Status) {
         let value = pair[1].as_str().expect("text").parse().expect("a value");
         request.metadata_mut().insert("authorization", value);
     }
-    let mut client = tonic::client::Grpc::new(whole.channel.clone());
+    let mut client = tonic::client::Grpc::new(fixture.channel.clone());
     client.ready().await.expect("connected");
     let path = format!("/gateway_protocol.Gateway/{rpc}").parse().expect("a path");
     let calling = client.server_streaming(request, path, crate::grpc::Raw);
@@ -237,7 +237,7 @@ fn inline_files(value: &mut Value) {
 
 #[test]
 fn grpc_responds_as_recorded() {
-    whole(false, as_recorded, |whole, provider| async move {
+    with_fixture(false, as_recorded, |fixture, provider| async move {
         let mut names = tokens(&provider);
         let text = fs::read_to_string(folder().join("grpc").join(FILE)).expect("a recording");
         let recording: Value = serde_json::from_str(&text).expect("JSON");
@@ -247,9 +247,9 @@ fn grpc_responds_as_recorded() {
             let name = step["name"].as_str().expect("a name").to_owned();
             let step = filled(step, &names);
             let begin = Instant::now();
-            let (mut messages, mut end) = call(&whole, &step).await;
+            let (mut messages, mut end) = call(&fixture, &step).await;
             while end.code() == Code::NotFound && early(&name, begin) {
-                (messages, end) = call(&whole, &step).await;
+                (messages, end) = call(&fixture, &step).await;
             }
             let expected = &step["expect"];
             assert_eq!(expected["code_number"], end.code() as i32, "{name}: {end}");

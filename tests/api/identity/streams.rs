@@ -4,7 +4,7 @@ use harness::PATIENCE;
 
 use super::*;
 
-impl Whole {
+impl Fixture {
     /// Opens a job stream; returns how it ends, or `None` if it is still open after `timeout`.
     async fn stream(&self, token: &str, timeout: Duration) -> Option<Result<(), Status>> {
         let mut call = Call::new(pb::StreamActivatedJobsRequest {
@@ -38,21 +38,21 @@ fn short(provider: &Provider, seconds: u64) -> String {
 /// How a stream ended; `None` if it was still open `watched` after its token expired. If a token
 /// expires before a slow machine has opened the stream, a longer-lived one is tried.
 async fn outlived(
-    whole: &Whole,
+    fixture: &Fixture,
     provider: &Provider,
     watched: Duration,
 ) -> Option<Result<(), Status>> {
     for seconds in [2, 4, 8, 16, 32] {
         let token = short(provider, seconds);
         let over = async {
-            while whole.topology(&token).await.is_ok() {
+            while fixture.topology(&token).await.is_ok() {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
             tokio::time::sleep(watched).await;
         };
         let end = tokio::select! {
             biased;
-            end = whole.stream(&token, PATIENCE * 4) => end,
+            end = fixture.stream(&token, PATIENCE * 4) => end,
             () = over => None,
         };
         match end {
@@ -65,15 +65,15 @@ async fn outlived(
 
 #[test]
 fn a_stream_ends_with_its_token_and_is_opened_again_with_the_next() {
-    whole(
+    with_fixture(
         false,
         |config, provider| provider.oidc(config),
-        |whole, provider| async move {
-            let end = outlived(&whole, &provider, PATIENCE).await.expect("an end");
+        |fixture, provider| async move {
+            let end = outlived(&fixture, &provider, PATIENCE).await.expect("an end");
             let refused = end.expect_err("an error");
             assert_eq!(refused.code(), Code::Unauthenticated, "{refused}");
             assert_eq!(refused.message(), "The token of this stream has expired");
-            let next = whole.stream(&short(&provider, 3600), Duration::from_millis(300)).await;
+            let next = fixture.stream(&short(&provider, 3600), Duration::from_millis(300)).await;
             assert!(next.is_none(), "{next:?}");
         },
     );
@@ -85,8 +85,8 @@ fn with_exact_compatibility_a_stream_outlives_its_token() {
         provider.oidc(config);
         config.compatibility.exact = true;
     };
-    whole(false, exact, |whole, provider| async move {
-        let end = outlived(&whole, &provider, Duration::from_secs(1)).await;
+    with_fixture(false, exact, |fixture, provider| async move {
+        let end = outlived(&fixture, &provider, Duration::from_secs(1)).await;
         assert!(end.is_none(), "{end:?}");
     });
 }

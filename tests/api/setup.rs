@@ -1,4 +1,4 @@
-//! Test fixture: a gateway in front of the embedded broker, with its frontends on ephemeral ports.
+//! Starts a gateway in front of the embedded broker, and its frontends on ephemeral ports.
 
 use std::net::SocketAddr;
 
@@ -47,7 +47,7 @@ pub async fn leaders(config: &Config, gateway: &Gateway) {
 }
 
 /// The gRPC and REST frontends of a gateway.
-pub struct Surfaces {
+pub struct Frontends {
     pub grpc: SocketAddr,
     pub rest: SocketAddr,
     /// Cancelled when the last gRPC connection has closed.
@@ -56,7 +56,7 @@ pub struct Surfaces {
     web: ServerHandle,
 }
 
-impl Surfaces {
+impl Frontends {
     /// Starts the frontends without authentication.
     pub fn open(config: &Config, gateway: &Gateway) -> Self {
         Self::guarded(config, gateway, Authenticator::start(config).expect("starts"))
@@ -98,7 +98,7 @@ impl Surfaces {
     }
 }
 
-impl Drop for Surfaces {
+impl Drop for Frontends {
     fn drop(&mut self) {
         self.stop.cancel();
     }

@@ -15,45 +15,45 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use crate::http::{Request, Response};
-use crate::whole::{self, Surfaces};
+use crate::setup::{self, Frontends};
 
 /// Engine counts that never return to zero, because definitions are retained.
 const RETAINED: [&str; 1] = ["process_definitions"];
 
-pub struct Stand {
+pub struct Fixture {
     pub config: Config,
     pub broker: Option<BrokerHandle>,
     pub gateway: Gateway,
     pub grpc: SocketAddr,
     pub rest: SocketAddr,
-    surfaces: Surfaces,
+    frontends: Frontends,
     shutdown: Option<Shutdown>,
 }
 
-impl Stand {
+impl Fixture {
     pub async fn start(change: impl FnOnce(&mut Config)) -> Self {
-        let mut config = whole::config();
+        let mut config = setup::config();
         config.drain.timeout = Duration::from_secs(2);
         change(&mut config);
         let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
         // A restarted broker reuses these ports.
         config.broker.command_port = broker.command_address().port;
         config.broker.internal_port = broker.internal_address().port;
-        let (gateway, shutdown) = whole::beside(&config, &broker).await;
-        let surfaces = Surfaces::open(&config, &gateway);
+        let (gateway, shutdown) = setup::beside(&config, &broker).await;
+        let frontends = Frontends::open(&config, &gateway);
         Self {
             config,
             broker: Some(broker),
             gateway,
-            grpc: surfaces.grpc,
-            rest: surfaces.rest,
-            surfaces,
+            grpc: frontends.grpc,
+            rest: frontends.rest,
+            frontends,
             shutdown: Some(shutdown),
         }
     }
 
     pub async fn channel(&self) -> Channel {
-        self.surfaces.channel().await
+        self.frontends.channel().await
     }
 
     pub async fn client(&self) -> GatewayClient<Channel> {
@@ -142,7 +142,7 @@ impl Stand {
     }
 
     /// Waits until no work is outstanding. All clients must have disconnected.
-    pub async fn quiet(&self) {
+    pub async fn wait_until_idle(&self) {
         let mut retry = Retry::default();
         loop {
             let (work, sessions) = (self.work(), self.sessions());
@@ -155,7 +155,7 @@ impl Stand {
 
     /// Asserts that nothing leaked or panicked, then stops everything.
     pub async fn end(mut self) {
-        self.quiet().await;
+        self.wait_until_idle().await;
         for actor in self.gateway.actors() {
             assert_eq!((actor.restarts.panic, actor.restarts.error), (0, 0), "{}", actor.name);
         }
@@ -171,7 +171,7 @@ impl Stand {
     }
 
     /// Stops the gateway while clients are connected, then the broker.
-    pub async fn stop_under_clients(mut self) {
+    pub async fn stop_with_clients_connected(mut self) {
         self.finish().await;
         if let Some(broker) = self.broker.take() {
             broker.stop();
@@ -180,14 +180,14 @@ impl Stand {
 
     /// Shuts down in the same order as the binary: threads exit after the last connection closes.
     pub async fn drain(self) {
-        self.surfaces.close().await;
+        self.frontends.close().await;
         self.shutdown.as_ref().expect("it runs").retire();
-        self.surfaces.grpc_ended.cancelled().await;
-        self.stop_under_clients().await;
+        self.frontends.grpc_ended.cancelled().await;
+        self.stop_with_clients_connected().await;
     }
 
     async fn finish(&mut self) {
-        self.surfaces.close().await;
+        self.frontends.close().await;
         let shutdown = self.shutdown.take().expect("stopped once");
         // Cancelled requests are pruned once a second, so some may remain.
         let left = shutdown.stop(Duration::from_secs(5)).await;
