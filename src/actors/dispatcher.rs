@@ -28,7 +28,7 @@ use crate::shared::{Shared, ViewChanged};
 use crate::ticket::{Holder, Ticket};
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, CommandKind, PartitionId};
-use beegate_routing::{CircuitBreaker, Next, QueueTime, RetryQueue, Router, Waited};
+use beegate_routing::{CircuitBreaker, Dequeued, Next, QueueTime, RetryQueue, Router};
 use beegate_runtime::clock::{instant, iso_duration};
 use beegate_runtime::random;
 
@@ -111,7 +111,7 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
         true => 0,
         false => u64::from(random::rng().next_u32()),
     };
-    let router = Arc::new(Router::beginning_at(turn));
+    let router = Arc::new(Router::starting_at(turn));
     let start = |thread| {
         let zero = || AtomicU64::new(0);
         let gauges = Arc::new(Gauges {
@@ -299,12 +299,12 @@ impl Dispatcher {
         let now = self.parts.shared.clock().now();
         while let Some(waited) = self.retries.take_due(now) {
             match waited {
-                Waited::Retry(ticket) if ticket.is_abandoned() => drop(ticket),
-                Waited::Retry(ticket) => {
+                Dequeued::Retry(ticket) if ticket.is_abandoned() => drop(ticket),
+                Dequeued::Retry(ticket) => {
                     let partition = ticket.partition();
                     self.transmit(ticket, partition, context);
                 }
-                Waited::Expired(ticket) => {
+                Dequeued::Expired(ticket) => {
                     let (after, partition) = (iso_duration(ticket.timeout()), ticket.partition());
                     let cause = format!("Request timed out after {after} (partition {partition})");
                     self.refuse(ticket, GatewayError::Timeout { cause });

@@ -177,7 +177,7 @@ impl Paths {
             }
         });
         let paths = self.clone();
-        handlers.otherwise(move |message: Message, responder: Responder| {
+        handlers.fallback(move |message: Message, responder: Responder| {
             let found = paths.inner.found.load();
             let subject = message.subject.as_str();
             match found.values().find_map(|other| other.handlers.get(subject)) {

@@ -61,7 +61,7 @@ pub enum RunError {
     /// An HTTP port cannot be served.
     #[error(
         "cannot listen on {host}:{port} (`{table}.host`, `{table}.port`): {}",
-        config::not_bound(.table, "port", .cause)
+        config::bind_error(.table, "port", .cause)
     )]
     Http {
         /// The configuration table.
@@ -122,7 +122,7 @@ pub fn run(live: &LiveConfig) -> Result<(), RunError> {
 fn member(config: &Config, broker: Option<&BrokerHandle>) -> Result<MemberOptions, StartError> {
     match broker {
         None => MemberOptions::configured(config),
-        Some(broker) => Ok(MemberOptions::beside(broker.internal_address())),
+        Some(broker) => Ok(MemberOptions::for_embedded_broker(broker.internal_address())),
     }
 }
 
@@ -464,7 +464,7 @@ fn test_broker(controls: broker::Controls) -> TestBroker {
 
 /// Additional endpoints of the admin port.
 fn observations(live: &LiveConfig, broker: Option<&BrokerHandle>) -> Vec<Observation> {
-    let events = broker.filter(|_| live.config().broker.keeps_records());
+    let events = broker.filter(|_| live.config().broker.records_events());
     let live = live.clone();
     let description =
         "the effective configuration, the source of each value, the result of the last reload";

@@ -45,7 +45,7 @@ pub(super) fn start(
     gateway: Gateway,
     authenticator: Option<Authenticator>,
 ) -> JoinHandle<()> {
-    task::spawn_here(async move {
+    task::spawn_local(async move {
         let seen = Seen::default();
         seen.refresh(&live).await;
         let mut changes = watch_file(live.clone(), seen.clone());

@@ -76,7 +76,7 @@ pub fn start(
 fn engines(config: &config::Broker) -> Engines<Engine> {
     let partitions = config.partitions;
     let keep_history = !config.data.is_empty();
-    let keep_records = config.keeps_records();
+    let keep_records = config.records_events();
     Arc::new(move |id| {
         let config = EngineConfig::new(id, partitions);
         Engine::new(EngineConfig { keep_history, keep_records, ..config })

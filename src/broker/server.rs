@@ -171,7 +171,7 @@ impl<P: Processor> Server<P> {
         // Two endpoints with separate message counters, as in a JVM broker (cluster-protocol §0).
         let tls = ClusterTls::load(&cluster.tls)?;
         let endpoint = |address: &Address| {
-            Endpoint::new(&cluster.name, address.clone(), options).secured(tls.clone())
+            Endpoint::new(&cluster.name, address.clone(), options).with_tls(tls.clone())
         };
         let internal_endpoint = endpoint(&sockets.internal_address);
         let messenger = Messenger::new(internal_endpoint, MessengerOptions::default());
@@ -265,7 +265,7 @@ impl<P: Processor> Server<P> {
 
 /// Opens the search database, if this broker leads all partitions.
 fn search(config: &config::Broker) -> Result<Option<Arc<Search>>, BrokerError> {
-    if !config.is_searched() {
+    if !config.has_search() {
         return Ok(None);
     }
     let path = (!config.data.is_empty()).then(|| Path::new(&config.data).join("search.db"));

@@ -60,7 +60,7 @@ pub use sections::tracing::Tracing;
 pub use sources::encoding::decode;
 pub use sources::layers::{Layers, Loaded};
 pub use sources::loader::Loader;
-pub use sources::ports::not_bound;
+pub use sources::ports::bind_error;
 pub use value::duration::parse as parse_duration;
 
 #[cfg(test)]

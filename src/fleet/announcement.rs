@@ -283,7 +283,7 @@ mod tests {
             assert_eq!((&*envelope.member_id, &*envelope.grpc), ("gateway-1", "10.0.0.7:26500"));
             envelope.decode(&secret, "g@host:1", Millis(1))
         };
-        assert_eq!(decode(&bytes), Err(Rejection::Unauthenticated(SealError::Code)));
+        assert_eq!(decode(&bytes), Err(Rejection::Unauthenticated(SealError::Mac)));
         secret.seal(b"g@host:1", &mut bytes, Millis(1));
         assert!(matches!(decode(&bytes), Err(Rejection::Invalid(AnnouncementError::Malformed(_)))));
     }

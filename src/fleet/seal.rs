@@ -27,7 +27,7 @@ pub struct Secret {
 pub enum SealError {
     /// The MAC is missing, or was made with another secret or context.
     #[error("does not know fleet.secret")]
-    Code,
+    Mac,
     /// The timestamp is too far in the past or the future.
     #[error("was signed {0} ms ago: the message is old, or the clocks differ")]
     Time(i64),
@@ -77,11 +77,11 @@ impl Secret {
     /// # Errors
     /// [`SealError`]; always when there is no secret.
     pub fn verify(&self, context: &[u8], bytes: &[u8], now: Millis) -> Result<(), SealError> {
-        let key = self.key.as_ref().ok_or(SealError::Code)?;
-        let (sealed, mac) = bytes.split_last_chunk::<MAC>().ok_or(SealError::Code)?;
-        let (_, time) = sealed.split_last_chunk::<TIME>().ok_or(SealError::Code)?;
+        let key = self.key.as_ref().ok_or(SealError::Mac)?;
+        let (sealed, mac) = bytes.split_last_chunk::<MAC>().ok_or(SealError::Mac)?;
+        let (_, time) = sealed.split_last_chunk::<TIME>().ok_or(SealError::Mac)?;
         // The comparison runs in constant time.
-        hmac::verify(key, &message(context, sealed), mac).map_err(|_| SealError::Code)?;
+        hmac::verify(key, &message(context, sealed), mac).map_err(|_| SealError::Mac)?;
         let age = now - Millis(i64::from_le_bytes(*time));
         match age.0.unsigned_abs() > Self::AGE_MAX.0.unsigned_abs() {
             true => Err(SealError::Time(age.0)),
@@ -118,15 +118,15 @@ mod tests {
         let bytes = sealed(&ours, b"a");
         assert_eq!(bytes.len(), 5 + SEAL);
         assert_eq!(ours.verify(b"a", &bytes, NOW), Ok(()));
-        assert_eq!(ours.verify(b"b", &bytes, NOW), Err(SealError::Code));
-        assert_eq!(ours.verify(b"a", b"hello", NOW), Err(SealError::Code));
-        assert_eq!(ours.verify(b"a", &sealed(&Secret::none(), b"a"), NOW), Err(SealError::Code));
+        assert_eq!(ours.verify(b"b", &bytes, NOW), Err(SealError::Mac));
+        assert_eq!(ours.verify(b"a", b"hello", NOW), Err(SealError::Mac));
+        assert_eq!(ours.verify(b"a", &sealed(&Secret::none(), b"a"), NOW), Err(SealError::Mac));
         let theirs = Secret::new("0123456789abcdeF", false);
-        assert_eq!(theirs.verify(b"a", &bytes, NOW), Err(SealError::Code));
+        assert_eq!(theirs.verify(b"a", &bytes, NOW), Err(SealError::Mac));
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            assert_eq!(ours.verify(b"a", &changed, NOW), Err(SealError::Code), "byte {at}");
+            assert_eq!(ours.verify(b"a", &changed, NOW), Err(SealError::Mac), "byte {at}");
         }
         let late = NOW + Secret::AGE_MAX + Millis(1);
         assert_eq!(ours.verify(b"a", &bytes, late), Err(SealError::Time(120_001)));
@@ -143,8 +143,8 @@ mod tests {
             [true, true, false]
         );
         // Being admitted does not make a peer authenticated.
-        assert_eq!(without.verify(b"a", &sealed(&first, b"a"), NOW), Err(SealError::Code));
-        assert_eq!(first.verify(b"a", &sealed(&without, b"a"), NOW), Err(SealError::Code));
+        assert_eq!(without.verify(b"a", &sealed(&first, b"a"), NOW), Err(SealError::Mac));
+        assert_eq!(first.verify(b"a", &sealed(&without, b"a"), NOW), Err(SealError::Mac));
         assert_eq!(then.verify(b"a", &sealed(&first, b"a"), NOW), Ok(()));
         assert_eq!(first.verify(b"a", &sealed(&then, b"a"), NOW), Ok(()));
         assert!(!format!("{then:?}").contains("0123"));

@@ -187,12 +187,12 @@ impl Fleet {
     /// An empty fleet without a secret. With an empty id it never admits another gateway.
     #[must_use]
     pub fn new(cluster_id: &str) -> Self {
-        Self::guarded(cluster_id, Secret::none())
+        Self::with_secret(cluster_id, Secret::none())
     }
 
     /// An empty fleet that authenticates its members with `secret`.
     #[must_use]
-    pub fn guarded(cluster_id: &str, secret: Secret) -> Self {
+    pub fn with_secret(cluster_id: &str, secret: Secret) -> Self {
         let view = FleetView { cluster_id: cluster_id.to_owned(), ..FleetView::default() };
         let (known, view) = (BTreeMap::new(), Arc::new(view));
         Self { cluster_id: cluster_id.to_owned(), secret, known, refused: 0, view }
@@ -318,7 +318,7 @@ impl UnauthenticatedPeer {
     fn new(Envelope { member_id, grpc, .. }: Envelope, id: &MemberId, error: SealError) -> Self {
         // The age is left out, because it would change the view on every update.
         let reason = match error {
-            SealError::Code => error.to_string(),
+            SealError::Mac => error.to_string(),
             SealError::Time(_) => {
                 "its announcement is old, or its clock differs from ours".to_owned()
             }
@@ -467,7 +467,7 @@ mod tests {
         gossip.set("g-3", MemberState::Alive, &announcement("c", 1));
         let foreign = Announcement { cluster_id: "red".to_owned(), ..announcement("d", 1) };
         gossip.set("g-4", MemberState::Alive, &foreign);
-        let mut fleet = Fleet::guarded("blue", secret);
+        let mut fleet = Fleet::with_secret("blue", secret);
         fleet.update(Millis(1), None, gossip.peers());
         assert_eq!((names(&fleet), fleet.view().ignored.foreign), (vec!["b"], 1));
         let listed = &fleet.view().unauthenticated[1];
@@ -502,7 +502,7 @@ mod tests {
         gossip.0.insert(id, (MemberState::Alive, sealed.ok()));
         gossip.set("g-2", MemberState::Alive, &Announcement { started: 9, ..announcement("b", 1) });
         gossip.set("g-3", MemberState::Alive, &announcement("c", 1));
-        let mut fleet = Fleet::guarded("blue", secret);
+        let mut fleet = Fleet::with_secret("blue", secret);
         fleet.update(Millis(1), None, gossip.peers());
         let members = fleet.view().members.iter().map(|m| (m.gossip_id.as_str(), m.authenticated));
         assert_eq!(members.collect::<Vec<_>>(), [("g-1", true), ("g-3", false)]);

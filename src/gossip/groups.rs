@@ -34,7 +34,7 @@ struct Group {
 impl Group {
     fn route(&mut self, routing: Option<&RoutingState>) {
         // A malformed routing state is treated as absent.
-        if let Some(Ok(configuration)) = routing.map(Configuration::of_group) {
+        if let Some(Ok(configuration)) = routing.map(Configuration::for_group) {
             self.directory.configure(Arc::new(configuration));
         }
     }
@@ -76,8 +76,11 @@ impl Groups {
         if self.by_name.len() >= GROUPS_MAX {
             return;
         }
-        let mut group =
-            Group { directory: BrokerDirectory::of_group(name), found: false, missing_since: None };
+        let mut group = Group {
+            directory: BrokerDirectory::for_group(name),
+            found: false,
+            missing_since: None,
+        };
         group.route(self.routing.get(name));
         self.by_name.insert(name.into(), group);
     }

@@ -6,7 +6,7 @@ use log::{Level, Record};
 
 use beegate_config::LogFormat;
 use beegate_model::Millis;
-use beegate_request_log::{iso_time, json_text};
+use beegate_request_log::{iso_time, json_string};
 
 /// Key of a record's count of earlier lines that the rate limit dropped.
 pub(crate) const SUPPRESSED: &str = "suppressed";
@@ -54,12 +54,12 @@ fn json_line(now: Millis, level: Level, target: &str, message: &str, suppressed:
         "{{\"time\":\"{}\",\"level\":\"{level}\",\"severity\":\"{severity}\",\"logger\":",
         iso_time(now)
     );
-    json_text(&mut line, target);
+    json_string(&mut line, target);
     let event = message.strip_prefix("event=").and_then(|rest| rest.split(' ').next());
     for (name, value) in [("event", event), ("message", Some(message))] {
         if let Some(value) = value {
             line.push_str(&format!(",\"{name}\":"));
-            json_text(&mut line, value);
+            json_string(&mut line, value);
         }
     }
     if suppressed > 0 {

@@ -107,7 +107,7 @@ pub(super) struct LoggedCounter {
 #[derive(Debug)]
 pub struct Connections {
     frontend: &'static str,
-    began: Instant,
+    started_at: Instant,
     counters: [LoggedCounter; Reason::ALL.len()],
 }
 
@@ -115,7 +115,7 @@ impl Connections {
     /// Starts with all counters at zero.
     #[must_use]
     pub fn new(frontend: &'static str) -> Self {
-        Self { frontend, began: Instant::now(), counters: Default::default() }
+        Self { frontend, started_at: Instant::now(), counters: Default::default() }
     }
 
     /// Records a refused or closed connection.
@@ -125,7 +125,7 @@ impl Connections {
         if !reason.is_fault() {
             counter.count.fetch_add(1, Relaxed);
             log::debug!("event=connection_ended frontend={frontend} reason={label} peer={peer}");
-        } else if let Some(since) = counter.count_and_log(self.began.elapsed()) {
+        } else if let Some(since) = counter.count_and_log(self.started_at.elapsed()) {
             log::warn!(
                 "event=connection_ended frontend={frontend} reason={label} peer={peer} \
                  suppressed={since}"

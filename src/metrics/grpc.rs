@@ -118,7 +118,7 @@ impl Counts {
 #[derive(Debug)]
 pub struct RunningCall {
     counts: Local<Counts>,
-    began: Instant,
+    started_at: Instant,
 }
 
 impl RunningCall {
@@ -128,7 +128,7 @@ impl RunningCall {
         if let Some(count) = self.counts.handled.get(index) {
             count.fetch_add(1, Relaxed);
         }
-        self.counts.latency.observe(self.began.elapsed());
+        self.counts.latency.observe(self.started_at.elapsed());
     }
 
     /// Whether the rpc streams, so that its messages are counted.
@@ -162,7 +162,7 @@ impl GrpcMetrics {
         };
         let counts = row.counts.local_or(|| Counts::new(&row.rpc));
         counts.started.fetch_add(1, Relaxed);
-        Some(RunningCall { counts: Arc::clone(counts), began: Instant::now() })
+        Some(RunningCall { counts: Arc::clone(counts), started_at: Instant::now() })
     }
 
     fn each(&self, out: &mut Exposition, write: impl Fn(&Row, &[(&str, &str)], &mut Exposition)) {

@@ -119,7 +119,7 @@ impl Default for Counts {
 #[derive(Debug)]
 pub struct PendingRequest {
     row: Local<Counts>,
-    began: Instant,
+    started_at: Instant,
 }
 
 /// DNS lookup counters.
@@ -185,7 +185,7 @@ impl Row {
         self.0.requests.fetch_add(1, Relaxed);
         self.0.in_flight.fetch_add(1, Relaxed);
         self.0.sizes.observe_thousandths(bytes as u64);
-        PendingRequest { row: Arc::clone(&self.0), began: now }
+        PendingRequest { row: Arc::clone(&self.0), started_at: now }
     }
 }
 
@@ -196,7 +196,7 @@ impl PendingRequest {
         if let Some(count) = index.and_then(|index| self.row.outcomes.get(index)) {
             count.fetch_add(1, Relaxed);
         }
-        self.row.latency.observe(now.saturating_duration_since(self.began));
+        self.row.latency.observe(now.saturating_duration_since(self.started_at));
     }
 }
 

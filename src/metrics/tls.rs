@@ -47,7 +47,7 @@ impl Refusal {
 pub struct Surface {
     name: &'static str,
     not_after: Box<dyn Fn() -> i64 + Send + Sync>,
-    began: Instant,
+    started_at: Instant,
     refused: [AtomicU64; Refusal::ALL.len()],
     failures: LoggedCounter,
 }
@@ -65,7 +65,7 @@ impl Surface {
         if let Some(count) = index.and_then(|index| self.refused.get(index)) {
             count.fetch_add(1, Relaxed);
         }
-        if let Some(suppressed) = self.failures.count_and_log(self.began.elapsed()) {
+        if let Some(suppressed) = self.failures.count_and_log(self.started_at.elapsed()) {
             let (surface, reason) = (self.name, refusal.label());
             let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
             log::warn!(
@@ -91,7 +91,7 @@ impl Surfaces {
         let surface = Arc::new(Surface {
             name,
             not_after: Box::new(not_after),
-            began: Instant::now(),
+            started_at: Instant::now(),
             refused: Default::default(),
             failures: LoggedCounter::default(),
         });

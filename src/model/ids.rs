@@ -76,7 +76,7 @@ impl BrokerId {
     }
 
     /// All ids that have this node id.
-    pub fn namesakes(self) -> impl Iterator<Item = Self> {
+    pub fn with_same_node(self) -> impl Iterator<Item = Self> {
         (self.node()..i32::MAX).step_by(Self::NODES as usize).map(Self)
     }
 }

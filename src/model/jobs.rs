@@ -27,7 +27,7 @@ pub struct ActivateJobs {
     /// At most this many jobs.
     pub max_jobs: i32,
     /// Additional record properties for brokers newer than 8.6.
-    pub newer: Vec<(&'static str, Bytes)>,
+    pub extra_properties: Vec<(&'static str, Bytes)>,
     /// The names of the variables to fetch; empty means all.
     pub fetch_variables: Vec<String>,
     /// The tenants to activate jobs for.
@@ -44,7 +44,7 @@ pub struct ActivateJobs {
 impl ActivateJobs {
     /// Limits the long-polling timeout to `max_ms`. A timeout of 0 stands for `default_ms`.
     #[must_use]
-    pub fn within(self, max_ms: i64, default_ms: i64) -> Self {
+    pub fn with_max_timeout(self, max_ms: i64, default_ms: i64) -> Self {
         let requested = match self.request_timeout_ms {
             0 => default_ms,
             given => given,
@@ -67,7 +67,7 @@ pub struct StreamJobs {
     /// The names of the variables to fetch, in order; empty means all.
     pub fetch_variables: Vec<String>,
     /// Additional metadata properties for brokers newer than 8.6.
-    pub newer: Vec<(&'static str, Bytes)>,
+    pub extra_properties: Vec<(&'static str, Bytes)>,
     /// The tenants to activate jobs for.
     pub tenant_ids: Vec<String>,
     /// The caller.

@@ -63,7 +63,7 @@ impl Endpoint {
 
     /// Enables TLS on all outbound and inbound connections.
     #[must_use]
-    pub fn secured(self, tls: Option<ClusterTls>) -> Self {
+    pub fn with_tls(self, tls: Option<ClusterTls>) -> Self {
         Self { tls, ..self }
     }
 

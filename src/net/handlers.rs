@@ -85,7 +85,7 @@ impl Handlers {
     }
 
     /// Registers the fallback for subjects without a handler.
-    pub fn otherwise(&mut self, handler: impl Handler) {
+    pub fn fallback(&mut self, handler: impl Handler) {
         self.others = Some(Arc::new(handler));
     }
 

@@ -63,9 +63,9 @@ impl KeepAlive {
             Frame::Reply { id, .. } => self.last_sent == Some(*id),
         };
         if mine {
-            self.timers.peer_takes_part();
+            self.timers.peer_supports_heartbeats();
             if let Frame::Reply { status: Status::NoHandler, .. } = frame {
-                self.timers.peer_refuses();
+                self.timers.peer_rejects_heartbeats();
             }
         }
         mine
@@ -73,7 +73,7 @@ impl KeepAlive {
 
     /// Records that no request is waiting for a reply.
     pub fn idle(&mut self) {
-        self.timers.rest();
+        self.timers.mark_idle();
     }
 
     /// What to do at time `now`.
@@ -86,7 +86,7 @@ impl KeepAlive {
                 Due::At(Some(self.start + after))
             }
             heartbeat::Due::Send => Due::Send,
-            heartbeat::Due::GiveUp => Due::Close,
+            heartbeat::Due::Close => Due::Close,
         }
     }
 

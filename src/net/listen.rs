@@ -82,7 +82,7 @@ impl Listener {
 
     /// Distributes connections round-robin over these runtimes and the listener's own.
     #[must_use]
-    pub fn helped_by(self, helpers: Vec<Handle>) -> Self {
+    pub fn with_runtimes(self, helpers: Vec<Handle>) -> Self {
         Self { helpers, ..self }
     }
 

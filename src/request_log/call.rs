@@ -86,7 +86,7 @@ pub struct Call {
     writer: Local<Writer>,
     /// Moved to the thread-local while the call's future is polled.
     entry: Option<Box<Entry>>,
-    began: Instant,
+    started_at: Instant,
     ended: bool,
 }
 
@@ -126,7 +126,7 @@ impl Call {
             total: Duration::ZERO,
             response_bytes: 0,
         };
-        Self { writer, entry: Some(Box::new(entry)), began, ended: false }
+        Self { writer, entry: Some(Box::new(entry)), started_at: began, ended: false }
     }
 
     /// Wraps a future so that it runs with this call as the current one.
@@ -155,8 +155,8 @@ impl Call {
 
     fn finish(&mut self, status: Status) {
         self.ended = true;
-        let total = instant().saturating_duration_since(self.began);
-        let time = self.writer.sinks.clock.at(self.began);
+        let total = instant().saturating_duration_since(self.started_at);
+        let time = self.writer.sinks.clock.at(self.started_at);
         let Some(entry) = &mut self.entry else { return };
         (entry.status, entry.total, entry.time) = (status, total, time);
         self.writer.calls.fetch_add(1, Relaxed);

@@ -24,9 +24,9 @@ use std::sync::{Arc, MutexGuard};
 pub use call::{Call, During, Headers, about, note, principal, tenant};
 pub use entry::{About, Client, Entry, Note, Operation, Status};
 pub use payload::Payload;
-pub use render::{Value, iso_time, json_text, plain_text};
+pub use render::{Value, iso_time, json_string, plain_text};
 pub use slow::SlowCalls;
-pub use tap::{Event, Filter, Outcome, Tapped};
+pub use tap::{Event, Filter, Outcome, TapReceiver};
 pub use text::Short;
 pub use trace::{SpanId, Trace, TraceId};
 
@@ -86,7 +86,7 @@ impl RequestLog {
 
     /// Subscribes to calls as they finish; `None` if there are too many subscribers.
     #[must_use]
-    pub fn tap(&self, filter: Filter) -> Option<Tapped> {
+    pub fn tap(&self, filter: Filter) -> Option<TapReceiver> {
         self.sinks.taps.open(filter)
     }
 

@@ -26,7 +26,7 @@ pub fn iso_time(time: Millis) -> String {
 }
 
 /// Appends a JSON string.
-pub fn json_text(out: &mut String, text: &str) {
+pub fn json_string(out: &mut String, text: &str) {
     out.push('"');
     for char in text.chars() {
         match char {
@@ -52,7 +52,7 @@ pub fn plain_text(out: &mut String, text: &str) {
     if !text.is_empty() && text.chars().all(plain) {
         out.push_str(text);
     } else {
-        json_text(out, text);
+        json_string(out, text);
     }
 }
 
@@ -163,7 +163,7 @@ impl Entry {
             let _ = match value {
                 Value::String(text) => {
                     let _ = write!(out, "\"{name}\":");
-                    json_text(out, text);
+                    json_string(out, text);
                     Ok(())
                 }
                 Value::Number(number) => write!(out, "\"{name}\":{number}"),
@@ -239,7 +239,7 @@ mod tests {
         #[test]
         fn any_string_becomes_one_line_and_round_trips(text in any::<String>()) {
             let mut out = String::new();
-            json_text(&mut out, &text);
+            json_string(&mut out, &text);
             prop_assert!(!out.chars().any(|c| c.is_control()));
             prop_assert_eq!(serde_json::from_str::<String>(&out).expect("a string"), text.clone());
             let mut out = String::new();

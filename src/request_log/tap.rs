@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
 use super::entry::Entry;
-use super::render::json_text;
+use super::render::json_string;
 use super::sample::Sample;
 
 /// Maximum number of concurrent taps.
@@ -145,7 +145,7 @@ struct Tap {
 
 /// The receiving end of a tap. Dropping it closes the tap.
 #[derive(Debug)]
-pub struct Tapped {
+pub struct TapReceiver {
     taps: Arc<Taps>,
     tap: Arc<Tap>,
     events: Receiver<String>,
@@ -164,7 +164,7 @@ pub enum Event {
 
 impl Taps {
     /// Opens a tap; `None` if there are too many.
-    pub fn open(self: &Arc<Self>, filter: Filter) -> Option<Tapped> {
+    pub fn open(self: &Arc<Self>, filter: Filter) -> Option<TapReceiver> {
         let mut list = self.list();
         if list.len() >= TAPS_MAX {
             return None;
@@ -175,7 +175,7 @@ impl Taps {
         list.push(Arc::clone(&tap));
         self.count(&list);
         drop(list);
-        Some(Tapped { taps: Arc::clone(self), tap, events, held: None })
+        Some(TapReceiver { taps: Arc::clone(self), tap, events, held: None })
     }
 
     /// Whether any tap is open.
@@ -229,10 +229,10 @@ impl Tap {
         match &entry.note.payload {
             Some(payload) if self.filter.payloads => {
                 json.push_str("{\"request\":");
-                json_text(&mut json, &payload.request());
+                json_string(&mut json, &payload.request());
                 if let Some(reply) = payload.reply() {
                     json.push_str(",\"reply\":");
-                    json_text(&mut json, &reply);
+                    json_string(&mut json, &reply);
                 }
                 json.push('}');
             }
@@ -244,7 +244,7 @@ impl Tap {
     }
 }
 
-impl Tapped {
+impl TapReceiver {
     /// Waits for the next event. The stream never ends.
     pub async fn next(&mut self) -> Event {
         if let Some(call) = self.held.take() {
@@ -262,7 +262,7 @@ impl Tapped {
     }
 }
 
-impl Drop for Tapped {
+impl Drop for TapReceiver {
     fn drop(&mut self) {
         self.taps.close(&self.tap);
     }
@@ -276,7 +276,7 @@ mod tests {
     use super::super::payload::Payload;
     use super::*;
 
-    fn next(tapped: &mut Tapped) -> Option<Event> {
+    fn next(tapped: &mut TapReceiver) -> Option<Event> {
         tapped.next().now_or_never()
     }
 

@@ -91,7 +91,7 @@ fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> [u8; 32] {
 
 /// The decision for a new attempt.
 #[derive(Debug)]
-pub enum Begun<W> {
+pub enum Decision<W> {
     /// It is the first attempt, so run it. Its waiter is held until [`Attempts::finish`].
     Run,
     /// Another attempt is running. This waiter is held too.
@@ -184,26 +184,26 @@ impl<W> Attempts<W> {
         fingerprint: Fingerprint,
         waiter: W,
         now: Millis,
-    ) -> Begun<W> {
+    ) -> Decision<W> {
         self.evict_expired(now);
         let Some(attempt) = self.attempts.get_mut(&key) else {
             let state = State::Running(vec![waiter]);
             self.attempts.insert(key, Attempt { fingerprint, state });
-            return Begun::Run;
+            return Decision::Run;
         };
         if attempt.fingerprint != fingerprint {
-            return Begun::Refused(waiter, GatewayError::IdempotencyKeyReused);
+            return Decision::Refused(waiter, GatewayError::IdempotencyKeyReused);
         }
         match &mut attempt.state {
             State::Running(waiters) => {
                 waiters.push(waiter);
-                Begun::Wait
+                Decision::Wait
             }
-            State::Done(Some(reply)) => Begun::Completed(waiter, reply.clone()),
+            State::Done(Some(reply)) => Decision::Completed(waiter, reply.clone()),
             State::Done(None) => {
-                Begun::Refused(waiter, unknown("its response was too large to store"))
+                Decision::Refused(waiter, unknown("its response was too large to store"))
             }
-            State::Unknown(cause) => Begun::Refused(waiter, unknown(cause)),
+            State::Unknown(cause) => Decision::Refused(waiter, unknown(cause)),
         }
     }
 
@@ -339,30 +339,39 @@ mod tests {
     #[test]
     fn a_stored_response_releases_its_read_buffer() {
         let (mut attempts, buffer) = (Attempts::new(BOUNDS), Bytes::from(vec![7; 16 << 10]));
-        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), (), Millis(0)), Begun::Run));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(1), (), Millis(0)),
+            Decision::Run
+        ));
         attempts.finish(key("a"), &Ok(Reply { value: buffer.slice(..10), ..reply(0) }), Millis(0));
         assert!(buffer.is_unique());
         let again = attempts.begin(key("a"), fingerprint_of(1), (), Millis(0));
-        assert!(matches!(again, Begun::Completed((), reply) if reply.value == buffer[..10]));
+        assert!(matches!(again, Decision::Completed((), reply) if reply.value == buffer[..10]));
     }
 
     #[test]
     fn one_attempt_runs_and_the_others_get_its_response() {
         let mut attempts = Attempts::new(BOUNDS);
-        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Begun::Run));
-        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(1)), Begun::Wait));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)),
+            Decision::Run
+        ));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(1)),
+            Decision::Wait
+        ));
         assert!(matches!(
             attempts.begin(key("a"), fingerprint_of(2), 'c', Millis(2)),
-            Begun::Refused('c', GatewayError::IdempotencyKeyReused)
+            Decision::Refused('c', GatewayError::IdempotencyKeyReused)
         ));
         assert_eq!(attempts.finish(key("a"), &Ok(reply(10)), Millis(3)), ['a', 'b']);
         assert!(matches!(
             attempts.begin(key("a"), fingerprint_of(1), 'd', Millis(1002)),
-            Begun::Completed('d', _)
+            Decision::Completed('d', _)
         ));
         assert!(matches!(
             attempts.begin(key("a"), fingerprint_of(2), 'e', Millis(1003)),
-            Begun::Run
+            Decision::Run
         ));
         assert_eq!((attempts.len(), attempts.bytes()), (1, 0));
     }
@@ -371,17 +380,26 @@ mod tests {
     fn an_unexecuted_attempt_may_be_retried() {
         let mut attempts = Attempts::new(BOUNDS);
         let refused = GatewayError::NoTopology;
-        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Begun::Run));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)),
+            Decision::Run
+        ));
         assert_eq!(attempts.finish(key("a"), &Err(refused), Millis(1)), ['a']);
-        assert!(matches!(attempts.begin(key("a"), fingerprint_of(2), 'b', Millis(2)), Begun::Run));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(2), 'b', Millis(2)),
+            Decision::Run
+        ));
     }
 
     #[test]
     fn a_possibly_executed_attempt_is_not_repeated() {
         let mut attempts = Attempts::new(BOUNDS);
-        assert!(matches!(attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)), Begun::Run));
+        assert!(matches!(
+            attempts.begin(key("a"), fingerprint_of(1), 'a', Millis(0)),
+            Decision::Run
+        ));
         assert_eq!(attempts.finish(key("a"), &Err(timeout()), Millis(1)), ['a']);
-        let Begun::Refused('b', error) =
+        let Decision::Refused('b', error) =
             attempts.begin(key("a"), fingerprint_of(1), 'b', Millis(2))
         else {
             panic!("must be rejected");
@@ -389,7 +407,7 @@ mod tests {
         assert!(error.to_string().contains("slow"), "{error}");
         assert!(matches!(
             attempts.begin(key("a"), fingerprint_of(1), 'c', Millis(1001)),
-            Begun::Run
+            Decision::Run
         ));
     }
 
@@ -398,16 +416,22 @@ mod tests {
         let mut attempts = Attempts::new(BOUNDS);
         for (n, name) in ["a", "b", "c", "d", "e"].into_iter().enumerate() {
             let now = Millis(n as i64);
-            assert!(matches!(attempts.begin(key(name), fingerprint_of(1), name, now), Begun::Run));
+            assert!(matches!(
+                attempts.begin(key(name), fingerprint_of(1), name, now),
+                Decision::Run
+            ));
             attempts.finish(key(name), &Ok(reply(30)), now);
         }
         // Three of 30 bytes fit.
         assert_eq!((attempts.len(), attempts.bytes(), attempts.evicted()), (3, 90, 2));
-        assert!(matches!(attempts.begin(key("f"), fingerprint_of(1), "f", Millis(9)), Begun::Run));
+        assert!(matches!(
+            attempts.begin(key("f"), fingerprint_of(1), "f", Millis(9)),
+            Decision::Run
+        ));
         attempts.finish(key("f"), &Ok(reply(101)), Millis(9));
         assert!(matches!(
             attempts.begin(key("f"), fingerprint_of(1), "g", Millis(10)),
-            Begun::Refused("g", GatewayError::OutcomeUnknown { .. })
+            Decision::Refused("g", GatewayError::OutcomeUnknown { .. })
         ));
     }
 
@@ -427,9 +451,9 @@ mod tests {
                 if what > 0 {
                     submitted += 1;
                     match attempts.begin(key, fingerprint_of(fingerprint / 3), submitted, now) {
-                        Begun::Run => prop_assert!(running.insert(key), "two run at a time"),
-                        Begun::Wait => prop_assert!(running.contains(&key)),
-                        Begun::Completed(waiter, _) | Begun::Refused(waiter, _) => returned.push(waiter),
+                        Decision::Run => prop_assert!(running.insert(key), "two run at a time"),
+                        Decision::Wait => prop_assert!(running.contains(&key)),
+                        Decision::Completed(waiter, _) | Decision::Refused(waiter, _) => returned.push(waiter),
                     }
                 } else {
                     let result = match fingerprint {

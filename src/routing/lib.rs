@@ -25,5 +25,5 @@ pub use health::{CircuitBreaker, FailureDetector, Fault};
 pub use idempotency::IdempotencyKey;
 pub use partition::{Router, partition_by_number};
 pub use queue_time::QueueTime;
-pub use retry::{Next, RETRY_DELAY, RetryQueue, Waited, after_failure};
+pub use retry::{Dequeued, Next, RETRY_DELAY, RetryQueue, after_failure};
 pub use round_robin::RoundRobin;

@@ -26,10 +26,10 @@ pub struct Router {
 }
 
 impl Router {
-    /// A router whose counters start at `turn` ([`RoundRobin::beginning_at`]).
+    /// A router whose counters start at `turn` ([`RoundRobin::starting_at`]).
     #[must_use]
-    pub fn beginning_at(turn: u64) -> Self {
-        let ring = || RoundRobin::beginning_at(turn);
+    pub fn starting_at(turn: u64) -> Self {
+        let ring = || RoundRobin::starting_at(turn);
         Self { shared: ring(), creation: ring() }
     }
 

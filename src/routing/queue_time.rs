@@ -40,7 +40,7 @@ pub fn allowance(class: Class, target: Duration) -> Option<Duration> {
 /// The CoDel state of one queue.
 #[derive(Clone, Debug, Default)]
 pub struct QueueTime {
-    began: Option<Millis>,
+    started_at: Option<Millis>,
     /// The shortest wait in the current interval.
     min_wait: Duration,
     count: u32,
@@ -76,7 +76,7 @@ impl QueueTime {
     /// If the interval is over, decides which classes to shed, by whether the queue was ever short.
     fn close_interval(&mut self, waited: Duration, target: Duration, now: Millis) {
         let length = interval(target);
-        let elapsed = self.began.map(|began| now - began);
+        let elapsed = self.started_at.map(|began| now - began);
         if elapsed.is_some_and(|elapsed| elapsed < length) {
             return;
         }
@@ -89,7 +89,7 @@ impl QueueTime {
             let bound = if *shedding { allowed / 2 } else { allowed };
             *shedding = known && self.count >= MIN_SAMPLES && self.min_wait > bound;
         }
-        (self.began, self.count) = (Some(now), 0);
+        (self.started_at, self.count) = (Some(now), 0);
     }
 }
 

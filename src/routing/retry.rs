@@ -46,7 +46,7 @@ pub fn after_failure(command: &Command, error: &GatewayError) -> Next {
 
 /// A command that leaves the [`RetryQueue`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Waited<T> {
+pub enum Dequeued<T> {
     /// Try it again.
     Retry(T),
     /// Its deadline has passed.
@@ -108,7 +108,7 @@ impl<T> RetryQueue<T> {
     }
 
     /// Removes the earliest command that is due.
-    pub fn take_due(&mut self, now: Millis) -> Option<Waited<T>> {
+    pub fn take_due(&mut self, now: Millis) -> Option<Dequeued<T>> {
         let &(due, id) = self.due.first()?;
         if due > now {
             return None;
@@ -116,7 +116,7 @@ impl<T> RetryQueue<T> {
         let deadline_passed = |waiting: &Waiting<T>| waiting.deadline <= now;
         let waiting = self.remove(id)?;
         let expired = deadline_passed(&waiting);
-        Some(if expired { Waited::Expired(waiting.item) } else { Waited::Retry(waiting.item) })
+        Some(if expired { Dequeued::Expired(waiting.item) } else { Dequeued::Retry(waiting.item) })
     }
 
     /// Takes all commands parked for partitions that have a leader now, oldest first per partition.
@@ -223,7 +223,7 @@ mod tests {
         queue.park("two", PartitionId(2), Millis(100));
         queue.park("one again", PartitionId(1), Millis(50));
         assert_eq!(queue.take_due(Millis(49)), None);
-        assert_eq!(queue.take_due(Millis(50)), Some(Waited::Expired("one again")));
+        assert_eq!(queue.take_due(Millis(50)), Some(Dequeued::Expired("one again")));
         assert_eq!(queue.wake(|partition| partition.0 == 1), ["one"]);
         assert_eq!(queue.next_due(), Some(Millis(100)));
         assert_eq!(queue.take_if(|_| true), ["two"]);
@@ -253,11 +253,11 @@ mod tests {
                 now += step;
                 while let Some(waited) = queue.take_due(Millis(now)) {
                     match waited {
-                        Waited::Retry((id, deadline, since)) => {
+                        Dequeued::Retry((id, deadline, since)) => {
                             prop_assert!(deadline.0 > now && now >= since + RETRY_DELAY.0);
                             left.push(id);
                         }
-                        Waited::Expired((id, deadline, _)) => {
+                        Dequeued::Expired((id, deadline, _)) => {
                             prop_assert!(deadline.0 <= now);
                             left.push(id);
                         }

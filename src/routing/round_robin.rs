@@ -16,7 +16,7 @@ impl RoundRobin {
     /// A counter that starts at `next`. Gateways start at different values, so that they do not all
     /// send to the same partition at the same time.
     #[must_use]
-    pub fn beginning_at(next: u64) -> Self {
+    pub fn starting_at(next: u64) -> Self {
         Self { begin: next, next: AtomicU64::new(next) }
     }
 
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn starts_at_the_given_position() {
         let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
-        let ring = RoundRobin::beginning_at(u64::MAX - 3);
+        let ring = RoundRobin::starting_at(u64::MAX - 3);
         // 2^64 - 4 is a multiple of three.
         let picked = picks(&ring, &view, 4);
         assert_eq!(picked, [Some(1), Some(2), Some(3), Some(1)]);

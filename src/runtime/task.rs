@@ -18,7 +18,7 @@ where
 }
 
 /// Spawns `task` on the current thread.
-pub fn spawn_here<T: 'static>(task: impl Future<Output = T> + 'static) -> JoinHandle<T> {
+pub fn spawn_local<T: 'static>(task: impl Future<Output = T> + 'static) -> JoinHandle<T> {
     let task: Pin<Box<dyn Future<Output = T>>> = Box::pin(task);
     actix_rt::spawn(task)
 }

@@ -76,17 +76,17 @@ pub enum ConfigurationError {
 
 /// The partitions that accept commands without a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Requests {
+pub enum RequestPartitions {
     /// An explicit list, as brokers up to 8.7 send it.
     Listed(Vec<i32>),
     /// All partitions up to a count, or a subset while the count changes.
     Described(request_handling::Strategy),
 }
 
-impl Requests {
+impl RequestPartitions {
     /// Whether the partition accepts such commands.
     #[must_use]
-    pub fn reach(&self, partition: PartitionId) -> bool {
+    pub fn accepts(&self, partition: PartitionId) -> bool {
         use request_handling::Strategy;
 
         let id = i32::from(partition.0);
@@ -107,16 +107,16 @@ impl RoutingState {
     ///
     /// # Errors
     /// [`ConfigurationError::PartitionList`].
-    pub fn requests(&self) -> Result<Option<Requests>, ConfigurationError> {
+    pub fn requests(&self) -> Result<Option<RequestPartitions>, ConfigurationError> {
         let bytes = &*self.active_partitions;
         let pre_release =
             || RequestHandling::decode(bytes).ok().filter(|h| h.encode_to_vec() == bytes);
         let handling = self.request_handling.clone().or_else(pre_release);
         if let Some(strategy) = handling.and_then(|handling| handling.strategy) {
-            return Ok(Some(Requests::Described(strategy)));
+            return Ok(Some(RequestPartitions::Described(strategy)));
         }
         let listed = partition_list(bytes)?;
-        Ok((!listed.is_empty()).then_some(Requests::Listed(listed)))
+        Ok((!listed.is_empty()).then_some(RequestPartitions::Listed(listed)))
     }
 }
 

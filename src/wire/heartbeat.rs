@@ -24,7 +24,7 @@ use beegate_model::Millis;
 pub const HEARTBEAT_SUBJECT: &str = "internal-heartbeat";
 /// Send a heartbeat after this long without writing anything.
 pub const INTERVAL: Millis = Millis(5_000);
-/// The interval on an idle connection; see [`Heartbeat::rest`].
+/// The interval on an idle connection; see [`Heartbeat::mark_idle`].
 const INTERVAL_AT_REST: Millis = Millis(30_000);
 /// Close after this long without reading anything.
 pub const TIMEOUT: Millis = Millis(15_000);
@@ -46,7 +46,7 @@ pub enum Due {
     /// Send a heartbeat now, and report it with [`Heartbeat::sent`].
     Send,
     /// The peer timed out: close the connection.
-    GiveUp,
+    Close,
 }
 
 /// Timers of one connection.
@@ -58,11 +58,11 @@ pub struct Heartbeat {
     last_heartbeat: Millis,
     /// The first heartbeat sent since the last read.
     first_unacked: Option<Millis>,
-    peer_takes_part: bool,
-    peer_refuses: bool,
+    peer_supports_heartbeats: bool,
+    peer_rejects_heartbeats: bool,
     /// Whether the peer sent something after our last write.
     read_since_write: bool,
-    resting: bool,
+    idle: bool,
 }
 
 impl Heartbeat {
@@ -75,17 +75,17 @@ impl Heartbeat {
             last_read: now,
             last_heartbeat: now,
             first_unacked: None,
-            peer_takes_part: false,
-            peer_refuses: false,
+            peer_supports_heartbeats: false,
+            peer_rejects_heartbeats: false,
             read_since_write: false,
-            resting: false,
+            idle: false,
         }
     }
 
     /// Records that bytes were written.
     pub fn wrote(&mut self, now: Millis) {
         self.last_write = self.last_write.max(now);
-        if std::mem::take(&mut self.resting) {
+        if std::mem::take(&mut self.idle) {
             // The peer was not expected to send anything until now.
             self.read(now);
         }
@@ -107,31 +107,31 @@ impl Heartbeat {
     }
 
     /// Records a heartbeat from the peer, or its reply to one of ours.
-    pub fn peer_takes_part(&mut self) {
-        self.peer_takes_part = true;
+    pub fn peer_supports_heartbeats(&mut self) {
+        self.peer_supports_heartbeats = true;
     }
 
     /// Records that the peer rejected a heartbeat as unsupported.
-    pub fn peer_refuses(&mut self) {
-        self.peer_refuses = true;
+    pub fn peer_rejects_heartbeats(&mut self) {
+        self.peer_rejects_heartbeats = true;
     }
 
     /// Marks the connection as idle, with no pending request, until the next write.
-    pub fn rest(&mut self) {
-        self.resting = self.peer_refuses && self.read_since_write;
+    pub fn mark_idle(&mut self) {
+        self.idle = self.peer_rejects_heartbeats && self.read_since_write;
     }
 
     /// The action that is due now, or the time of the next check.
     #[must_use]
     pub fn due(&self, now: Millis) -> Due {
-        if self.role == Role::Acceptor && !self.peer_takes_part {
+        if self.role == Role::Acceptor && !self.peer_supports_heartbeats {
             return Due::At(None);
         }
         let silent_since =
-            if self.peer_takes_part { Some(self.last_read) } else { self.first_unacked };
-        let give_up = silent_since.filter(|_| !self.resting).map(|since| since + TIMEOUT);
+            if self.peer_supports_heartbeats { Some(self.last_read) } else { self.first_unacked };
+        let give_up = silent_since.filter(|_| !self.idle).map(|since| since + TIMEOUT);
         if give_up.is_some_and(|at| now >= at) {
-            return Due::GiveUp;
+            return Due::Close;
         }
         let send = self.next_send();
         if now >= send {
@@ -145,7 +145,7 @@ impl Heartbeat {
     fn next_send(&self) -> Millis {
         let idle = self.last_write + INTERVAL;
         let send = match self.role {
-            _ if self.resting => self.last_read + INTERVAL_AT_REST,
+            _ if self.idle => self.last_read + INTERVAL_AT_REST,
             Role::Initiator => idle.min(self.last_read.max(self.last_heartbeat) + INTERVAL),
             Role::Acceptor => idle,
         };
@@ -255,16 +255,16 @@ mod tests {
         let mut timers = Heartbeat::new(Role::Initiator, Millis(0));
         timers.sent(Millis(5_003));
         timers.read(Millis(5_004));
-        timers.peer_takes_part();
-        timers.rest();
+        timers.peer_supports_heartbeats();
+        timers.mark_idle();
         assert_eq!(timers.due(Millis(6_000)), Due::At(Some(Millis(10_000))));
-        timers.peer_refuses();
-        timers.rest();
+        timers.peer_rejects_heartbeats();
+        timers.mark_idle();
         assert_eq!(timers.due(Millis(10_000)), Due::At(Some(Millis(35_000))));
 
         let mut busy = timers.clone();
         busy.wrote(Millis(19_000));
-        busy.rest();
+        busy.mark_idle();
         assert_eq!(
             busy.due(Millis(21_000)),
             Due::At(Some(Millis(24_000))),
@@ -273,8 +273,8 @@ mod tests {
 
         assert_eq!(timers.due(Millis(35_010)), Due::Send);
         timers.sent(Millis(35_010));
-        timers.rest();
-        assert_eq!(timers.due(Millis(50_010)), Due::GiveUp, "not idle without a reply");
+        timers.mark_idle();
+        assert_eq!(timers.due(Millis(50_010)), Due::Close, "not idle without a reply");
     }
 
     const fn at(seconds: i64) -> Millis {
@@ -296,7 +296,7 @@ mod tests {
         heartbeat.sent(at(20));
         heartbeat.sent(at(25));
         assert_eq!(heartbeat.due(at(29)), Due::At(Some(at(30))));
-        assert_eq!(heartbeat.due(at(30)), Due::GiveUp);
+        assert_eq!(heartbeat.due(at(30)), Due::Close);
     }
 
     #[test]
@@ -310,7 +310,7 @@ mod tests {
             }
         }
         heartbeat.wrote(at(20));
-        assert_eq!(heartbeat.due(at(20)), Due::GiveUp);
+        assert_eq!(heartbeat.due(at(20)), Due::Close);
     }
 
     #[test]
@@ -327,10 +327,10 @@ mod tests {
     fn silent_peer_with_heartbeats_times_out() {
         let mut heartbeat = Heartbeat::new(Role::Initiator, at(0));
         heartbeat.read(at(2));
-        heartbeat.peer_takes_part();
+        heartbeat.peer_supports_heartbeats();
         heartbeat.sent(at(14));
         assert_eq!(heartbeat.due(at(16)), Due::At(Some(at(17))));
-        assert_eq!(heartbeat.due(at(17)), Due::GiveUp);
+        assert_eq!(heartbeat.due(at(17)), Due::Close);
         heartbeat.read(at(17));
         assert_eq!(heartbeat.due(at(18)), Due::At(Some(at(19))));
     }
@@ -340,7 +340,7 @@ mod tests {
         let mut heartbeat = Heartbeat::new(Role::Acceptor, at(0));
         assert_eq!(heartbeat.due(at(100)), Due::At(None));
         heartbeat.read(at(100));
-        heartbeat.peer_takes_part();
+        heartbeat.peer_supports_heartbeats();
         assert_eq!(heartbeat.due(at(100)), Due::Send);
         heartbeat.sent(at(100));
         assert_eq!(heartbeat.due(at(104)), Due::At(Some(at(105))));

@@ -168,7 +168,7 @@ fn poll() -> ActivateJobs {
         worker: "worker".to_owned(),
         timeout_ms: 1000,
         max_jobs: 1,
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         fetch_variables: Vec::new(),
         tenant_ids: vec!["<default>".to_owned()],
         request_timeout_ms: 0,

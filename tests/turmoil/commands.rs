@@ -83,7 +83,7 @@ pub fn poll(job_type: &str, lock_ms: i64, wait_ms: i64) -> ActivateJobs {
         worker: "poller".to_owned(),
         timeout_ms: lock_ms,
         max_jobs: 5,
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         fetch_variables: Vec::new(),
         tenant_ids: vec![DEFAULT_TENANT.to_owned()],
         request_timeout_ms: wait_ms,
@@ -95,7 +95,7 @@ pub fn poll(job_type: &str, lock_ms: i64, wait_ms: i64) -> ActivateJobs {
 /// Streams jobs of this type.
 pub fn stream(job_type: &str, lock_ms: i64) -> StreamJobs {
     StreamJobs {
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         job_type: job_type.to_owned(),
         worker: "streamer".to_owned(),
         timeout_ms: lock_ms,

@@ -102,7 +102,7 @@ struct Side {
 /// The quotas of all clients and tenants.
 #[derive(Debug)]
 pub(crate) struct Quotas {
-    began: Instant,
+    started_at: Instant,
     multi_tenancy: bool,
     dry_run: AtomicBool,
     clients: Side,
@@ -115,7 +115,7 @@ pub(crate) struct Quotas {
 impl Quotas {
     pub(crate) fn new(config: &Config) -> Self {
         let quotas = Self {
-            began: instant(),
+            started_at: instant(),
             multi_tenancy: config.multi_tenancy.enabled,
             dry_run: AtomicBool::new(false),
             clients: Side::new(Scope::Client),
@@ -130,8 +130,8 @@ impl Quotas {
     /// Applies new quotas. Open calls are not affected.
     pub(crate) fn reconfigure(&self, quotas: &config::Quotas) {
         self.dry_run.store(quotas.dry_run, Relaxed);
-        self.clients.set(&quotas.client, quotas.of_clients(), true);
-        self.tenants.set(&quotas.tenant, quotas.of_tenants(), self.multi_tenancy);
+        self.clients.set(&quotas.client, quotas.client_overrides(), true);
+        self.tenants.set(&quotas.tenant, quotas.tenant_overrides(), self.multi_tenancy);
     }
 
     /// Admits a call. `caller` is the name in its token, if it has one.
@@ -147,7 +147,7 @@ impl Quotas {
         wanted: QuotaUse,
     ) -> Result<Held, GatewayError> {
         let mut held = Held::default();
-        let now = instant().saturating_duration_since(self.began);
+        let now = instant().saturating_duration_since(self.started_at);
         if self.clients.on.load(Relaxed) {
             let account = self.client(accounts, info, caller, now);
             self.enter(&self.clients, &account, wanted, now, &mut held)?;
@@ -319,20 +319,20 @@ impl Side {
         };
         let mut all: Vec<_> = all.iter().map(|account| (account, account.stats())).collect();
         all.sort_by_cached_key(|(account, stats)| {
-            let over: u64 = stats.over.iter().sum();
+            let over: u64 = stats.exceeded.iter().sum();
             let used = stats.admitted.saturating_add(stats.exempt);
             (std::cmp::Reverse((over, used)), account.name().to_owned())
         });
         let used = |stats: &beegate_routing::quota::AccountStats| {
-            stats.admitted > 0 || stats.exempt > 0 || stats.over != [0; Measure::ALL.len()]
+            stats.admitted > 0 || stats.exempt > 0 || stats.exceeded != [0; Measure::ALL.len()]
         };
         let busiest = all.iter().filter(|(_, stats)| used(stats)).take(LISTED_MAX);
         let busiest = busiest.map(|(account, stats)| {
-            let [rate, concurrency, streams] = stats.over;
+            let [rate, concurrency, streams] = stats.exceeded;
             json!({
                 "name": account.name(),
                 "source": account.source().as_str(),
-                "limits": limits_json(&stats.terms),
+                "limits": limits_json(&stats.limits),
                 "open_calls": stats.open_calls,
                 "open_streams": stats.open_streams,
                 "admitted": stats.admitted,

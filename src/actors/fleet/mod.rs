@@ -81,7 +81,7 @@ pub fn start(
     let mailbox = supervise::start(shared.spawner().control(), cell, supervision, move |mailbox| {
         let secret = {
             let config = actor_shared.config();
-            Secret::new(&config.fleet.secret, config.fleet.admit_unproven)
+            Secret::new(&config.fleet.secret, config.fleet.admit_unauthenticated)
         };
         let parts = FleetParts {
             mailbox,
@@ -103,7 +103,7 @@ impl FleetActor {
         let (fleet, pace) = {
             let config = parts.shared.config();
             let interval = Millis(whole_millis(config.fleet.load_interval));
-            let fleet = Fleet::guarded(&config.fleet.cluster_id, parts.secret.clone());
+            let fleet = Fleet::with_secret(&config.fleet.cluster_id, parts.secret.clone());
             (fleet, Pace::new(interval))
         };
         Self { parts, fleet, pace, announced: None, alarm: Alarm::default() }

@@ -20,7 +20,8 @@ async fn gateway(cluster_id: &str, rack: &str, contact: &Address) -> (Gateway, S
     config.cluster.membership.gossip_interval = Duration::from_millis(20);
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let metrics = metrics::Registry::default();
-    let started = Gateway::start(config, MemberOptions::beside(contact), metrics, fatal).await;
+    let started =
+        Gateway::start(config, MemberOptions::for_embedded_broker(contact), metrics, fatal).await;
     started.expect("starts")
 }
 

@@ -179,7 +179,7 @@ impl Gateway {
             return Err(ManagementError::Interrupted);
         }
         let (reply, result) = oneshot::channel();
-        self.common.management.send(Manage { operation, asked_by, reply });
+        self.common.management.send(Manage { operation, requested_by: asked_by, reply });
         // The channel closes if the operation panicked or its thread ended.
         result.await.unwrap_or(Err(ManagementError::Interrupted))
     }

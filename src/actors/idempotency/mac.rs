@@ -39,7 +39,7 @@ impl MessageAuth {
     pub fn new(shared: Shared, own: Address) -> Self {
         let secret = {
             let config = shared.config();
-            Secret::new(&config.fleet.secret, config.fleet.admit_unproven)
+            Secret::new(&config.fleet.secret, config.fleet.admit_unauthenticated)
         };
         Self { secret, shared, own }
     }

@@ -41,7 +41,7 @@ use beegate_config as config;
 use beegate_error::GatewayError;
 use beegate_model::{Command, Millis};
 use beegate_net::{Handlers, Message, Messenger, Responder};
-use beegate_routing::idempotency::{Attempts, Begun, Bounds, Fingerprint, IdempotencyKey};
+use beegate_routing::idempotency::{Attempts, Bounds, Decision, Fingerprint, IdempotencyKey};
 use beegate_runtime::task;
 use beegate_wire::Address;
 
@@ -348,7 +348,7 @@ impl Creations {
         }
         self.looking_up.insert(*key);
         let (parts, cell) = (self.parts.clone(), Arc::clone(self.parts.mailbox.cell()));
-        task::spawn_here(supervise::guarded(
+        task::spawn_local(supervise::guarded(
             cell,
             async move { parts.look_up(others, request).await },
         ));
@@ -359,7 +359,7 @@ impl Creations {
         let IdempotencyParts { thread, shared, mailbox, submitter, .. } = &self.parts;
         let config = shared.config();
         let timeout = command.timeout.unwrap_or(config.cluster.request_timeout);
-        command.timeout = Some(timeout.saturating_add(config.idempotency.patience));
+        command.timeout = Some(timeout.saturating_add(config.idempotency.late_response_timeout));
         mailbox.cell().sent();
         let mailbox = mailbox.clone();
         let ended = move |response| mailbox.send(Ended { key, response });
@@ -431,19 +431,19 @@ impl Handler<Mail<Create>> for Creations {
         let begun = self.attempts.begin(request.key, request.fingerprint, waiter, self.now());
         let gauges = &self.parts.gauges;
         let counter = match &begun {
-            Begun::Run => &gauges.ran,
-            Begun::Wait => &gauges.waited,
-            Begun::Completed(..) => &gauges.repeated,
-            Begun::Refused(..) => &gauges.refused,
+            Decision::Run => &gauges.ran,
+            Decision::Wait => &gauges.waited,
+            Decision::Completed(..) => &gauges.repeated,
+            Decision::Refused(..) => &gauges.refused,
         };
         counter.fetch_add(1, Relaxed);
         // Before responding, so that the caller sees up-to-date statistics.
         self.publish();
         match begun {
-            Begun::Run => self.first(request),
-            Begun::Wait => {}
-            Begun::Completed(waiter, reply) => waiter.respond(Ok(reply)),
-            Begun::Refused(waiter, error) => waiter.respond(Err(error)),
+            Decision::Run => self.first(request),
+            Decision::Wait => {}
+            Decision::Completed(waiter, reply) => waiter.respond(Ok(reply)),
+            Decision::Refused(waiter, error) => waiter.respond(Err(error)),
         }
     }
 }

@@ -15,7 +15,7 @@ use beegate_model::{
     Command, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Reply, Route, ValueType,
 };
 use beegate_routing::idempotency::{Fingerprint, IdempotencyKey};
-use beegate_wire::record::{AuthInfo, CreatedNames, Record as _};
+use beegate_wire::record::{AuthInfo, CreationLabels, Record as _};
 
 /// The only version that is written and read.
 const VERSION: u8 = 1;
@@ -125,7 +125,7 @@ impl RelayRequest {
 
 /// The route of a creation. A business id is hashed to a partition.
 fn route(form: &CommandForm<'_>, record: &Bytes) -> Route {
-    match CreatedNames::from_bytes(record) {
+    match CreationLabels::from_bytes(record) {
         Ok(names) if !names.business_id.is_empty() => {
             Route::CorrelationKey(names.business_id.into())
         }

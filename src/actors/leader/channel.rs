@@ -151,7 +151,7 @@ impl State {
         pump: impl Future<Output = ConnectionError> + 'static,
     ) -> AbortOnDropHandle<()> {
         let (this, pump) = (Rc::clone(self), guarded(Arc::clone(cell), pump));
-        AbortOnDropHandle::new(task::spawn_here(async move {
+        AbortOnDropHandle::new(task::spawn_local(async move {
             let cause = match pump.await {
                 Ok(error) => error.to_string(),
                 Err(panic) => format!("internal failure: {panic}"),

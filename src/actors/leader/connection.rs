@@ -96,14 +96,15 @@ impl OpenConnection {
 
     /// Whether it is idle and has no concurrency limit that has yet to expire.
     pub fn is_quiescent(&self) -> bool {
-        self.is_idle() && !self.mux.concurrency.borrow().as_ref().is_some_and(Concurrency::limits)
+        self.is_idle()
+            && !self.mux.concurrency.borrow().as_ref().is_some_and(Concurrency::is_limited)
     }
 
     /// Queues a command for the next burst.
     pub fn send(&self, ticket: Ticket) {
         let mux = &self.mux;
         let id = self.slot.next_id();
-        let request = Request { began: mux.now(), written: None, metered: None, ticket };
+        let request = Request { started_at: mux.now(), written: None, metered: None, ticket };
         let replaced = mux.table.borrow_mut().allocate(id, request.ticket.deadline(), request);
         debug_assert!(replaced.is_none(), "message ids are unique");
         let mut unsent = mux.unsent.borrow_mut();
@@ -158,7 +159,7 @@ impl OpenConnection {
             let expired = mux.table.borrow_mut().expire(now, note);
             let Some(mut request) = expired else { return };
             request.count(Outcome::Timeout);
-            let (ticket, began) = (&request.ticket, request.began);
+            let (ticket, began) = (&request.ticket, request.started_at);
             if request.written.is_some() {
                 mux.health.ended(ticket.command().kind, now, End::TimedOut);
             }

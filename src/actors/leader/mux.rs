@@ -36,7 +36,7 @@ pub(super) const BURST_BYTES: usize = 256 << 10;
 #[derive(Debug)]
 pub(super) struct Request {
     pub ticket: Ticket,
-    pub began: Millis,
+    pub started_at: Millis,
     /// When it was written, if it was.
     pub written: Option<Instant>,
     /// Its entry in the transport metrics, until it has an outcome.
@@ -221,8 +221,8 @@ impl Mux {
 
     pub fn settle(&self, request: Request, response: CommandResult) {
         self.update_limit(&request, &response);
-        let Request { ticket, began, written, metered: _ } = request;
-        let attempt = Attempt { target: &self.target, began, written };
+        let Request { ticket, started_at: began, written, metered: _ } = request;
+        let attempt = Attempt { target: &self.target, started_at: began, written };
         self.partition.settle(ticket, Some(attempt), response);
     }
 }

@@ -19,7 +19,7 @@ use beegate_runtime::clock::instant;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Attempt<'a> {
     pub target: &'a Target,
-    pub began: Millis,
+    pub started_at: Millis,
     /// When the command was written, if it was.
     pub written: Option<Instant>,
 }
@@ -49,7 +49,7 @@ impl Partition {
         response: CommandResult,
     ) {
         let kind = ticket.command().kind;
-        if let Some(Attempt { target, began, written }) = attempt {
+        if let Some(Attempt { target, started_at: began, written }) = attempt {
             let now = instant();
             ticket.note_attempt(target.broker, written, now);
             let took = (self.shared.clock().at(now) - began).0.max(0).unsigned_abs();

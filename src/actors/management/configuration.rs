@@ -15,7 +15,7 @@ use beegate_model::management::{
 use beegate_routing::management::{ManagementError, Refusal};
 use beegate_wire::configuration::{
     self as wire, ChangeStatus, ClusterTopology, ExporterStatus, MemberState, Operation,
-    PartitionState, RequestErrorCode, Requests, State, Timestamp, TopologyChangeResponse,
+    PartitionState, RequestErrorCode, RequestPartitions, State, Timestamp, TopologyChangeResponse,
     message_correlation::Correlation, operation::Step, response, subject,
 };
 
@@ -158,11 +158,11 @@ fn routing_of(routing: &wire::RoutingState) -> Result<Routing, ManagementError> 
     let requests = routing.requests();
     let requests = requests.map_err(|error| ManagementError::Unreadable(error.to_string()))?;
     let (active_partitions, request_handling) = match requests {
-        Some(Requests::Listed(partitions)) => (Some(partitions), None),
-        Some(Requests::Described(Strategy::AllPartitions(all))) => {
+        Some(RequestPartitions::Listed(partitions)) => (Some(partitions), None),
+        Some(RequestPartitions::Described(Strategy::AllPartitions(all))) => {
             (None, Some(RequestHandling::AllPartitions { partition_count: all.partition_count }))
         }
-        Some(Requests::Described(Strategy::ActivePartitions(some))) => {
+        Some(RequestPartitions::Described(Strategy::ActivePartitions(some))) => {
             let some = RequestHandling::ActivePartitions {
                 base_partition_count: some.base_partition_count,
                 additional_active_partitions: some.additional_active_partitions,

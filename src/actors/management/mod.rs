@@ -58,7 +58,7 @@ pub struct Manage {
     /// The operation.
     pub operation: ManagementOperation,
     /// Who requested it, for the log.
-    pub asked_by: String,
+    pub requested_by: String,
     /// Receives the result. The caller may have gone away.
     pub reply: oneshot::Sender<ManagementResult>,
 }
@@ -136,7 +136,7 @@ impl Handler<Mail<Manage>> for Management {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Manage>, _: &mut Self::Context) {
-        let Manage { operation, asked_by, reply } = mail.open();
+        let Manage { operation, requested_by: asked_by, reply } = mail.open();
         let Some(running) = Running::begin(&self.parts.state) else {
             log_end(&operation, &asked_by, "none", &Err(ManagementError::Busy(RUNNING_MAX)));
             // The caller may have gone away.
@@ -145,7 +145,7 @@ impl Handler<Mail<Manage>> for Management {
         };
         let parts = self.parts.clone();
         let cell = Arc::clone(self.parts.mailbox.cell());
-        task::spawn_here(supervise::guarded(cell, async move {
+        task::spawn_local(supervise::guarded(cell, async move {
             let result = parts.run(&operation, &asked_by).await;
             drop(running);
             reply.send(result).ok();

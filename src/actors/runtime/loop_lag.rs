@@ -34,7 +34,7 @@ impl LoopLag {
         };
         if age >= PAUSE && !self.0.measuring.replace(true) {
             let last = Rc::clone(&self.0);
-            drop(task::spawn_here(async move {
+            drop(task::spawn_local(async move {
                 tokio::task::yield_now().await;
                 let end = instant();
                 last.turn.set(Some((end.saturating_duration_since(now), end)));

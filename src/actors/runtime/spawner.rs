@@ -98,9 +98,9 @@ impl Executor {
     /// executor's thread.
     pub fn keep(&self, task: impl Future<Output = ()> + 'static) {
         match self {
-            Self::Arbiter(_) => drop(task::spawn_here(task)),
+            Self::Arbiter(_) => drop(task::spawn_local(task)),
             Self::Here(ended) => {
-                drop(task::spawn_here(ended.clone().run_until_cancelled_owned(task)));
+                drop(task::spawn_local(ended.clone().run_until_cancelled_owned(task)));
             }
         }
     }

@@ -134,8 +134,8 @@ impl Session {
                 // allowed clock skew still gets the jobs that are available.
                 let max = config.long_polling.max_timeout;
                 let max = valid_for.map_or(max, |valid_for| valid_for.min(max));
-                let poll =
-                    poll.within(whole_millis(max), whole_millis(config.long_polling.timeout));
+                let poll = poll
+                    .with_max_timeout(whole_millis(max), whole_millis(config.long_polling.timeout));
                 let actor = path.jobs.activate(poll, self.state.thread, queue);
                 (actor, &published.polls, [&published.open_polls, usage.polls.local()])
             }

@@ -102,7 +102,7 @@ async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let (gateway, shutdown) = Gateway::start(
         config,
-        MemberOptions::beside(&contact),
+        MemberOptions::for_embedded_broker(&contact),
         metrics::Registry::default(),
         fatal,
     )
@@ -203,7 +203,7 @@ async fn old_streams_are_removed_once_a_broker_has_discovered_the_gateway() {
         start(number, Some(contact.clone())).await;
     }
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let options = MemberOptions::beside(&contact);
+    let options = MemberOptions::for_embedded_broker(&contact);
     let started = Gateway::start(config.clone(), options, metrics::Registry::default(), fatal);
     let (_gateway, shutdown) = started.await.unwrap();
     let mut all = BTreeMap::new();
@@ -233,7 +233,7 @@ async fn join_broker(
     let more = |all: &mut Handlers, _| handlers(all);
     let contact = announce_one(&config, &broker.address, stop.clone(), (0, None), more).await;
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let member = MemberOptions::beside(&contact);
+    let member = MemberOptions::for_embedded_broker(&contact);
     let (gateway, shutdown) =
         Gateway::start(config, member, metrics::Registry::default(), fatal).await.unwrap();
     eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;

@@ -77,7 +77,7 @@ async fn fixture() -> Fixture {
     let endpoint = Endpoint::new(&config.cluster.name, contact.clone(), options);
     let (gateway, shutdown) = Gateway::start(
         config,
-        MemberOptions::beside(&contact),
+        MemberOptions::for_embedded_broker(&contact),
         metrics::Registry::default(),
         Fatal::new(|cause| panic!("escalated: {cause}")),
     )
@@ -230,7 +230,7 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
 
     // Streams are registered per group, but all jobs are pushed under one subject.
     let wanted = StreamJobs {
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         job_type: "t".to_owned(),
         worker: "w".to_owned(),
         timeout_ms: 1000,

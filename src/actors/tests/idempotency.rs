@@ -193,7 +193,8 @@ async fn joined_with(
     config.fleet.load_interval = Duration::from_millis(100);
     change(&mut config);
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let (options, metrics) = (MemberOptions::beside(contact), metrics::Registry::default());
+    let (options, metrics) =
+        (MemberOptions::for_embedded_broker(contact), metrics::Registry::default());
     let (gateway, shutdown) = Gateway::start(config, options, metrics, fatal).await.unwrap();
     gateway.fleet().serve(1, None);
     eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
@@ -341,7 +342,7 @@ async fn unauthenticated_peers_create_nothing() {
     let (alone, alone_stop) = joined_as("alone", &contact, "").await;
     let open = |config: &mut Config| config.fleet.secret.clear();
     let (open, open_stop) = joined_with("open", &contact, open).await;
-    let lenient = |config: &mut Config| config.fleet.admit_unproven = true;
+    let lenient = |config: &mut Config| config.fleet.admit_unauthenticated = true;
     let (lenient, lenient_stop) = joined_with("lenient", &contact, lenient).await;
     let options = EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: 1 << 20 };
     let somebody = Endpoint::new(broker::CLUSTER, Address::new("127.0.0.1", 1), options);
@@ -382,7 +383,7 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     config.cluster.name = broker::CLUSTER.to_owned();
     let contact = announce(&config, &broker.address, stop.clone()).await;
     let without = |config: &mut Config| config.fleet.secret.clear();
-    let first = |config: &mut Config| config.fleet.admit_unproven = true;
+    let first = |config: &mut Config| config.fleet.admit_unauthenticated = true;
     let (old, old_stop) = joined_with("old", &contact, without).await;
     let (one, one_stop) = joined_with("one", &contact, first).await;
     let (two, two_stop) = joined_with("two", &contact, first).await;

@@ -104,7 +104,7 @@ impl Fixture {
 
     fn open_type(&self, job_type: &str, worker: &str) -> JobDeliveries {
         self.session.stream_jobs(StreamJobs {
-            newer: Vec::new(),
+            extra_properties: Vec::new(),
             job_type: job_type.to_owned(),
             worker: worker.to_owned(),
             timeout_ms: 1000,

@@ -168,7 +168,7 @@ pub(super) fn poll() -> ActivateJobs {
         worker: "w".to_owned(),
         timeout_ms: 60_000,
         max_jobs: 4,
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         fetch_variables: Vec::new(),
         tenant_ids: Vec::new(),
         request_timeout_ms: 30_000,

@@ -45,7 +45,7 @@ impl Topology {
             return self.sync.end(now, false, false);
         };
         let (messenger, mailbox) = (self.parts.messenger.clone(), self.parts.mailbox.clone());
-        task::spawn_here(async move {
+        task::spawn_local(async move {
             let result =
                 messenger.request_fresh(&from, SYNC_SUBJECT, Bytes::new(), SYNC_TIMEOUT).await;
             mailbox.send(SyncResponse { from, from_leader, result });

@@ -51,7 +51,7 @@ pub enum StartError {
     /// The port of the cluster transport cannot be bound.
     #[error(
         "cannot listen on {address} (`cluster.host`, `cluster.port`): {}",
-        config::not_bound("cluster", "port", .source)
+        config::bind_error("cluster", "port", .source)
     )]
     Bind {
         /// The configured address.
@@ -104,7 +104,7 @@ impl MemberOptions {
 
     /// Options for use with the embedded broker at this internal address: its host and a free port.
     #[must_use]
-    pub fn beside(broker: &Address) -> Self {
+    pub fn for_embedded_broker(broker: &Address) -> Self {
         Self {
             host: broker.host.to_string(),
             port: 0,
@@ -151,7 +151,7 @@ pub async fn join(config: &Config, options: MemberOptions) -> Result<Joined, Sta
         frame_bytes_max: config.limits.frame_size,
     };
     let tls = ClusterTls::load(&config.cluster.tls)?;
-    let endpoint = Endpoint::new(&config.cluster.name, advertised, limits).secured(tls.clone());
+    let endpoint = Endpoint::new(&config.cluster.name, advertised, limits).with_tls(tls.clone());
     let pooling =
         MessengerOptions { idle_timeout: POOL_IDLE_TIMEOUT, ..MessengerOptions::default() };
     let messenger = Messenger::new(endpoint.clone(), pooling);
@@ -174,7 +174,7 @@ pub fn serve(
     let Joined { endpoint, messenger, candidate, listener, udp, options, .. } = joined;
     candidate.register(&mut handlers);
     register_configuration(&mut handlers, &topology);
-    let (listener, limits) = (listener.helped_by(runtimes), ServeOptions::default());
+    let (listener, limits) = (listener.with_runtimes(runtimes), ServeOptions::default());
     // Spawned on the runtime, like the connections: waking a local task from there would cost a
     // system call.
     task::spawn(listener.serve(endpoint, Arc::new(handlers), limits, stop.clone()));
@@ -199,7 +199,7 @@ pub fn serve(
             () = stop.cancelled() => log::info!("event=cluster_member_leaves"),
         }
     });
-    task::spawn_here(async move {
+    task::spawn_local(async move {
         loop {
             tokio::select! {
                 // Events first, because a snapshot already reflects them.
@@ -289,7 +289,7 @@ mod tests {
         let options = |host: &str, advertised: &str| MemberOptions {
             host: host.to_owned(),
             advertised_host: advertised.to_owned(),
-            ..MemberOptions::beside(&Address::new("127.0.0.1", 26502))
+            ..MemberOptions::for_embedded_broker(&Address::new("127.0.0.1", 26502))
         };
         let any = "0.0.0.0".parse().unwrap();
         assert_eq!(advertised_host(&options("0.0.0.0", ""), any).await, "127.0.0.1");

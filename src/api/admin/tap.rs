@@ -11,7 +11,7 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 
 use super::responses::problem;
 use beegate_actors::gateway::Gateway;
-use beegate_request_log::{Event, Filter, Tapped};
+use beegate_request_log::{Event, Filter, TapReceiver};
 
 /// The path of the tap.
 pub(super) const PATH: &str = "/requests/tap";
@@ -71,7 +71,7 @@ pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, allow_payloads: bool
         }))
 }
 
-async fn line(tapped: &mut Tapped, as_events: bool) -> Bytes {
+async fn line(tapped: &mut TapReceiver, as_events: bool) -> Bytes {
     let event = tokio::time::timeout(HEARTBEAT, tapped.next()).await;
     let text = match (event, as_events) {
         (Ok(Event::Call(call)), false) => format!("{call}\n"),

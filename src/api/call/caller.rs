@@ -71,7 +71,7 @@ impl TenantError {
 impl Caller {
     /// The caller of every request if authentication is off.
     #[must_use]
-    pub fn unknown(frontend: Frontend, tenancy: &MultiTenancy) -> Self {
+    pub fn unauthenticated(frontend: Frontend, tenancy: &MultiTenancy) -> Self {
         match tenancy.open {
             true => Self::developer(frontend),
             false => Self::anonymous(frontend, tenancy.enabled),
@@ -139,7 +139,7 @@ impl Caller {
     /// Resolves when the cluster withdraws the caller's access; `None` if that cannot happen.
     #[must_use]
     pub fn revoked(&self) -> Option<BoxFuture<'static, EndReason>> {
-        let reason = |refusal: Refusal| match refusal.is_overload() {
+        let reason = |refusal: Refusal| match refusal.is_unavailable() {
             true => EndReason::Unavailable(refusal.grpc_message().to_owned()),
             false => EndReason::Unauthenticated(refusal.grpc_message().to_owned()),
         };
@@ -181,7 +181,7 @@ impl Caller {
     /// The tenants that a search must be restricted to, separated by commas; `None` for no
     /// restriction.
     #[must_use]
-    pub fn restriction(&self) -> Option<String> {
+    pub fn tenant_filter(&self) -> Option<String> {
         (self.multi_tenancy && !self.any_tenant)
             .then(|| self.tenants().collect::<Vec<_>>().join(","))
     }
@@ -429,13 +429,13 @@ mod tests {
             assert!(
                 message(caller.tenant("PublishMessage", None)).contains("no tenant identifier")
             );
-            assert_eq!(caller.restriction(), None);
+            assert_eq!(caller.tenant_filter(), None);
             let all = AuthInfo::of(&Subject::anonymous(), &["*"]);
             assert_eq!((caller.authorization(), caller.job_authorization()), (all.clone(), all));
         }
         let both = granted(Frontend::Rest, true, &["a", "b"]);
-        assert_eq!(both.restriction().as_deref(), Some("a,b"));
-        assert_eq!(granted(Frontend::Rest, false, &["a"]).restriction(), None);
+        assert_eq!(both.tenant_filter().as_deref(), Some("a,b"));
+        assert_eq!(granted(Frontend::Rest, false, &["a"]).tenant_filter(), None);
     }
 
     #[test]

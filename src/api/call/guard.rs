@@ -55,7 +55,7 @@ impl Guard {
         })?;
         Ok(Arc::new(match access {
             Access::Anonymous(lease) => {
-                Caller::unknown(self.frontend, &self.tenancy).with_lease(lease)
+                Caller::unauthenticated(self.frontend, &self.tenancy).with_lease(lease)
             }
             Access::Local(mut identity) => {
                 record(&identity, client);

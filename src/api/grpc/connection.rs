@@ -178,7 +178,7 @@ impl Connection {
         let message = request::read(body, &call.bytes, rules).await?;
         let input = Input { rpc: rpc.name, message, caller, gateway, compatibility };
         Ok(match rpc.action {
-            Action::Command { translate, answer, .. } => {
+            Action::Command { translate, respond: answer, .. } => {
                 let command = translate(&input)?;
                 drop(input);
                 let reply = call::execute_as(session, command, call.head.idempotency_key()).await;
@@ -217,7 +217,7 @@ impl Connection {
         {
             let caller =
                 guard.caller(call.head.authorization, scope.session.client(), tenant.as_ref());
-            let caller = caller.await.map_err(|refusal| match refusal.is_overload() {
+            let caller = caller.await.map_err(|refusal| match refusal.is_unavailable() {
                 true => Status::unavailable(refusal.grpc_message()),
                 false => Status::unauthenticated(refusal.grpc_message()),
             })?;

@@ -88,7 +88,7 @@ async fn run(drive: Drive, calls: Rc<Connection>) {
     // Fails only if the connection has already closed.
     let go_away = || _ = leave.try_send(());
     let http = serve_http2(io, Rc::clone(&socket), calls, leaving, greeted);
-    let http = AbortOnDropHandle::new(task::spawn_here(http));
+    let http = AbortOnDropHandle::new(task::spawn_local(http));
     tokio::select! {
         outcome = http => {
             if let Ok(Err(e)) = outcome {

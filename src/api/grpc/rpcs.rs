@@ -27,7 +27,7 @@ pub struct Rpc {
 
 #[derive(Clone, Copy)]
 pub enum Action {
-    Command { kind: Kind, translate: Translate, answer: WriteResponse },
+    Command { kind: Kind, translate: Translate, respond: WriteResponse },
     Poll,
     Stream,
     Topology,
@@ -177,7 +177,7 @@ const fn command(
     translate: Translate,
     answer: WriteResponse,
 ) -> Rpc {
-    Rpc { name, action: Action::Command { kind, translate, answer } }
+    Rpc { name, action: Action::Command { kind, translate, respond: answer } }
 }
 
 fn encoded(message: impl Message) -> Bytes {
@@ -231,7 +231,7 @@ impl Input<'_> {
         let mut fields = VersionedFields::new(self.compatibility.exact);
         let poll = job::activate(request, self.caller, &mut fields, limit);
         let poll = poll.map_err(|e| self.status(&e))?;
-        Ok(ActivateJobs { newer: self.properties(fields)?, ..poll })
+        Ok(ActivateJobs { extra_properties: self.properties(fields)?, ..poll })
     }
 
     /// The request of StreamActivatedJobs.
@@ -243,7 +243,7 @@ impl Input<'_> {
             StreamRefused::Mapped(e) => self.status(&e),
             other => Status::invalid_argument(other.to_string()),
         })?;
-        Ok(StreamJobs { newer: self.properties(fields)?, ..stream })
+        Ok(StreamJobs { extra_properties: self.properties(fields)?, ..stream })
     }
 
     fn command<R: Message + Default>(

@@ -44,7 +44,7 @@ pub enum ServeError {
     /// The address cannot be bound.
     #[error(
         "cannot listen on {host}:{port} (`grpc.host`, `grpc.port`): {}",
-        config::not_bound("grpc", "port", .cause)
+        config::bind_error("grpc", "port", .cause)
     )]
     Bind {
         /// The configured host.
@@ -196,7 +196,7 @@ fn common(
             shutdown: shutdown.clone(),
         },
         guard: authenticator.map(|one| Guard::new(one, Frontend::Grpc, config, &gateway)),
-        anonymous: Arc::new(Caller::unknown(Frontend::Grpc, &config.multi_tenancy)),
+        anonymous: Arc::new(Caller::unauthenticated(Frontend::Grpc, &config.multi_tenancy)),
         proxies: Proxies::new(config, config.grpc.proxy_protocol),
         gateway,
         fleet,

@@ -227,13 +227,13 @@ async fn sniff(
             if bytes.len() >= PREFACE.len() {
                 return Ok(Protocol::Http2);
             }
-            proxies::more(stream, &mut bytes, PREFACE.len()).await?;
+            proxies::read_more(stream, &mut bytes, PREFACE.len()).await?;
         }
     };
     let protocol = if timeout.is_zero() {
         sniffing.await?
     } else {
-        tokio::time::timeout(timeout, sniffing).await.unwrap_or(Err(Refused::Late))?
+        tokio::time::timeout(timeout, sniffing).await.unwrap_or(Err(Refused::TimedOut))?
     };
     Ok((protocol, bytes.freeze()))
 }
@@ -294,7 +294,7 @@ where
         context.admit(opened, thread, permit);
     // Its own task, so that requests do not poll the futures below and it runs only on its own
     // wakeups. `jobs_body` treats those as signs of the client.
-    let connection = task::spawn_here(http.call((io, protocol, Some(client))));
+    let connection = task::spawn_local(http.call((io, protocol, Some(client))));
     let session = async {
         let drain = context.lifecycle.drains();
         match control {

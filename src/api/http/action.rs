@@ -93,7 +93,7 @@ impl Call<'_> {
 
     fn style(&self) -> Style {
         let fields = library::fields(self.request.headers(), self.frontend.exact);
-        Style { keys: self.response_format.keys, members: fields }
+        Style { keys: self.response_format.keys, fields: fields }
     }
 
     /// A JSON response.
@@ -146,7 +146,7 @@ impl Call<'_> {
             },
             Action::Fleet => self.fleet(),
             Action::OpenApi => {
-                let document = self.frontend.description.clone();
+                let document = self.frontend.openapi.clone();
                 Ok(HttpResponse::Ok().content_type(media::JSON).body(document))
             }
             Action::Status => {

@@ -84,7 +84,9 @@ pub(super) async fn handle(
 
 /// The connection's peer, for the request log.
 fn client<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> &'a Arc<Client> {
-    request.conn_data::<Connection>().map_or(&frontend.nobody, |connection| &connection.client)
+    request
+        .conn_data::<Connection>()
+        .map_or(&frontend.unknown_client, |connection| &connection.client)
 }
 
 fn begin(request: &HttpRequest, frontend: &Frontend) -> LoggedCall {

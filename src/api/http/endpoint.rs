@@ -28,7 +28,7 @@ pub(super) struct Endpoint {
     /// What it does.
     pub(super) action: Action,
     /// Whether it is newer than 8.6.
-    pub(super) newer: bool,
+    pub(super) after_8_6: bool,
 }
 
 /// The body that an endpoint accepts.

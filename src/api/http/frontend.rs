@@ -44,7 +44,7 @@ pub(super) struct Frontend {
     /// The prefix of all paths.
     pub(super) base: BasePath,
     /// The OpenAPI document.
-    pub(super) description: Bytes,
+    pub(super) openapi: Bytes,
     /// The caller of requests that are not authenticated.
     pub(super) anonymous: Arc<Caller>,
     /// `None` without authentication.
@@ -71,7 +71,7 @@ pub(super) struct Frontend {
     pub(super) forwarder: Option<Forwarder>,
     pub(super) metrics: Arc<HttpMetrics>,
     /// The client in the request log for a request whose connection is unknown.
-    pub(super) nobody: Arc<Client>,
+    pub(super) unknown_client: Arc<Client>,
 }
 
 impl Frontend {
@@ -117,9 +117,9 @@ impl Frontend {
             router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), exact)
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),
-            description: openapi::document(&config.rest.base_path),
+            openapi: openapi::document(&config.rest.base_path),
             pages: Pages::new(needs_credentials, &config.rest.allowed_origins),
-            anonymous: Arc::new(Caller::unknown(Rest, &config.multi_tenancy)),
+            anonymous: Arc::new(Caller::unauthenticated(Rest, &config.multi_tenancy)),
             guard,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             calls_max: config.limits.calls_per_connection,
@@ -136,7 +136,7 @@ impl Frontend {
             },
             documents: Arc::new(Store::open(&config.documents)?),
             metrics,
-            nobody: Client::new(0, None, None),
+            unknown_client: Client::new(0, None, None),
         })
     }
 }

@@ -3,7 +3,7 @@
 
 use actix_web::http::header::{self, HeaderMap};
 
-use super::json::Members;
+use super::json::Fields;
 
 /// The user agent prefix of clients up to 8.7.
 const ZEEBE: &str = "zeebe-client-java/";
@@ -15,21 +15,21 @@ type Version = (u32, u32, u32);
 
 /// The version ranges of clients that fail on unknown fields, and the fields that they support.
 /// Observed by sending the published clients jobs and a decision with and without each field.
-const STRICT: [(Version, Version, Members); 4] = [
-    ((8, 6, 0), (8, 6, 0), Members::Of8_6_0),
-    ((8, 6, 1), (8, 6, 15), Members::Of8_6_1),
-    ((8, 7, 0), (8, 7, 15), Members::Of8_6_1),
-    ((8, 8, 0), (8, 8, 1), Members::Of8_8),
+const STRICT: [(Version, Version, Fields); 4] = [
+    ((8, 6, 0), (8, 6, 0), Fields::Of8_6_0),
+    ((8, 6, 1), (8, 6, 15), Fields::Of8_6_1),
+    ((8, 7, 0), (8, 7, 15), Fields::Of8_6_1),
+    ((8, 8, 0), (8, 8, 1), Fields::Of8_8),
 ];
 
 /// The fields that the client can parse.
-pub(super) fn fields(headers: &HeaderMap, exact: bool) -> Members {
+pub(super) fn fields(headers: &HeaderMap, exact: bool) -> Fields {
     if exact {
-        return Members::Of8_6_0;
+        return Fields::Of8_6_0;
     }
-    let Some(version) = version(headers, ZEEBE) else { return Members::All };
+    let Some(version) = version(headers, ZEEBE) else { return Fields::All };
     let row = STRICT.iter().find(|(first, last, _)| (*first..=*last).contains(&version));
-    row.map_or(Members::All, |(.., fields)| *fields)
+    row.map_or(Fields::All, |(.., fields)| *fields)
 }
 
 /// Whether the client needs the body that 8.9 added to a former 204 response. Java clients from 8.9
@@ -63,11 +63,11 @@ mod tests {
     #[test]
     fn each_client_gets_the_fields_that_it_can_parse() {
         let of = |agent: &str| fields(&with(agent), false);
-        assert_eq!(of("zeebe-client-java/8.6.0"), Members::Of8_6_0);
+        assert_eq!(of("zeebe-client-java/8.6.0"), Fields::Of8_6_0);
         for strict in ["8.6.1", "8.6.15", "8.7.0", "8.7.15"] {
-            assert_eq!(of(&format!("zeebe-client-java/{strict}")), Members::Of8_6_1, "{strict}");
+            assert_eq!(of(&format!("zeebe-client-java/{strict}")), Fields::Of8_6_1, "{strict}");
         }
-        assert_eq!(of("zeebe-client-java/8.8.0"), Members::Of8_8);
+        assert_eq!(of("zeebe-client-java/8.8.0"), Fields::Of8_8);
         for other in [
             "zeebe-client-java/8.5.9",
             "zeebe-client-java/8.6.39",
@@ -79,10 +79,10 @@ mod tests {
             "curl/8.6.0",
             "",
         ] {
-            assert_eq!(of(other), Members::All, "{other}");
+            assert_eq!(of(other), Fields::All, "{other}");
         }
-        assert_eq!(fields(&HeaderMap::new(), false), Members::All);
-        assert_eq!(fields(&HeaderMap::new(), true), Members::Of8_6_0);
+        assert_eq!(fields(&HeaderMap::new(), false), Fields::All);
+        assert_eq!(fields(&HeaderMap::new(), true), Fields::Of8_6_0);
     }
 
     #[test]

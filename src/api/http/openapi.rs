@@ -174,7 +174,7 @@ pub(super) mod tests {
                 let (Some(found), true) = (found, body.is_object()) else { continue };
                 let status = step["expect"]["status"].as_u64().expect("a status");
                 // beegate serves this path, but 8.6 did not.
-                if !(found.endpoint.newer && status == 404) {
+                if !(found.endpoint.after_8_6 && status == 404) {
                     // The document does not describe authentication.
                     if status != 401 {
                         check_response(found.endpoint, status, body);

@@ -55,7 +55,7 @@ impl Router {
     /// path. With `exact`, endpoints newer than 8.6 are omitted.
     pub(super) fn new(endpoints: impl IntoIterator<Item = &'static Endpoint>, exact: bool) -> Self {
         let mut by_length: Vec<Vec<Row>> = Vec::new();
-        let served = endpoints.into_iter().enumerate().filter(|(_, e)| !(exact && e.newer));
+        let served = endpoints.into_iter().enumerate().filter(|(_, e)| !(exact && e.after_8_6));
         for (index, endpoint) in served {
             let segments: Vec<Segment> = split(endpoint.path).map(segment).collect();
             if by_length.len() <= segments.len() {
@@ -188,7 +188,9 @@ impl Row {
             match expected {
                 Segment::Literal(literal) if *literal == given => {}
                 // `search` is an operation, never an id.
-                Segment::Variable(_) if given == "search" && self.endpoint.newer => return None,
+                Segment::Variable(_) if given == "search" && self.endpoint.after_8_6 => {
+                    return None;
+                }
                 Segment::Variable(name) if !given.is_empty() => {
                     *variables.get_mut(free.next()?)? = Some((*name, given));
                 }

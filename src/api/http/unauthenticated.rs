@@ -31,7 +31,7 @@ const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
 /// A 401, or a 503 if the credentials could not be checked.
 pub(super) fn problem(refusal: Refusal) -> Problem {
-    let (status, title) = match refusal.is_overload() {
+    let (status, title) = match refusal.is_unavailable() {
         true => (StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable"),
         false => (StatusCode::UNAUTHORIZED, "Unauthorized"),
     };
@@ -43,7 +43,7 @@ pub(super) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResp
     let mut response = problem(*refusal).response(path);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, PROBLEM);
-    if refusal.is_overload() {
+    if refusal.is_unavailable() {
         headers.insert(header::RETRY_AFTER, RETRY_AFTER);
     } else if let Some(challenge) = guard.challenge() {
         headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(challenge));

@@ -9,5 +9,5 @@ mod header;
 mod opening;
 mod trusted;
 
-pub(crate) use opening::{Early, Opening, Refused, more, open};
+pub(crate) use opening::{Early, Opening, Refused, open, read_more};
 pub(crate) use trusted::Proxies;

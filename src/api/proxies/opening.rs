@@ -28,20 +28,20 @@ pub(crate) struct Opening {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refused {
     /// The header did not arrive in time.
-    Late,
+    TimedOut,
     /// The header is invalid, missing, or from an untrusted peer.
     Header,
     /// The connection closed.
-    Ended,
+    Closed,
 }
 
 impl Refused {
     /// The reason for the metrics. A client that disconnects is not counted.
     pub(crate) fn reason(self) -> Option<Reason> {
         match self {
-            Self::Late => Some(Reason::SlowHeaders),
+            Self::TimedOut => Some(Reason::SlowHeaders),
             Self::Header => Some(Reason::ProxyProtocol),
-            Self::Ended => None,
+            Self::Closed => None,
         }
     }
 }
@@ -70,7 +70,7 @@ pub(crate) async fn open(
     if timeout.is_zero() {
         return reading.await;
     }
-    tokio::time::timeout(timeout, reading).await.unwrap_or(Err(Refused::Late))
+    tokio::time::timeout(timeout, reading).await.unwrap_or(Err(Refused::TimedOut))
 }
 
 async fn read(stream: &TcpStream, peer: SocketAddr, required: bool) -> Result<Opening, Refused> {
@@ -87,12 +87,12 @@ async fn read(stream: &TcpStream, peer: SocketAddr, required: bool) -> Result<Op
             Read::Absent | Read::Invalid => return Err(Refused::Header),
             Read::Incomplete => {}
         }
-        more(stream, &mut bytes, LENGTH_MAX).await?;
+        read_more(stream, &mut bytes, LENGTH_MAX).await?;
     }
 }
 
 /// Waits for data and appends it, up to a total of `max` bytes.
-pub(crate) async fn more(
+pub(crate) async fn read_more(
     stream: &TcpStream,
     bytes: &mut BytesMut,
     max: usize,
@@ -103,15 +103,15 @@ pub(crate) async fn more(
         return Err(Refused::Header);
     };
     loop {
-        stream.readable().await.map_err(|_| Refused::Ended)?;
+        stream.readable().await.map_err(|_| Refused::Closed)?;
         match stream.try_read(free) {
-            Ok(0) => return Err(Refused::Ended),
+            Ok(0) => return Err(Refused::Closed),
             Ok(count) => {
                 bytes.extend_from_slice(free.get(..count).unwrap_or_default());
                 return Ok(());
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(_gone) => return Err(Refused::Ended),
+            Err(_gone) => return Err(Refused::Closed),
         }
     }
 }

@@ -115,7 +115,7 @@ impl Refusal {
     /// Whether the credentials could not be checked, as opposed to being invalid. The status is
     /// then UNAVAILABLE or 503 instead of UNAUTHENTICATED or 401.
     #[must_use]
-    pub fn is_overload(self) -> bool {
+    pub fn is_unavailable(self) -> bool {
         matches!(self.reason(), "busy" | "unavailable")
     }
 

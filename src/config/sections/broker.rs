@@ -28,13 +28,13 @@ pub struct Broker {
 impl Broker {
     /// Whether searches are available. They need a single broker that has all the data.
     #[must_use]
-    pub const fn is_searched(&self) -> bool {
+    pub const fn has_search(&self) -> bool {
         self.finished_instances > 0 && self.cluster_size == 1
     }
 
     /// Whether the broker records events for searches, exporters and subscribers.
     #[must_use]
-    pub fn keeps_records(&self) -> bool {
-        self.is_searched() || !self.export_to.is_empty()
+    pub fn records_events(&self) -> bool {
+        self.has_search() || !self.export_to.is_empty()
     }
 }

@@ -23,7 +23,7 @@ pub struct Fleet {
     pub cluster_id: String,
     pub secret: String,
     #[serde(rename = "admit_unproven")]
-    pub admit_unproven: bool,
+    pub admit_unauthenticated: bool,
     pub member_id: String,
     pub rack_id: String,
     pub internal_load_balancing: bool,

@@ -18,5 +18,5 @@ pub struct Idempotency {
     #[serde(with = "value::size")]
     pub bytes: usize,
     #[serde(with = "value::duration", rename = "patience")]
-    pub patience: Duration,
+    pub late_response_timeout: Duration,
 }

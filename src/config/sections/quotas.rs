@@ -30,15 +30,15 @@ impl Quotas {
     ///
     /// # Errors
     /// A message about the first invalid entry.
-    pub fn of_clients(&self) -> Result<Vec<(String, Quota)>, String> {
+    pub fn client_overrides(&self) -> Result<Vec<(String, Quota)>, String> {
         self.clients.iter().map(|entry| read("quotas.clients", entry, self.client)).collect()
     }
 
     /// The tenants that have an override, each with its quota.
     ///
     /// # Errors
-    /// As [`Quotas::of_clients`].
-    pub fn of_tenants(&self) -> Result<Vec<(String, Quota)>, String> {
+    /// As [`Quotas::client_overrides`].
+    pub fn tenant_overrides(&self) -> Result<Vec<(String, Quota)>, String> {
         self.tenants.iter().map(|entry| read("quotas.tenants", entry, self.tenant)).collect()
     }
 }

@@ -50,7 +50,7 @@ impl Merge {
 
 /// Explains why the port `table.name` cannot be bound, and how to choose another.
 #[must_use]
-pub fn not_bound(table: &str, name: &str, cause: &Error) -> String {
+pub fn bind_error(table: &str, name: &str, cause: &Error) -> String {
     let help = match cause.kind() {
         ErrorKind::AddrInUse => format!(
             "; the port is in use: --set {table}.{name}=N uses port N, --set port_offset=1 \
@@ -100,12 +100,12 @@ mod tests {
 
     #[test]
     fn a_bind_error_suggests_alternatives() {
-        let message = not_bound("grpc", "port", &ErrorKind::AddrInUse.into());
+        let message = bind_error("grpc", "port", &ErrorKind::AddrInUse.into());
         assert!(
             message.contains("--set grpc.port=N") && message.contains("port_offset=1"),
             "{message}"
         );
         assert!(!message.contains('\n'));
-        assert_eq!(not_bound("a", "b", &ErrorKind::TimedOut.into()), "timed out");
+        assert_eq!(bind_error("a", "b", &ErrorKind::TimedOut.into()), "timed out");
     }
 }

@@ -22,8 +22,8 @@ impl Config {
         self.validate_broker(&mut errors);
         self.validate_cluster(&mut errors);
         self.validate_limits(&mut errors);
-        errors.extend(self.quotas.of_clients().err());
-        errors.extend(self.quotas.of_tenants().err());
+        errors.extend(self.quotas.client_overrides().err());
+        errors.extend(self.quotas.tenant_overrides().err());
         self.validate_documents(&mut errors);
         self.validate_logs(&mut errors);
         self.validate_tls(&mut errors);

@@ -4,7 +4,8 @@
 
 use beegate_model::{ChangeStatus, ConfigurationView, PartitionId};
 use beegate_wire::configuration::{
-    self, ChangeStatus as Status, ClusterTopology, ConfigurationError, Requests, RoutingState,
+    self, ChangeStatus as Status, ClusterTopology, ConfigurationError, RequestPartitions,
+    RoutingState,
 };
 
 /// The cluster configuration of one partition group.
@@ -13,7 +14,7 @@ pub struct Configuration {
     /// The decoded message.
     pub topology: ClusterTopology,
     /// The partitions that accept commands without a key.
-    requests: Option<Requests>,
+    requests: Option<RequestPartitions>,
 }
 
 impl Configuration {
@@ -35,7 +36,7 @@ impl Configuration {
     ///
     /// # Errors
     /// The routing state is malformed.
-    pub fn of_group(routing: &RoutingState) -> Result<Self, ConfigurationError> {
+    pub fn for_group(routing: &RoutingState) -> Result<Self, ConfigurationError> {
         Self::new(ClusterTopology { routing_state: Some(routing.clone()), ..Default::default() })
     }
 
@@ -51,7 +52,7 @@ impl Configuration {
     /// lists none of them.
     pub fn active(&self, announced: impl Iterator<Item = PartitionId>) -> Option<Vec<PartitionId>> {
         let requests = self.requests.as_ref()?;
-        let mut active: Vec<_> = announced.filter(|id| requests.reach(*id)).collect();
+        let mut active: Vec<_> = announced.filter(|id| requests.accepts(*id)).collect();
         active.sort_unstable();
         (!active.is_empty()).then_some(active)
     }

@@ -77,7 +77,7 @@ impl BrokerDirectory {
 
     /// Creates an empty directory for a non-default partition group.
     #[must_use]
-    pub fn of_group(group: &str) -> Self {
+    pub fn for_group(group: &str) -> Self {
         Self { property: Some(broker_info::property_of(group)), ..Self::default() }
     }
 
@@ -141,7 +141,7 @@ impl BrokerDirectory {
             return known.id;
         }
         let is_free = |id: &BrokerId| self.brokers.iter().all(|known| known.id != *id);
-        node.namesakes().find(is_free).unwrap_or(node)
+        node.with_same_node().find(is_free).unwrap_or(node)
     }
 
     /// Removes a broker. Its partitions and the cluster's dimensions remain.

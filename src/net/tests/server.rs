@@ -190,7 +190,7 @@ async fn a_helper_serves_every_second_connection() {
     handlers.on("helped", |_: Message, responder: Responder| {
         responder.reply(vec![u8::from(std::thread::current().name() == Some("helper"))].into());
     });
-    let listener = listener.helped_by(vec![helper.handle().clone()]);
+    let listener = listener.with_runtimes(vec![helper.handle().clone()]);
     let (options, stop) = (ServeOptions::default(), CancellationToken::new());
     tokio::spawn(listener.serve(endpoint(address.port), Arc::new(handlers), options, stop));
     let (messenger, mut helped) = (Messenger::new(endpoint(1), Default::default()), Vec::new());

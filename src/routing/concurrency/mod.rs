@@ -51,7 +51,7 @@ pub enum Feedback {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Window {
-    began: Option<Millis>,
+    started_at: Option<Millis>,
     /// The highest number of commands in flight when one of them ended.
     peak: usize,
     ended: u32,
@@ -78,7 +78,7 @@ impl Concurrency {
     /// if it changed.
     pub fn record(&mut self, feedback: Feedback, in_flight: usize, now: Millis) -> Option<usize> {
         let window = &mut self.window;
-        let began = *window.began.get_or_insert(now);
+        let began = *window.started_at.get_or_insert(now);
         window.peak = window.peak.max(in_flight);
         window.ended = window.ended.saturating_add(1);
         if feedback == Feedback::Refused {
@@ -100,14 +100,14 @@ impl Concurrency {
 
     /// Whether the limit is below the maximum.
     #[must_use]
-    pub fn limits(&self) -> bool {
+    pub fn is_limited(&self) -> bool {
         self.limit < self.max
     }
 
     /// Lifts the limit if the leader has rejected nothing for a while. Returns the new limit if it
     /// changed.
     pub fn expire_limit(&mut self, now: Millis) -> Option<usize> {
-        if !self.limits() || now < self.last_refusal + LIMIT_TTL {
+        if !self.is_limited() || now < self.last_refusal + LIMIT_TTL {
             return None;
         }
         self.limit = self.max;

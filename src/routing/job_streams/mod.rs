@@ -62,7 +62,7 @@ impl JobStreams {
 
     /// The stream's parameters, for registering it with a broker.
     #[must_use]
-    pub fn shape(&self, stream: Uuid) -> Option<&StreamJobs> {
+    pub fn params(&self, stream: Uuid) -> Option<&StreamJobs> {
         self.streams.get(&stream).map(|stream| &stream.shape)
     }
 

@@ -8,7 +8,7 @@ use beegate_model::MemberId;
 
 fn shape(worker: &str) -> StreamJobs {
     StreamJobs {
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         job_type: "t".into(),
         worker: worker.into(),
         timeout_ms: 1000,

@@ -172,7 +172,7 @@ impl LongPolls {
         let todo = if new.max_jobs > 0 { queue.next_pass(&self.ring) } else { Vec::new() };
         let poll = Poll {
             queue: new.queue.clone(),
-            params: new.terms,
+            params: new.params,
             wait: new.wait,
             remaining: new.max_jobs,
             requested: 0,

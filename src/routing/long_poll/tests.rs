@@ -11,7 +11,7 @@ fn queue(job_type: &str) -> QueueKey {
 }
 
 fn poll(max_jobs: i32, wait: Wait) -> NewPoll {
-    NewPoll { queue: queue("t"), terms: 0, max_jobs, wait }
+    NewPoll { queue: queue("t"), params: 0, max_jobs, wait }
 }
 
 fn partitions(count: u16) -> Vec<PartitionId> {
@@ -225,7 +225,9 @@ fn concurrency_grows_while_a_partition_returns_jobs() {
     polls.set_partitions(partitions(1), Millis(0), &mut Vec::new());
     for terms in 0..100 {
         let mut out = Vec::new();
-        polls.arrive(NewPoll { terms, ..poll(1, Wait::For(NEVER)) }, Millis(0), &mut out).unwrap();
+        polls
+            .arrive(NewPoll { params: terms, ..poll(1, Wait::For(NEVER)) }, Millis(0), &mut out)
+            .unwrap();
         respond_all_empty(&mut polls, out, 0);
     }
     let mut out = outputs(|out| polls.notified("t", &[], Millis(1), out));
@@ -318,7 +320,7 @@ fn late_jobs_go_to_an_equivalent_poll_or_are_yielded() {
     let (first, out) = arrive(&mut polls, 2, Wait::For(NEVER), 0);
     let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let mut other = poll(1, Wait::For(NEVER));
-    other.terms = 7;
+    other.params = 7;
     polls.arrive(other, Millis(1), &mut Vec::new()).unwrap();
     let (successor, _) = arrive(&mut polls, 1, Wait::For(NEVER), 1);
     polls.cancel(first, Millis(2), &mut Vec::new());

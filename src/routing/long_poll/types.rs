@@ -34,7 +34,7 @@ pub struct NewPoll {
     pub queue: QueueKey,
     /// Equal for polls whose activated jobs are interchangeable: same worker, job timeout,
     /// variables and authorization.
-    pub terms: u64,
+    pub params: u64,
     /// Maximum number of jobs. Below 1, the poll sends no requests and only waits.
     pub max_jobs: i32,
     /// How long it waits.

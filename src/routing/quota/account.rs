@@ -49,7 +49,7 @@ pub struct Account {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AccountStats {
     /// The limits.
-    pub terms: QuotaLimits,
+    pub limits: QuotaLimits,
     /// Open calls.
     pub open_calls: u32,
     /// Open job streams.
@@ -59,7 +59,7 @@ pub struct AccountStats {
     /// Calls that were exempt from quotas.
     pub exempt: u64,
     /// Calls and streams over a quota, by measure, whether or not they were rejected.
-    pub over: [u64; Measure::ALL.len()],
+    pub exceeded: [u64; Measure::ALL.len()],
 }
 
 impl Account {
@@ -161,12 +161,12 @@ impl Account {
     #[must_use]
     pub fn stats(&self) -> AccountStats {
         AccountStats {
-            terms: self.limits(),
+            limits: self.limits(),
             open_calls: self.open_calls.load(Relaxed),
             open_streams: self.open_streams.load(Relaxed),
             admitted: self.admitted.load(Relaxed),
             exempt: self.exempt.load(Relaxed),
-            over: std::array::from_fn(|at| {
+            exceeded: std::array::from_fn(|at| {
                 self.refused.get(at).map_or(0, |count| count.load(Relaxed))
             }),
         }

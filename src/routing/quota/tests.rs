@@ -93,7 +93,7 @@ proptest! {
             let account = accounts.of(source, &name, now);
             let shared = account.source() == Source::Shared;
             prop_assert!(shared || account.belongs_to(source, &name));
-            prop_assert_eq!(account.stats().terms == special, name == "zz");
+            prop_assert_eq!(account.stats().limits == special, name == "zz");
             prop_assert!(accounts.count() <= FEW + 3, "the configured name, from three sources");
             prop_assert_eq!(accounts.iter().count(), accounts.count() + 1);
             if keep {
@@ -123,7 +123,7 @@ fn open_calls_and_streams_are_counted_until_they_end() {
     let _stream = account.enter(Use::Stream, NOW).expect("capacity was released");
     let stats = account.stats();
     assert_eq!((stats.open_calls, stats.open_streams), (2, 1));
-    assert_eq!((stats.admitted, stats.over), (5, [0, 1, 1]));
+    assert_eq!((stats.admitted, stats.exceeded), (5, [0, 1, 1]));
 }
 
 #[test]

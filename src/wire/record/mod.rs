@@ -46,8 +46,8 @@ pub use job::{
 };
 pub use message::{MessageCorrelationRecord, MessageRecord};
 pub use process_instance::{
-    ActivateInstruction, BusinessIdRecord, CreatedNames, CreationInstructions, MappingInstruction,
-    ModificationByElement, MoveInstruction, ProcessInstanceCreationRecord,
+    ActivateInstruction, BusinessIdRecord, CreationInstructions, CreationLabels,
+    MappingInstruction, ModificationByElement, MoveInstruction, ProcessInstanceCreationRecord,
     ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,
     ProcessInstanceResultRecord, RuntimeInstruction, StartInstruction, TerminateByElement,
     TerminateInstruction, VariableInstruction,

@@ -89,7 +89,7 @@ record! {
     }
 
     /// The tags (8.8) and business id (8.9) in a creation or result record.
-    pub struct CreatedNames {
+    pub struct CreationLabels {
         tags: Vec<String> = "tags" or Vec::new();
         business_id: String = "businessId" or String::new();
     }

@@ -19,7 +19,7 @@ async fn dial(address: &Address, secured_by: Option<&tempfile::TempDir>) -> Resu
         EndpointOptions { connect_timeout: Duration::from_secs(10), frame_bytes_max: 1 << 20 };
     let endpoint =
         beegate::net::Endpoint::new("zeebe-cluster", Address::new("127.0.0.1", 1), options);
-    endpoint.secured(tls).dial(address).await.map(drop)
+    endpoint.with_tls(tls).dial(address).await.map(drop)
 }
 
 #[test]

@@ -199,7 +199,7 @@ fn configuration_with_every_field() {
     assert_eq!((&*next.member_id, &next.step), ("1", &Some(Step::PartitionJoin(join))));
     let routing = full.routing_state.as_ref().unwrap();
     assert_eq!(routing.version, 4);
-    let listed = config::Requests::Listed(vec![1, 2, 3]);
+    let listed = config::RequestPartitions::Listed(vec![1, 2, 3]);
     assert_eq!(routing.requests(), Ok(Some(listed)));
     assert_eq!(full.correlation_partitions(), Some(3));
 }

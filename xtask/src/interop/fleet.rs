@@ -18,7 +18,7 @@ const SIZE: usize = 3;
 /// The duration of load before, between and after the restarts.
 const PAUSE: Duration = Duration::from_secs(2);
 /// The time limit for membership changes to propagate on two busy cores.
-const NEWS: Duration = Duration::from_secs(30);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Long enough for the load balancer to notice that a gateway is draining.
 const SETTINGS: &[&str] = &[
     "fleet.cluster_id=interop",
@@ -58,25 +58,28 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     let places = (0..SIZE).map(|_| Ports::free()).collect::<Result<Vec<_>>>()?;
     let mut gateways =
         (0..SIZE).map(|place| start(place, places[place])).collect::<Result<Vec<_>>>()?;
-    let found = xtask::until("three gateways that have discovered each other", NEWS, || {
-        knows(&gateways, SIZE)
-    })?;
+    let found = xtask::until(
+        "three gateways that have discovered each other",
+        PROPAGATION_TIMEOUT,
+        || knows(&gateways, SIZE),
+    )?;
     println!("three gateways discovered each other after {:.1} s", found.as_secs_f64());
     agree(&gateways)?;
     let (balancer, [port, _]) = Proxy::haproxy("fleet", &places)?;
     let mut load = Load::start(&mut tours.script("fleet.py"), port)?;
     std::thread::sleep(PAUSE);
 
-    load.tell("kill")?;
+    load.notify("kill")?;
     gateways[0].kill()?;
     let rest = &gateways[1..];
-    let left = xtask::until("two gateways that have removed the killed one", NEWS, || {
-        knows(rest, SIZE - 1)
-    })?;
+    let left =
+        xtask::until("two gateways that have removed the killed one", PROPAGATION_TIMEOUT, || {
+            knows(rest, SIZE - 1)
+        })?;
     println!("no client is directed to the killed gateway after {:.1} s", left.as_secs_f64());
     agree(rest)?;
     gateways[0] = start(0, places[0])?;
-    xtask::until("the fleet", NEWS, || knows(&gateways, SIZE))?;
+    xtask::until("the fleet", PROPAGATION_TIMEOUT, || knows(&gateways, SIZE))?;
     std::thread::sleep(PAUSE);
 
     for (place, ports) in places.iter().enumerate() {
@@ -85,7 +88,7 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
         let took = old.stop()?;
         println!("a gateway exited within {:.1} s of SIGTERM", took.as_secs_f64());
         gateways.insert(place, start(place, *ports)?);
-        xtask::until("the fleet", NEWS, || knows(&gateways, SIZE))?;
+        xtask::until("the fleet", PROPAGATION_TIMEOUT, || knows(&gateways, SIZE))?;
         std::thread::sleep(PAUSE);
     }
     load.end()?;

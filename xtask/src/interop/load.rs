@@ -26,7 +26,7 @@ impl Load {
     }
 
     /// Sends the script a line, and waits for its acknowledgement.
-    pub(super) fn tell(&mut self, line: &str) -> Result<()> {
+    pub(super) fn notify(&mut self, line: &str) -> Result<()> {
         writeln!(self.child.stdin.as_mut().context("no input")?, "{line}")?;
         self.expect("noted")
     }

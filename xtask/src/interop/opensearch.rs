@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::gateway::{self, Behind, Gateway, ask};
 use crate::{cache, ports, root, run, skipped};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// A search returns at most 10,000 documents.
 const INSTANCES: usize = 50;
 const MODELS: [&str; 3] = [
@@ -98,7 +98,7 @@ async fn work(gateway: &Gateway) -> Result<()> {
             // Other partitions may receive the process a moment later.
             let began = Instant::now();
             while let Err(error) = client.create_process_instance(request.clone()).await {
-                ensure!(began.elapsed() < PATIENCE, "{error}");
+                ensure!(began.elapsed() < TIMEOUT, "{error}");
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         }
@@ -135,7 +135,7 @@ fn compare(server: &Server, file: &Path) -> Result<()> {
             println!("{count} documents, as in the file: {}", types.join(", "));
             return Ok(());
         }
-        if began.elapsed() > PATIENCE {
+        if began.elapsed() > TIMEOUT {
             for (kind, expected) in &expected {
                 let found = found.get(kind).map_or(0, BTreeMap::len);
                 eprintln!("{kind}: {found} documents of {}", expected.len());
@@ -209,8 +209,8 @@ impl Server {
             .stdout(std::fs::File::create(cache()?.join("opensearch.log"))?);
         self.child = Some(command.spawn().context("cannot start OpenSearch")?);
         let began = Instant::now();
-        while ask("GET", self.port, "/", PATIENCE).is_err() {
-            ensure!(began.elapsed() < PATIENCE, "no OpenSearch; see opensearch.log in the cache");
+        while ask("GET", self.port, "/", TIMEOUT).is_err() {
+            ensure!(began.elapsed() < TIMEOUT, "no OpenSearch; see opensearch.log in the cache");
             std::thread::sleep(Duration::from_millis(200));
         }
         println!("OpenSearch responds after {:.0} s", began.elapsed().as_secs_f64());
@@ -227,11 +227,11 @@ impl Server {
 
     /// The documents found through the aliases that dashboards use.
     fn documents(&self, expected: &Documents) -> Result<Documents> {
-        ask("POST", self.port, "/_refresh", PATIENCE)?;
+        ask("POST", self.port, "/_refresh", TIMEOUT)?;
         let mut all = Documents::new();
         for kind in expected.keys() {
             let path = format!("/zeebe-record-{kind}/_search?size=10000&ignore_unavailable=true");
-            let (status, body) = ask("GET", self.port, &path, PATIENCE)?;
+            let (status, body) = ask("GET", self.port, &path, TIMEOUT)?;
             ensure!(status == 200, "{path}: {status} {body}");
             let answer: Value = serde_json::from_str(&body)?;
             let hits = answer["hits"]["hits"].as_array().context("no hits")?;

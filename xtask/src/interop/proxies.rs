@@ -28,7 +28,7 @@ const SETTINGS: [&str; 8] = [
 ];
 /// Load before and after a gateway is stopped.
 const PAUSE: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs only this suite, against an embedded broker.
 pub fn alone() -> Result<()> {
@@ -108,7 +108,7 @@ fn seen(name: &str, frontend: &str, wanted: &str) -> Result<()> {
             println!("{}: {count} entries with {frontend}{wanted}", file.display());
             return Ok(());
         }
-        ensure!(began.elapsed() < PATIENCE, "no `{frontend}…{wanted}` in {}", file.display());
+        ensure!(began.elapsed() < TIMEOUT, "no `{frontend}…{wanted}` in {}", file.display());
         std::thread::sleep(Duration::from_millis(100));
     }
 }
@@ -180,7 +180,7 @@ impl Proxy {
         let began = Instant::now();
         let asked = || gateway::get(ports[1], "/v2/topology").is_ok_and(|status| status == 200);
         while !asked() {
-            if proxy.0.try_wait()?.is_some() || began.elapsed() > PATIENCE {
+            if proxy.0.try_wait()?.is_some() || began.elapsed() > TIMEOUT {
                 bail!("{name} does not serve:\n{}", std::fs::read_to_string(&log)?);
             }
             std::thread::sleep(Duration::from_millis(50));

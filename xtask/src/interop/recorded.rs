@@ -11,7 +11,7 @@ use crate::gateway::{self, Behind, Gateway, get};
 use crate::{cache, ports, root};
 
 /// The startup timeout of the identity provider.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs only this suite.
 pub fn alone() -> Result<()> {
@@ -89,7 +89,7 @@ impl Provider {
         let provider = Self { child, port };
         let began = Instant::now();
         while !get(port, "/realm/.well-known/openid-configuration").is_ok_and(|code| code == 200) {
-            ensure!(began.elapsed() < PATIENCE, "the provider does not respond on port {port}");
+            ensure!(began.elapsed() < TIMEOUT, "the provider does not respond on port {port}");
             std::thread::sleep(Duration::from_millis(50));
         }
         Ok(provider)

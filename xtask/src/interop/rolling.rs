@@ -14,7 +14,7 @@ use crate::cache;
 use crate::gateway::{self, Behind, Gateway, get};
 
 /// The interval of the load balancer's readiness probe.
-const LOOK: Duration = Duration::from_millis(250);
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 /// Enough for the balancer to notice.
 const SETTINGS: &[&str] = &["drain.delay=1s", "drain.timeout=20s"];
 /// Load before, between and after restarts.
@@ -69,7 +69,7 @@ fn balance(backends: Backends) -> Result<u16> {
             let up = |monitoring| get(monitoring, "/ready").is_ok_and(|status| status == 200);
             let up: Vec<_> = known.into_iter().filter(|(_, monitoring)| up(*monitoring)).collect();
             *lock(&seen) = up;
-            std::thread::sleep(LOOK);
+            std::thread::sleep(PROBE_INTERVAL);
         }
     });
     std::thread::spawn(move || {

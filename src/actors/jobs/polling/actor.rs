@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use actix::{Actor, Context, Handler, Supervised};
 
-use super::batch::{command, is_exhausted, read, terms};
+use super::batch::{command, is_exhausted, poll_params, read};
 use super::gauges::Gauges;
 use super::wait::wait;
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
@@ -210,7 +210,8 @@ impl JobActivation {
         let queue = QueueKey::new(&request.job_type, &request.tenant_ids)
             .for_caller(&request.authorization);
         let wait = wait(&config.long_polling, request.request_timeout_ms);
-        let new = NewPoll { queue, terms: terms(&request), max_jobs: request.max_jobs, wait };
+        let new =
+            NewPoll { queue, params: poll_params(&request), max_jobs: request.max_jobs, wait };
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {
                 let _waits = self.parts.waiting.enter(&request.job_type);

@@ -29,14 +29,21 @@ pub(super) fn command(request: &ActivateJobs, max_jobs: i32) -> (Bytes, Authoriz
         tenant_ids: request.tenant_ids.clone(),
         ..Default::default()
     };
-    let record = with_properties(&record.to_bytes(), &request.newer).expect("a record");
+    let record = with_properties(&record.to_bytes(), &request.extra_properties).expect("a record");
     (record, request.authorization.clone())
 }
 
 /// A hash that is equal for polls that may receive each other's jobs.
-pub(super) fn terms(request: &ActivateJobs) -> u64 {
+pub(super) fn poll_params(request: &ActivateJobs) -> u64 {
     let mut hasher = DefaultHasher::new();
-    let ActivateJobs { worker, timeout_ms, fetch_variables, authorization, newer, .. } = request;
+    let ActivateJobs {
+        worker,
+        timeout_ms,
+        fetch_variables,
+        authorization,
+        extra_properties: newer,
+        ..
+    } = request;
     (worker, timeout_ms, fetch_variables, authorization, newer).hash(&mut hasher);
     hasher.finish()
 }

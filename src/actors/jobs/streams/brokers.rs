@@ -128,7 +128,7 @@ impl JobStreamActor {
     }
 
     pub(super) fn add(&self, stream: Uuid, broker: MemberId) {
-        let Some(shape) = self.streams.shape(stream) else { return };
+        let Some(shape) = self.streams.params(stream) else { return };
         let metadata = JobStreamMetadata {
             worker: shape.worker.clone(),
             timeout: shape.timeout_ms,
@@ -137,7 +137,7 @@ impl JobStreamActor {
         };
         let Some(peer) = self.brokers.get(&broker) else { return };
         let metadata = match metadata.for_release(&shape.authorization, peer.release) {
-            Ok(metadata) => with_properties(&metadata, &shape.newer).expect("a record"),
+            Ok(metadata) => with_properties(&metadata, &shape.extra_properties).expect("a record"),
             Err(error) => return log::error!("event=stream_not_told cause=\"{error}\""),
         };
         let request = AddStreamRequest {
@@ -188,7 +188,7 @@ impl JobStreamActor {
         let subject = versions::subject(self.parts.shared.group(), subject, release);
         let (messenger, mailbox) = (self.parts.messenger.clone(), self.parts.mailbox.clone());
         self.parts.mailbox.cell().sent();
-        task::spawn_here(async move {
+        task::spawn_local(async move {
             let result = messenger.request(&address, &subject, payload, timeout).await;
             mailbox.send(ended(result));
         });

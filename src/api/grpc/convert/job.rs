@@ -24,7 +24,7 @@ pub fn activate(
     Ok(ActivateJobs {
         frontend: Frontend::Grpc,
         tenant_ids: tenants("ActivateJobs", assigned, request.tenant_ids, caller)?,
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         job_type: request.r#type,
         worker: request.worker,
         timeout_ms: request.timeout,
@@ -80,7 +80,7 @@ pub fn stream(
         worker: request.worker,
         timeout_ms: request.timeout,
         fetch_variables: request.fetch_variable,
-        newer: Vec::new(),
+        extra_properties: Vec::new(),
         tenant_ids,
         authorization: caller.authorization(),
     })

@@ -10,7 +10,7 @@ use beegate_model::{Command, CommandKind, Release, Reply, Route};
 use beegate_proto::gateway as pb;
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
-    ActivateInstruction, BusinessIdRecord, CreatedNames, MappingInstruction, MoveInstruction,
+    ActivateInstruction, BusinessIdRecord, CreationLabels, MappingInstruction, MoveInstruction,
     ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
     ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord,
     RuntimeInstruction, StartInstruction, TerminateByElement, TerminateInstruction,
@@ -71,7 +71,7 @@ pub fn create(
 /// [`GatewayError::Internal`] when the reply cannot be read.
 pub fn created(reply: &Reply) -> Result<pb::CreateProcessInstanceResponse, GatewayError> {
     let record: ProcessInstanceCreationRecord = read(reply)?;
-    let CreatedNames { tags, business_id } = read(reply)?;
+    let CreationLabels { tags, business_id } = read(reply)?;
     Ok(pb::CreateProcessInstanceResponse {
         process_definition_key: record.process_definition_key,
         bpmn_process_id: record.bpmn_process_id,
@@ -115,7 +115,7 @@ pub fn created_with_result(
     reply: &Reply,
 ) -> Result<pb::CreateProcessInstanceWithResultResponse, GatewayError> {
     let record: ProcessInstanceResultRecord = read(reply)?;
-    let CreatedNames { tags, business_id } = read(reply)?;
+    let CreationLabels { tags, business_id } = read(reply)?;
     Ok(pb::CreateProcessInstanceWithResultResponse {
         process_definition_key: record.process_definition_key,
         bpmn_process_id: record.bpmn_process_id,

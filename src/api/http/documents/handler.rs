@@ -251,7 +251,7 @@ impl Call<'_> {
 
     fn style(&self) -> Style {
         let members = library::fields(self.request.headers(), self.frontend.exact);
-        Style { keys: self.keys(), members }
+        Style { keys: self.keys(), fields: members }
     }
 
     fn media_type(&self) -> &'static str {

@@ -231,7 +231,7 @@ impl Forwarder {
         body: Outgoing,
     ) -> http::Result<Prepared> {
         let mut headers = request::headers(request, public)?;
-        if let Some(tenants) = caller.restriction().filter(|_| self.embedded) {
+        if let Some(tenants) = caller.tenant_filter().filter(|_| self.embedded) {
             headers.insert(TENANTS_HEADER, tenants.try_into()?);
         }
         let streamed = matches!(body, Outgoing::Streamed(_));

@@ -14,12 +14,12 @@ pub(in crate::http) struct Style {
     /// The JSON type of keys (rest-v2 §2).
     pub(in crate::http) keys: KeyForm,
     /// The fields that the client can parse.
-    pub(in crate::http) members: Members,
+    pub(in crate::http) fields: Fields,
 }
 
 /// A set of response fields. Some clients fail on unknown fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::http) enum Members {
+pub(in crate::http) enum Fields {
     /// All fields.
     All,
     /// The fields of 8.6.0.
@@ -32,7 +32,7 @@ pub(in crate::http) enum Members {
 
 impl Style {
     /// For documents that have neither keys nor fields newer than 8.6.
-    pub(in crate::http) const PLAIN: Self = Self { keys: KeyForm::Number, members: Members::All };
+    pub(in crate::http) const PLAIN: Self = Self { keys: KeyForm::Number, fields: Fields::All };
 }
 
 /// An object being written.
@@ -114,12 +114,12 @@ impl Object<'_> {
 
     /// Whether fields that 8.6 does not have are omitted.
     pub(in crate::http) fn exact(&self) -> bool {
-        matches!(self.style.members, Members::Of8_6_0 | Members::Of8_6_1)
+        matches!(self.style.fields, Fields::Of8_6_0 | Fields::Of8_6_1)
     }
 
     /// Whether the client tolerates any field.
     pub(in crate::http) fn all(&self) -> bool {
-        self.style.members == Members::All
+        self.style.fields == Fields::All
     }
 
     /// Whether the response includes the empty fields that clients of 8.9 and later require. A
@@ -169,16 +169,16 @@ impl Object<'_> {
 
     /// A job's key, under each name that the client can parse.
     pub(in crate::http) fn job_key(&mut self, value: i64) {
-        if matches!(self.style.members, Members::All | Members::Of8_6_0) {
+        if matches!(self.style.fields, Fields::All | Fields::Of8_6_0) {
             self.key("key", value);
         }
-        if self.style.members != Members::Of8_6_0 {
+        if self.style.fields != Fields::Of8_6_0 {
             self.key("jobKey", value);
         }
     }
 
     /// A string field that 8.6 does not have; omitted for strict clients.
-    pub(in crate::http) fn newer_text(&mut self, name: &'static str, value: &str) {
+    pub(in crate::http) fn newer_string(&mut self, name: &'static str, value: &str) {
         if !self.exact() {
             self.string(name, value);
         }
@@ -311,7 +311,7 @@ mod tests {
     fn keys_have_the_wanted_form_at_every_depth() {
         let written = |keys| {
             let mut out = String::new();
-            object(&mut out, Style { keys, members: Members::All }, |o| {
+            object(&mut out, Style { keys, fields: Fields::All }, |o| {
                 o.key("k", 1 << 53);
                 o.int("i", 5);
                 o.array("a", |items| {

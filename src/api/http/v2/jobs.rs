@@ -137,7 +137,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         max_jobs: request.max_jobs_to_activate.unwrap_or_default(),
         fetch_variables: request.fetch_variable.unwrap_or_default(),
         tenant_ids,
-        newer: properties,
+        extra_properties: properties,
         request_timeout_ms: request.request_timeout.unwrap_or_default(),
         authorization,
         max_response_bytes: None,
@@ -166,8 +166,8 @@ pub(in crate::http) fn activated(
         o.int("deadline", record.deadline);
         o.msgpack("variables", record.variables.as_msgpack())?;
         o.string("tenantId", &record.tenant_id);
-        o.newer_text("kind", &record.job_kind);
-        o.newer_text("listenerEventType", &record.job_listener_event_type);
+        o.newer_string("kind", &record.job_kind);
+        o.newer_string("listenerEventType", &record.job_listener_event_type);
         if !o.all() {
             return Ok(());
         }

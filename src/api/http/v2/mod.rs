@@ -28,12 +28,12 @@ mod user_tasks;
 
 /// An endpoint that 8.6 has.
 const fn row(method: Method, path: &'static str, body: Body, action: Action) -> Endpoint {
-    Endpoint { method, path, body, action, newer: false }
+    Endpoint { method, path, body, action, after_8_6: false }
 }
 
 /// An endpoint that 8.6 does not have, and that `compatibility.exact` therefore hides.
 const fn extra(method: Method, path: &'static str, body: Body, action: Action) -> Endpoint {
-    Endpoint { method, path, body, action, newer: true }
+    Endpoint { method, path, body, action, after_8_6: true }
 }
 
 const fn everywhere(kind: Kind, translate: Translate) -> Action {

@@ -10,7 +10,7 @@ use beegate_model::{Command, CommandKind, Release, Reply, Route, ValueType};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
-    ActivateInstruction, BusinessIdRecord, CreatedNames, MappingInstruction, MoveInstruction,
+    ActivateInstruction, BusinessIdRecord, CreationLabels, MappingInstruction, MoveInstruction,
     ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
     ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord, Record,
     RuntimeInstruction, StartInstruction, TerminateByElement, TerminateInstruction,
@@ -194,7 +194,7 @@ pub(super) fn created(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeE
     out.key("processInstanceKey", result.process_instance_key);
     out.string("tenantId", &result.tenant_id);
     out.msgpack("variables", result.variables.as_msgpack())?;
-    let CreatedNames { tags, business_id } = CreatedNames::from_bytes(&reply.value)?;
+    let CreationLabels { tags, business_id } = CreationLabels::from_bytes(&reply.value)?;
     if out.all() {
         out.strings("tags", &tags);
         out.string_or_null("businessId", &business_id);

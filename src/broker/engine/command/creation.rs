@@ -11,7 +11,7 @@ use beegate_bpmn::ElementIndex;
 use beegate_model::intent::process_instance_creation;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{
-    CreatedNames, CreationInstructions, ProcessInstanceCreationRecord, Record, RuntimeInstruction,
+    CreationInstructions, CreationLabels, ProcessInstanceCreationRecord, Record, RuntimeInstruction,
 };
 
 /// A validated creation command.
@@ -60,7 +60,7 @@ fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Re
     let starts = starts(&definition, &record)?;
     let ends_after = ends_after(&definition, command)?;
     check_size(tx, &record.variables)?;
-    let CreatedNames { tags, business_id } = CreatedNames::from_bytes(&command.value)?;
+    let CreationLabels { tags, business_id } = CreationLabels::from_bytes(&command.value)?;
     let is_named = !tags.is_empty() || !business_id.is_empty();
     let names = is_named.then(|| Box::new(Labels { tags, business_id }));
     let launch = Launch { starts, ends_after, names };

@@ -3,7 +3,7 @@
 use super::harness::{Cluster, creation, done, rejected, with_property};
 use super::models::{catch, end, flows, message, on_message, process, process_with, start, task};
 use beegate_model::{CommandKind, Key, RejectionType};
-use beegate_wire::record::{BusinessIdRecord, CreatedNames, JobRecord, MessageRecord};
+use beegate_wire::record::{BusinessIdRecord, CreationLabels, JobRecord, MessageRecord};
 use serde_json::json;
 
 #[test]
@@ -18,7 +18,7 @@ fn responses_carry_tags_and_business_id() {
             Key::NONE,
             with_property(&creation("p", json!({})), "tags", &tags),
         );
-        let (_, names): (_, CreatedNames) = done(&cluster.replies[&request]);
+        let (_, names): (_, CreationLabels) = done(&cluster.replies[&request]);
         assert_eq!(names.tags, tags);
     }
 }
