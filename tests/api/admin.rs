@@ -8,7 +8,7 @@ use beegate::actors::gateway::SessionInfo;
 use beegate::api::admin::{Lifecycle, serve_admin};
 use beegate::config::Config;
 use beegate::model::{ActivateJobs, Frontend};
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use serde_json::Value;
 
 use crate::http::{Request, Response, get};
@@ -202,7 +202,7 @@ fn sessions_report_their_open_polls() {
                 assert_eq!(first[field], Value::Null);
             }
             drop(poll);
-            let deadline = std::time::Instant::now() + PATIENCE;
+            let deadline = std::time::Instant::now() + TEST_TIMEOUT;
             while get(to, "/sessions").await.json()["open_polls"] != 0 {
                 assert!(std::time::Instant::now() < deadline, "a closed poll is still counted");
             }

@@ -39,7 +39,7 @@ impl Fixture {
         // A restarted broker reuses these ports.
         config.broker.command_port = broker.command_address().port;
         config.broker.internal_port = broker.internal_address().port;
-        let (gateway, shutdown) = setup::beside(&config, &broker).await;
+        let (gateway, shutdown) = setup::start_gateway(&config, &broker).await;
         let frontends = Frontends::open(&config, &gateway);
         Self {
             config,

@@ -17,7 +17,7 @@ use beegate::config::Config;
 use beegate::model::ErrorCode;
 use beegate::wire::Address;
 use bytes::{Buf, BufMut, Bytes};
-use harness::{PATIENCE, eventually};
+use harness::{TEST_TIMEOUT, eventually};
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 use serde_json::Value;
@@ -117,7 +117,7 @@ async fn call(channel: &Channel, path: &'static str, message: Bytes) -> Result<B
     client.ready().await.map_err(|e| Status::unavailable(e.to_string()))?;
     let path = http::uri::PathAndQuery::from_static(path);
     let call = client.unary(Request::new(message), path, Raw);
-    let response = tokio::time::timeout(PATIENCE, call).await.expect("a response in time");
+    let response = tokio::time::timeout(TEST_TIMEOUT, call).await.expect("a response in time");
     response.map(tonic::Response::into_inner)
 }
 
@@ -281,7 +281,7 @@ async fn errors_have_the_codes_of_the_table() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_ends_at_the_clients_deadline() {
     // Longer than `soon` waits, so only the client's deadline can end the call.
-    let stage = stage(|config| config.cluster.request_timeout = PATIENCE * 2).await;
+    let stage = stage(|config| config.cluster.request_timeout = TEST_TIMEOUT * 2).await;
     stage.broker.state().silent = true;
     let mut request =
         Request::new(pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() });
@@ -314,7 +314,7 @@ async fn poll(
         }
         Ok(messages)
     };
-    tokio::time::timeout(PATIENCE, all).await.expect("the poll completes in time")
+    tokio::time::timeout(TEST_TIMEOUT, all).await.expect("the poll completes in time")
 }
 
 const NO_VARIABLES: Bytes = Bytes::from_static(&[0x80]);
@@ -434,7 +434,7 @@ async fn a_second_request_message_is_refused() {
         let messages = tokio_stream::iter(vec![Bytes::new(); count]);
         let path = http::uri::PathAndQuery::from_static("/gateway_protocol.Gateway/Topology");
         let call = client.client_streaming(Request::new(messages), path, Raw);
-        tokio::time::timeout(PATIENCE, call).await.expect("a response in time")
+        tokio::time::timeout(TEST_TIMEOUT, call).await.expect("a response in time")
     };
     assert!(send(1).await.is_ok());
     let refused = send(2).await.unwrap_err();
@@ -507,10 +507,10 @@ async fn health_is_reported_until_shutdown() {
     let mut watch = client.watch(HealthCheckRequest::default()).await.unwrap().into_inner();
     assert_eq!(watch.message().await.unwrap().unwrap().status(), ServingStatus::Serving);
     stage.stop.cancel();
-    let last = tokio::time::timeout(PATIENCE, watch.message()).await.unwrap().unwrap().unwrap();
+    let last = tokio::time::timeout(TEST_TIMEOUT, watch.message()).await.unwrap().unwrap().unwrap();
     assert_eq!(last.status(), ServingStatus::NotServing);
     drop((watch, client));
     let server = stage.server.take().unwrap();
     let joined = tokio::task::spawn_blocking(move || server.join());
-    tokio::time::timeout(PATIENCE, joined).await.expect("stops in time").unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, joined).await.expect("stops in time").unwrap();
 }

@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -80,7 +80,7 @@ pub async fn exchange(to: SocketAddr, request: &[u8]) -> Response {
         }
         response
     };
-    let response = tokio::time::timeout(PATIENCE, exchange).await.expect("responds in time");
+    let response = tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("responds in time");
     parse(&response)
 }
 

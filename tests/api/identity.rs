@@ -28,7 +28,7 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
 use crate::http::{Request, Response};
-use crate::setup::{Frontends, beside, config};
+use crate::setup::{Frontends, config, start_gateway};
 use provider::Provider;
 
 const CERTS: &str = "/realm/protocol/openid-connect/certs";
@@ -54,10 +54,10 @@ fn with_fixture<F: Future<Output = ()>>(
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
     actix_rt::System::new().block_on(async {
         let provider = Provider::start(&signer(), tls).await;
-        config.authentication.timeout = harness::PATIENCE;
+        config.authentication.timeout = harness::TEST_TIMEOUT;
         configure(&mut config, &provider);
         config.validate().expect("a valid configuration");
-        let (gateway, shutdown) = beside(&config, &broker).await;
+        let (gateway, shutdown) = start_gateway(&config, &broker).await;
         let authenticator = Authenticator::start(&config).expect("starts");
         let frontends = Frontends::guarded(&config, &gateway, authenticator.clone());
         let authenticator = authenticator.expect("authentication is on");

@@ -8,7 +8,7 @@ use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
 use beegate::api::grpc::proto as pb;
 use beegate::api::server::ServerHandle;
 use beegate::config::{Config, LogFormat};
-use harness::{PATIENCE, eventually};
+use harness::{TEST_TIMEOUT, eventually};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -141,7 +141,7 @@ impl Tap {
 
     async fn line(&mut self) -> String {
         let mut line = String::new();
-        let read = tokio::time::timeout(PATIENCE, self.0.read_line(&mut line));
+        let read = tokio::time::timeout(TEST_TIMEOUT, self.0.read_line(&mut line));
         assert!(read.await.expect("a line in time").expect("reads") > 0, "the tap ended");
         line.trim_end().to_owned()
     }

@@ -10,7 +10,7 @@ use beegate::model::{
     BrokerId, BrokerView, ClusterView, Millis, PartitionHealth, PartitionId, PartitionRole,
     PartitionView, ReplicaView,
 };
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -120,7 +120,7 @@ fn instances_are_created_awaited_changed_and_cancelled() {
         assert_eq!(deployments[1]["processDefinition"]["resourceName"], "p.bpmn");
 
         // Deployments reach the other partitions after the response.
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TEST_TIMEOUT;
         for _ in 0..3 {
             let body = r#"{"processDefinitionId":"quick","awaitCompletion":true,
                 "variables":{"a":[1,2.5,null,"ü😀"],"b":{"c":true}},"fetchVariables":["a"]}"#;

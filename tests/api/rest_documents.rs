@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use beegate::config::{Config, DocumentStore};
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -288,7 +288,7 @@ async fn count_responses(to: SocketAddr, requests: &[Request]) -> usize {
             }
             true
         };
-        if !tokio::time::timeout(PATIENCE, exchange).await.expect("a response or a close") {
+        if !tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("a response or a close") {
             return sent;
         }
     }
@@ -341,7 +341,7 @@ fn a_half_closed_connection_gets_its_response() {
             stream.shutdown().await.expect("closes its half");
             let mut response = String::new();
             let read = stream.read_to_string(&mut response);
-            tokio::time::timeout(PATIENCE, read).await.expect("in time").expect("reads");
+            tokio::time::timeout(TEST_TIMEOUT, read).await.expect("in time").expect("reads");
             assert!(response.contains(expected), "{response}");
         }
     });

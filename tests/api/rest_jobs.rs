@@ -10,13 +10,13 @@ use beegate::actors::Gateway;
 use beegate::api::grpc::proto::{self as pb, gateway_client::GatewayClient};
 use beegate::broker;
 use beegate::config::Config;
-use harness::{PATIENCE, eventually};
+use harness::{TEST_TIMEOUT, eventually};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 
 use crate::http::Request;
-use crate::setup::{Frontends, beside, config};
+use crate::setup::{Frontends, config, start_gateway};
 
 const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -55,7 +55,7 @@ fn system_with<F: Future<Output = ()>>(
     config.long_polling.probe_timeout = Duration::from_secs(600);
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
     actix_rt::System::new().block_on(async {
-        let (gateway, shutdown) = beside(&config, &broker).await;
+        let (gateway, shutdown) = start_gateway(&config, &broker).await;
         let frontends = Frontends::open(&config, &gateway);
         let system = System { rest: frontends.rest, grpc: frontends.grpc, gateway };
         system.deploy().await;
@@ -100,7 +100,7 @@ impl System {
             let request = Request::new("POST", "/v2/process-instances").json(&body);
             let response = request.send(self.rest).await;
             // Deployments reach the other partitions a moment later.
-            let early = response.status == 404 && begin.elapsed() < PATIENCE;
+            let early = response.status == 404 && begin.elapsed() < TEST_TIMEOUT;
             assert!(response.status == 200 || early, "{response:?}");
             created += usize::from(response.status == 200);
         }
@@ -116,7 +116,7 @@ impl System {
     async fn collect(&self, count: usize) -> Vec<Value> {
         let (begin, mut jobs) = (Instant::now(), Vec::new());
         while jobs.len() < count {
-            assert!(begin.elapsed() < PATIENCE, "{} of {count} jobs arrived", jobs.len());
+            assert!(begin.elapsed() < TEST_TIMEOUT, "{} of {count} jobs arrived", jobs.len());
             jobs.extend(self.poll(count - jobs.len(), 200).await);
         }
         jobs
@@ -213,7 +213,7 @@ fn a_half_closed_client_still_receives_jobs() {
         assert_eq!(&probe, b"HTTP/1.1 100 Continue\r\n\r\n");
         system.create(1, &json!({})).await;
         let read = client.read_to_string(&mut response);
-        tokio::time::timeout(PATIENCE, read).await.expect("in time").expect("reads");
+        tokio::time::timeout(TEST_TIMEOUT, read).await.expect("in time").expect("reads");
         assert!(response.starts_with("HTTP/1.1 200") && response.contains("jobKey"), "{response}");
         eventually("it is delivered", || system.activations()["jobs_delivered"] != 0).await;
 
@@ -268,7 +268,7 @@ fn pollers_of_both_frontends_share_the_jobs() {
         }));
         system.create(JOBS, &json!({})).await;
         for poller in pollers {
-            tokio::time::timeout(PATIENCE, poller).await.expect("all jobs arrive").unwrap();
+            tokio::time::timeout(TEST_TIMEOUT, poller).await.expect("all jobs arrive").unwrap();
         }
         let keys = keys.lock().unwrap();
         assert_eq!(keys.len(), JOBS);

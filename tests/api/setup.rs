@@ -27,7 +27,7 @@ pub fn config() -> Config {
 }
 
 /// Starts a gateway and waits until it has discovered the broker and all partition leaders.
-pub async fn beside(config: &Config, broker: &BrokerHandle) -> (Gateway, Shutdown) {
+pub async fn start_gateway(config: &Config, broker: &BrokerHandle) -> (Gateway, Shutdown) {
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let member = MemberOptions::for_embedded_broker(broker.internal_address());
     let started = Gateway::start(config.clone(), member, metrics::Registry::default(), fatal).await;

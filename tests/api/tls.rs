@@ -34,7 +34,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::setup::{Frontends, beside, config};
+use crate::setup::{Frontends, config, start_gateway};
 
 /// A gateway with the embedded broker and TLS on every listener.
 struct Stage {
@@ -114,7 +114,7 @@ async fn start(
     authority: Authority,
     files: tempfile::TempDir,
 ) -> (Stage, Running) {
-    let (gateway, shutdown) = beside(config, broker).await;
+    let (gateway, shutdown) = start_gateway(config, broker).await;
     let frontends = Frontends::open(config, &gateway);
     let mut handles = Vec::new();
     let mut serve = |listening: Listening| {

@@ -11,7 +11,7 @@ use beegate::api::grpc::xds::proto::envoy::service::discovery::v3 as discovery;
 use beegate::api::grpc::xds::proto::google::rpc;
 use beegate::config::{AuthenticationMode, Config, User};
 use beegate::metrics;
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use prost::Message as _;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -61,7 +61,7 @@ impl XdsStream {
     }
 
     async fn recv(&mut self) -> Result<Option<DiscoveryResponse>, Status> {
-        tokio::time::timeout(PATIENCE, self.responses.message()).await.expect("in time")
+        tokio::time::timeout(TEST_TIMEOUT, self.responses.message()).await.expect("in time")
     }
 
     async fn next_response(&mut self) -> DiscoveryResponse {
@@ -109,7 +109,7 @@ async fn clients_receive_the_gateways_and_every_change() {
     config.fleet.rack_id = "zone-b".to_owned();
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
     let broker = fixture.broker.as_ref().expect("a broker");
-    let member = MemberOptions::beside(broker.internal_address());
+    let member = MemberOptions::for_embedded_broker(broker.internal_address());
     let started = Gateway::start(config, member, metrics::Registry::default(), fatal).await;
     let (other, other_stop) = started.expect("starts");
     other.fleet().serve(1, None);

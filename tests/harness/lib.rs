@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 pub use hex::{hex, unhex};
 
 /// An upper bound for any expected event, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(90);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Waits until a condition holds.
 pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
@@ -29,7 +29,7 @@ pub async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// Awaits a future with a timeout, so that a test fails instead of hanging.
 pub async fn soon<F: Future>(future: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, future).await.expect("timed out")
+    tokio::time::timeout(TEST_TIMEOUT, future).await.expect("timed out")
 }
 
 /// Backoff for a loop that polls until it gets the expected result.
@@ -39,10 +39,10 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// Waits before the next attempt, with increasing delays. Fails the test after [`PATIENCE`].
+    /// Waits before the next attempt, with increasing delays. Fails the test after [`TEST_TIMEOUT`].
     pub async fn pause(&mut self, what: &str) {
         let waited = self.since.get_or_insert_with(Instant::now).elapsed();
-        assert!(waited < PATIENCE, "after {waited:?}: {what}");
+        assert!(waited < TEST_TIMEOUT, "after {waited:?}: {what}");
         let pause = (waited / 20).clamp(Duration::from_millis(2), Duration::from_millis(50));
         tokio::time::sleep(pause).await;
     }

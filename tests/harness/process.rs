@@ -16,7 +16,7 @@ use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::{PATIENCE, Retry, soon};
+use crate::{Retry, TEST_TIMEOUT, soon};
 
 /// One mebibyte.
 pub const MIB: usize = 1 << 20;
@@ -106,11 +106,11 @@ impl Drop for Broker {
 impl Process {
     /// Starts a broker and a gateway, and waits until the gateway has discovered all leaders.
     pub async fn start(settings: &[&str]) -> Self {
-        Self::beside(Broker::start(), settings).await
+        Self::with_broker(Broker::start(), settings).await
     }
 
     /// Starts a gateway in front of an existing broker.
-    pub async fn beside(broker: Arc<Broker>, settings: &[&str]) -> Self {
+    pub async fn with_broker(broker: Arc<Broker>, settings: &[&str]) -> Self {
         let contact = format!("cluster.initial_contact_points={}", broker.contact());
         // Disable load shedding, which a busy machine would trigger. Only one test needs it.
         let settings =
@@ -228,7 +228,7 @@ impl Process {
     }
 
     /// The value of a metric for the limit `limits.request_bytes`.
-    pub async fn of_request_bytes(&self, name: &str) -> u64 {
+    pub async fn request_bytes_metric(&self, name: &str) -> u64 {
         self.metric(&format!("{name}{{limit=\"limits.request_bytes\"}}")).await
     }
 
@@ -302,7 +302,7 @@ impl Process {
         while known < 3 {
             let created = client.create_process_instance(creation(id, String::new())).await;
             known = if created.is_ok() { known + 1 } else { 0 };
-            assert!(begin.elapsed() < PATIENCE, "not deployed everywhere");
+            assert!(begin.elapsed() < TEST_TIMEOUT, "not deployed everywhere");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 
-use crate::PATIENCE;
+use crate::TEST_TIMEOUT;
 
 /// The DATA frame type.
 pub const DATA: u8 = 0;
@@ -81,7 +81,7 @@ pub struct Ended {
     /// Error code and debug data of the last GOAWAY.
     pub goaway: Option<(u32, String)>,
     /// Whether the connection was closed without a reset.
-    pub in_order: bool,
+    pub graceful: bool,
 }
 
 /// The type and stream id of each complete frame in these bytes.
@@ -147,8 +147,8 @@ impl Raw {
     /// Reads until the server closes the connection.
     pub async fn ended(&mut self) -> Ended {
         let mut bytes = Vec::new();
-        let read = tokio::time::timeout(PATIENCE, self.stream.read_to_end(&mut bytes)).await;
-        let in_order = read.expect("the server closes the connection").is_ok();
+        let read = tokio::time::timeout(TEST_TIMEOUT, self.stream.read_to_end(&mut bytes)).await;
+        let graceful = read.expect("the server closes the connection").is_ok();
         let (mut rest, mut goaway) = (&bytes[..], None);
         while let Some((head, tail)) = rest.split_at_checked(9) {
             let length =
@@ -160,13 +160,13 @@ impl Raw {
             }
             rest = tail;
         }
-        Ended { goaway, in_order }
+        Ended { goaway, graceful }
     }
 
     /// Reads the next available bytes.
     pub async fn read_some(&mut self) -> Vec<u8> {
         let mut buffer = vec![0; 16 * 1024];
-        let read = tokio::time::timeout(PATIENCE, self.stream.read(&mut buffer)).await;
+        let read = tokio::time::timeout(TEST_TIMEOUT, self.stream.read(&mut buffer)).await;
         buffer.truncate(read.expect("in time").unwrap_or(0));
         buffer
     }

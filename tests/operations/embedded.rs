@@ -5,7 +5,7 @@ use std::process::{Child, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::time::Instant;
 
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use serde_json::Value;
 
 use crate::process::{Process, address, beegate, run};
@@ -46,7 +46,7 @@ impl Events {
     /// subscribed.
     fn first(&self, gateway: &Process) -> String {
         let began = Instant::now();
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < TEST_TIMEOUT {
             let start = ["start", "order", "--variables", r#"{"orderId":"o-2","amount":1}"#];
             assert_eq!(run(beegate().args(start).args(["--address", address(&gateway.grpc)])).0, 0);
             if let Ok(line) = self.1.try_recv() {

@@ -4,7 +4,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 
 use crate::process::Process;
 
@@ -28,7 +28,7 @@ async fn threads_sleep_after_http_requests_and_serve_the_next() {
         assert!(gateway.get(&gateway.admin, "/actors").await.contains("dispatcher"));
         let (began, mut before) = (Instant::now(), 0);
         while std::mem::replace(&mut before, sleeps(&gateway)) != before {
-            assert!(began.elapsed() < PATIENCE, "a thread wakes up every second");
+            assert!(began.elapsed() < TEST_TIMEOUT, "a thread wakes up every second");
             tokio::time::sleep(Duration::from_millis(1_100)).await;
         }
         assert!(before > 0, "no such threads");

@@ -40,13 +40,13 @@ async fn the_log_and_the_admin_port_warn_unless_a_mode_is_chosen() {
     // It accepts connections but never responds, so the probe ends after the start.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let api = format!("rest.reads_from=http://{}", silent.local_addr().expect("bound"));
-    let unreachable = Process::beside(open.broker(), &[&api]).await;
+    let unreachable = Process::with_broker(open.broker(), &[&api]).await;
     let line = unreachable.logged("event=cluster_security state=unknown").await;
     assert!(line.contains("WARN") && line.contains(WARNING), "{line}");
     let status_of_api = status(&unreachable).await;
     assert_eq!(status_of_api["cluster"], "unknown");
     assert!(status_of_api["warning"].to_string().contains("cannot be reached"), "{status_of_api}");
 
-    let chosen = Process::beside(open.broker(), &["authentication.mode=none"]).await;
+    let chosen = Process::with_broker(open.broker(), &["authentication.mode=none"]).await;
     assert_eq!(status(&chosen).await["warning"], Value::Null);
 }

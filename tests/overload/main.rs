@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
 
 use harness::process::{Process, complete, creation, take};
-use harness::{PATIENCE, Retry};
+use harness::{Retry, TEST_TIMEOUT};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -125,7 +125,7 @@ async fn commands_that_queue_too_long_are_rejected_except_completions() {
     let end = Instant::now();
     while let Err(status) = worker.create_process_instance(creation("late", String::new())).await {
         assert!(
-            waited_too_long(&status) && end.elapsed() < PATIENCE,
+            waited_too_long(&status) && end.elapsed() < TEST_TIMEOUT,
             "still overloaded: {status:?}"
         );
     }

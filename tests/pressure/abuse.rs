@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
-use harness::{PATIENCE, Retry, soon};
+use harness::{Retry, TEST_TIMEOUT, soon};
 use tokio::task::JoinHandle;
 
 use crate::process::{MIB, Process, never_sent};
@@ -147,7 +147,7 @@ async fn the_strict_ping_policy_matches_the_jvm_gateway() {
     .await;
     for one in ended {
         assert_eq!(one.goaway, Some((ENHANCE_YOUR_CALM, "too_many_pings".to_owned())), "{one:?}");
-        assert!(one.in_order, "the client can read the GOAWAY");
+        assert!(one.graceful, "the client can read the GOAWAY");
     }
 }
 
@@ -267,7 +267,7 @@ async fn incomplete_requests_time_out() {
     let begin = Instant::now();
     let mut response = Vec::new();
     while !frames(&response).contains(&(HEADERS, 1)) {
-        assert!(begin.elapsed() < PATIENCE, "no response");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "no response");
         response.extend(raw.read_some().await);
     }
     assert!(raw.send(&frame(HEADERS, END_HEADERS, 3, &headers("Topology"))).await);
@@ -336,7 +336,7 @@ async fn connections_and_calls_have_limits() {
     while polls.join_next().await.is_some() {}
     let begin = Instant::now();
     while client.topology(pb::TopologyRequest {}).await.is_err() {
-        assert!(begin.elapsed() < PATIENCE, "the capacity was not released");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "the capacity was not released");
     }
 }
 
@@ -375,7 +375,7 @@ async fn connections_per_address_are_limited() {
         if raw.read_some().await.starts_with(b"HTTP/1.1 200") {
             break;
         }
-        assert!(begin.elapsed() < PATIENCE, "the capacity was not released");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "the capacity was not released");
     }
 }
 

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
-use harness::{PATIENCE, Retry};
+use harness::{Retry, TEST_TIMEOUT};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
@@ -60,7 +60,7 @@ async fn flood(process: &Process) -> (Vec<tokio::task::JoinHandle<Result<(), Sta
     }
     // Once nothing has changed for a while, every call is either rejected or waiting.
     let (mut refused, mut changed) = (0, Instant::now());
-    let quiet = |refused| if CALLS - refused > 16 { PATIENCE } else { Duration::from_secs(3) };
+    let quiet = |refused| if CALLS - refused > 16 { TEST_TIMEOUT } else { Duration::from_secs(3) };
     while changed.elapsed() < quiet(refused) {
         tokio::time::sleep(Duration::from_millis(50)).await;
         let now = calls.iter().filter(|call| call.is_finished()).count();
@@ -130,16 +130,16 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
             complete(&mut worker, key).await.expect("completes");
         }
         for call in held {
-            let ended = tokio::time::timeout(PATIENCE, call).await.expect("in time");
+            let ended = tokio::time::timeout(TEST_TIMEOUT, call).await.expect("in time");
             ended.expect("not cancelled").expect("the instance ended");
         }
     }
-    assert_eq!(process.of_request_bytes("beegate_limit_used").await, 0);
-    assert!(process.of_request_bytes("beegate_limit_refused_total").await >= 2 * 170);
+    assert_eq!(process.request_bytes_metric("beegate_limit_used").await, 0);
+    assert!(process.request_bytes_metric("beegate_limit_refused_total").await >= 2 * 170);
     // An idle gateway returns free memory to the operating system.
     let begin = Instant::now();
     while process.resident() > before + RETAINED_MAX {
-        assert!(begin.elapsed() < PATIENCE, "{} are left", process.resident());
+        assert!(begin.elapsed() < TEST_TIMEOUT, "{} are left", process.resident());
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     println!("released after {:?}: {} MiB", begin.elapsed(), process.resident() / MIB);
@@ -167,12 +167,12 @@ async fn rest_bodies_are_charged_when_announced_or_received() {
         let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connects");
         stream.write_all(&request).await.expect("sends");
         let mut response = vec![0; 4096];
-        let read = tokio::time::timeout(PATIENCE, stream.read(&mut response)).await;
+        let read = tokio::time::timeout(TEST_TIMEOUT, stream.read(&mut response)).await;
         let length = read.expect("in time").expect("a response");
         String::from_utf8_lossy(&response[..length]).into_owned()
     };
     let mut retry = Retry::default();
-    while process.of_request_bytes("beegate_limit_used").await < 7_200_000 {
+    while process.request_bytes_metric("beegate_limit_used").await < 7_200_000 {
         retry.pause("the announced bytes are not reserved").await;
     }
     let response = refused(head("Content-Length: 1000000").into_bytes()).await;
@@ -208,6 +208,6 @@ async fn rest_bodies_are_charged_when_announced_or_received() {
             break;
         }
         assert_eq!(status, 503);
-        assert!(begin.elapsed() < PATIENCE, "the reservation was not released");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "the reservation was not released");
     }
 }

@@ -47,7 +47,7 @@ async fn health(process: &Process) -> i32 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_drain_completes_every_kind_of_call() {
     let mut leaving = Process::start(&["drain.delay=2s", "drain.timeout=20s"]).await;
-    let staying = Process::beside(leaving.broker(), &[]).await;
+    let staying = Process::with_broker(leaving.broker(), &[]).await;
     leaving.deploy("work").await;
     let mut worker = staying.client().await;
     for key in take(&mut worker, "work", 100).await {

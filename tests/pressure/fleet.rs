@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use serde_json::Value;
 use tonic::transport::Channel;
 
@@ -43,7 +43,7 @@ async fn balanced(process: &Process, gateways: usize) -> Duration {
             println!("{gateways} gateways have {counts:?} after {:?}", begin.elapsed());
             return begin.elapsed();
         }
-        assert!(begin.elapsed() < PATIENCE, "{gateways} gateways have {counts:?}");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "{gateways} gateways have {counts:?}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
@@ -53,7 +53,7 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
     let broker = Broker::start();
     let mut gateways = Vec::new();
     for _ in 0..2 {
-        gateways.push(Process::beside(Arc::clone(&broker), SETTINGS).await);
+        gateways.push(Process::with_broker(Arc::clone(&broker), SETTINGS).await);
     }
     let (balancer, address) = Balancer::start().await;
     *balancer.backends.lock().expect("not poisoned") = gateways.iter().map(Backend::of).collect();
@@ -81,7 +81,7 @@ async fn gateways_that_join_get_their_share_of_old_connections() {
         .collect();
     balanced(&gateways[0], 2).await;
     for _ in 0..2 {
-        gateways.push(Process::beside(Arc::clone(&broker), SETTINGS).await);
+        gateways.push(Process::with_broker(Arc::clone(&broker), SETTINGS).await);
     }
     *balancer.backends.lock().expect("not poisoned") = gateways.iter().map(Backend::of).collect();
     balanced(&gateways[3], 4).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use beegate::api::grpc::proto as pb;
 use bytes::Bytes;
 use flate2::{Compress, Compression, FlushCompress};
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use http_body::Frame;
 use http_body_util::StreamBody;
 use tonic::Code;
@@ -49,7 +49,7 @@ async fn send_compressed(channel: &mut Channel, message: &[u8]) -> (String, Stri
         )))))
         .expect("a request");
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.expect("ready");
-    let response = tokio::time::timeout(PATIENCE, channel.call(request)).await;
+    let response = tokio::time::timeout(TEST_TIMEOUT, channel.call(request)).await;
     let response = response.expect("in time").expect("a response");
     let header = |name: &str| {
         let value = response.headers().get(name).map(|value| value.to_str().expect("a string"));
@@ -121,7 +121,7 @@ async fn pathological_documents_use_memory_proportional_to_their_size() {
             .post(format!("{}/v2/process-instances", process.rest))
             .header("content-type", "application/json")
             .body(body);
-        let response = tokio::time::timeout(PATIENCE, post.send()).await.expect("in time");
+        let response = tokio::time::timeout(TEST_TIMEOUT, post.send()).await.expect("in time");
         let status = response.expect("a response").status().as_u16();
         assert_eq!(status == 400, !is_document, "{name}: {status}");
     }

@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use harness::{PATIENCE, Retry};
+use harness::{Retry, TEST_TIMEOUT};
 use serde_json::Value;
 
 use crate::abuse::series;
@@ -31,7 +31,7 @@ async fn exchange(process: &Process, bytes: &[u8]) -> String {
             break;
         }
         response.extend(more);
-        assert!(begin.elapsed() < PATIENCE, "no response");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "no response");
     }
     String::from_utf8_lossy(&response).into_owned()
 }
@@ -95,7 +95,7 @@ async fn clients_behind_proxies_are_identified_by_their_original_address() {
         assert!(raw.send(&greeting).await);
         let (mut response, begin) = (Vec::new(), Instant::now());
         while !frames(&response).contains(&(HEADERS, 1)) {
-            assert!(begin.elapsed() < PATIENCE, "no response");
+            assert!(begin.elapsed() < TEST_TIMEOUT, "no response");
             response.extend(raw.read_some().await);
         }
         let sessions: Value = reqwest::get(format!("{}/actors", process.admin))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use harness::{PATIENCE, Retry};
+use harness::{Retry, TEST_TIMEOUT};
 use serde_json::json;
 use tokio::task::JoinSet;
 
@@ -145,7 +145,7 @@ async fn an_idle_connection_closes_with_two_goaways() {
     let mut bytes = Vec::new();
     let begin = Instant::now();
     while !frames(&bytes).contains(&(GOAWAY, 0)) || !frames(&bytes).ends_with(&[(PING, 0)]) {
-        assert!(begin.elapsed() < PATIENCE, "no GOAWAY: {:?}", frames(&bytes));
+        assert!(begin.elapsed() < TEST_TIMEOUT, "no GOAWAY: {:?}", frames(&bytes));
         let more = raw.read_some().await;
         assert!(!more.is_empty(), "closed without GOAWAY: {:?}", frames(&bytes));
         bytes.extend(more);
@@ -165,7 +165,7 @@ async fn an_idle_connection_closes_with_two_goaways() {
 async fn a_gateway_shuts_down_without_failing_a_request() {
     let settings = ["drain.delay=500ms", "drain.timeout=20s"];
     let mut leaving = Process::start(&settings).await;
-    let staying = Process::beside(leaving.broker(), &settings).await;
+    let staying = Process::with_broker(leaving.broker(), &settings).await;
     let backend = |process: &Process| Backend {
         address: process.rest.clone(),
         monitoring: process.monitoring.clone(),
@@ -202,7 +202,7 @@ async fn a_gateway_shuts_down_without_failing_a_request() {
     }
     let before = done.load(Relaxed);
     while done.load(Relaxed) < before + 50 {
-        assert!(begin.elapsed() < PATIENCE, "no gateway is serving");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "no gateway is serving");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     stop.store(true, Relaxed);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::{PATIENCE, Retry};
+use harness::{Retry, TEST_TIMEOUT};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tonic::Status;
@@ -270,14 +270,14 @@ const SETTINGS: [&str; 2] = ["drain.delay=500ms", "drain.timeout=20s"];
 
 /// Replaces a gateway, like a rolling update with a surge of one.
 async fn restart(balancer: &Balancer, mut old: Process) -> Process {
-    let new = Process::beside(old.broker(), &SETTINGS).await;
+    let new = Process::with_broker(old.broker(), &SETTINGS).await;
     balancer.replace(&Backend::of(&old), Backend::of(&new));
     let begin = Instant::now();
     old.signal("TERM");
     assert_eq!(old.ended().await, Some(0));
     println!("a gateway exited after {:?}", begin.elapsed());
     while !new.ready().await {
-        assert!(begin.elapsed() < PATIENCE, "the new gateway is not ready");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "the new gateway is not ready");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     new
@@ -286,7 +286,7 @@ async fn restart(balancer: &Balancer, mut old: Process) -> Process {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_fails_no_call_and_loses_no_job() {
     let first = Process::start(&SETTINGS).await;
-    let mut second = Process::beside(first.broker(), &SETTINGS).await;
+    let mut second = Process::with_broker(first.broker(), &SETTINGS).await;
     let mut first = first;
     first.deploy("work").await;
     let mut client = first.client().await;

@@ -44,12 +44,12 @@ impl Default for Shape {
 
 impl Shape {
     /// Parses `--brokers N --partitions N --ports N`.
-    pub fn from_words(words: &[&str]) -> Result<Self> {
-        Self::default().with_words(words)
+    pub fn from_args(words: &[&str]) -> Result<Self> {
+        Self::default().with_args(words)
     }
 
     /// Overrides fields with command-line arguments.
-    pub fn with_words(self, words: &[&str]) -> Result<Self> {
+    pub fn with_args(self, words: &[&str]) -> Result<Self> {
         let mut shape = self;
         let mut words = words.iter();
         while let Some(word) = words.next() {
@@ -223,7 +223,7 @@ pub fn up(shape: Shape) -> Result<()> {
 
 /// Stops the cluster that `up` started on the ports given by `--ports N`.
 pub fn down(words: &[&str]) -> Result<()> {
-    let stopped = stop(&folder(Shape::from_words(words)?.ports)?)?;
+    let stopped = stop(&folder(Shape::from_args(words)?.ports)?)?;
     println!("stopped {stopped} processes");
     Ok(())
 }
@@ -231,7 +231,7 @@ pub fn down(words: &[&str]) -> Result<()> {
 /// Transfers leadership of a partition in a running cluster: `PARTITION BROKER [--ports N]`.
 pub fn lead(words: &[&str]) -> Result<()> {
     let [partition, broker, options @ ..] = words else { bail!("expected PARTITION and BROKER") };
-    let shape = Shape::from_words(options)?;
+    let shape = Shape::from_args(options)?;
     control::hand_over(&shape, partition.parse()?, broker.parse()?)
 }
 

@@ -15,7 +15,7 @@ use beegate_proto::gateway as pb;
 use pb::gateway_client::GatewayClient;
 use tonic::transport::Channel;
 
-use crate::gateway::{self, Behind, Gateway};
+use crate::gateway::{self, Backend, Gateway};
 use crate::{cache, root};
 
 const STARTS: usize = 20;
@@ -49,7 +49,7 @@ pub fn run(part: Option<&str>) -> Result<()> {
 
     let mut ready = Vec::new();
     for _ in 0..STARTS {
-        let gateway = Gateway::start(&binary, Behind::Embedded, &[], log.clone())?;
+        let gateway = Gateway::start(&binary, Backend::Embedded, &[], log.clone())?;
         ready.push(gateway.ready_after.as_secs_f64() * 1000.0);
         gateway.stop()?;
     }
@@ -59,7 +59,7 @@ pub fn run(part: Option<&str>) -> Result<()> {
         "ready after exec, {STARTS} starts: {first:.1} / {median:.1} / {last:.1} ms (min/median/max)"
     );
 
-    let gateway = Gateway::start(&binary, Behind::Embedded, &[], log)?;
+    let gateway = Gateway::start(&binary, Backend::Embedded, &[], log)?;
     std::thread::sleep(Duration::from_secs(5));
     println!("RSS idle, gateway and broker: {:.1} MB", rss_mb(gateway.pid())?);
     let before = cpu(gateway.pid())?;

@@ -28,7 +28,7 @@ pub fn target_folder() -> PathBuf {
 
 /// The brokers behind a gateway.
 #[derive(Clone, Copy, Debug)]
-pub enum Behind<'a> {
+pub enum Backend<'a> {
     /// Its embedded broker.
     Embedded,
     /// Brokers with these internal addresses.
@@ -37,18 +37,18 @@ pub enum Behind<'a> {
     Nothing,
 }
 
-impl Behind<'_> {
+impl Backend<'_> {
     fn contact_points(&self) -> Vec<String> {
         match self {
             Self::Embedded => Vec::new(),
             Self::Cluster(contact_points) => contact_points.to_vec(),
-            Self::Nothing => vec![NOBODY.to_owned()],
+            Self::Nothing => vec![UNREACHABLE.to_owned()],
         }
     }
 }
 
 /// An address that nothing listens on: the port is privileged and unused.
-pub const NOBODY: &str = "127.0.0.1:1";
+pub const UNREACHABLE: &str = "127.0.0.1:1";
 
 /// The ports of a gateway. The command port belongs to its embedded broker.
 #[derive(Clone, Copy, Debug)]
@@ -94,15 +94,15 @@ pub struct Gateway {
 impl Gateway {
     /// Starts the binary on free ports and waits until it is ready. Its log goes to `log`, and
     /// `more` contains additional `--set` settings.
-    pub fn start(binary: &Path, behind: Behind, more: &[&str], log: PathBuf) -> Result<Self> {
-        Self::start_in(&[], binary, behind, more, log)
+    pub fn start(binary: &Path, behind: Backend, more: &[&str], log: PathBuf) -> Result<Self> {
+        Self::start_with_env(&[], binary, behind, more, log)
     }
 
     /// Like [`Gateway::start`], with additional environment variables.
-    pub fn start_in(
+    pub fn start_with_env(
         environment: &[(&str, &str)],
         binary: &Path,
-        behind: Behind,
+        behind: Backend,
         more: &[&str],
         log: PathBuf,
     ) -> Result<Self> {
@@ -114,7 +114,7 @@ impl Gateway {
         ports: Ports,
         environment: &[(&str, &str)],
         binary: &Path,
-        behind: Behind,
+        behind: Backend,
         more: &[&str],
         log: PathBuf,
     ) -> Result<Self> {
@@ -131,11 +131,11 @@ impl Gateway {
             "rest.keys=number".to_owned(),
         ];
         match behind {
-            Behind::Embedded => set.extend([
+            Backend::Embedded => set.extend([
                 format!("broker.command_port={command}"),
                 format!("broker.internal_port={internal}"),
             ]),
-            Behind::Cluster(_) | Behind::Nothing => set.extend([
+            Backend::Cluster(_) | Backend::Nothing => set.extend([
                 "broker.enabled=false".to_owned(),
                 "cluster.host=127.0.0.1".to_owned(),
                 format!("cluster.port={internal}"),
@@ -161,15 +161,15 @@ impl Gateway {
         let ready_after = Duration::ZERO;
         let mut gateway = Self { child, log, grpc, rest, monitoring, admin, internal, ready_after };
         let (port, path) = match behind {
-            Behind::Nothing => (rest, "/v2/topology"),
-            Behind::Embedded | Behind::Cluster(_) => (monitoring, "/ready"),
+            Backend::Nothing => (rest, "/v2/topology"),
+            Backend::Embedded | Backend::Cluster(_) => (monitoring, "/ready"),
         };
         gateway.wait_until_ready(began, port, path)?;
         Ok(gateway)
     }
 
     fn wait_until_ready(&mut self, began: Instant, port: u16, path: &str) -> Result<()> {
-        while began.elapsed() < harness::PATIENCE {
+        while began.elapsed() < harness::TEST_TIMEOUT {
             if get(port, path).is_ok_and(|status| (200..300).contains(&status)) {
                 self.ready_after = began.elapsed();
                 return Ok(());
@@ -179,7 +179,7 @@ impl Gateway {
             }
             std::thread::sleep(Duration::from_millis(1));
         }
-        bail!("not ready after {:?}:\n{}", harness::PATIENCE, self.log_text())
+        bail!("not ready after {:?}:\n{}", harness::TEST_TIMEOUT, self.log_text())
     }
 
     /// The gateway's ports. With an embedded broker, the internal port is the broker's.
@@ -258,11 +258,16 @@ fn stop_leftover(log: &Path) {
 
 /// Status of a GET on loopback.
 pub fn get(port: u16, path: &str) -> Result<u16> {
-    Ok(ask("GET", port, path, Duration::from_secs(5))?.0)
+    Ok(http_request("GET", port, path, Duration::from_secs(5))?.0)
 }
 
 /// Sends a request without a body on loopback and returns the response's status and body.
-pub fn ask(method: &str, port: u16, path: &str, timeout: Duration) -> Result<(u16, String)> {
+pub fn http_request(
+    method: &str,
+    port: u16,
+    path: &str,
+    timeout: Duration,
+) -> Result<(u16, String)> {
     let address = std::net::SocketAddr::from(([127, 0, 0, 1], port));
     let mut stream = TcpStream::connect_timeout(&address, timeout)?;
     stream.set_read_timeout(Some(timeout))?;

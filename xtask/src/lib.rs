@@ -83,7 +83,7 @@ pub fn until(
 
 /// Processes all items concurrently, which helps when the work mostly waits. All run to completion
 /// even if one fails.
-pub fn side_by_side<I: Send, T: Send>(
+pub fn concurrently<I: Send, T: Send>(
     items: impl IntoIterator<Item = I>,
     work: impl Fn(I) -> Result<T> + Sync,
 ) -> Result<Vec<T>> {

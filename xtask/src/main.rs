@@ -76,9 +76,7 @@ fn main() -> ExitCode {
         ["page"] => page::run_tour(),
         ["peers", options @ ..] => peers::run(options),
         ["shipping"] => shipping::run_tour(),
-        ["cluster", "up", options @ ..] => {
-            cluster::Shape::from_words(options).and_then(cluster::up)
-        }
+        ["cluster", "up", options @ ..] => cluster::Shape::from_args(options).and_then(cluster::up),
         ["cluster", "lead", words @ ..] => cluster::lead(words),
         ["cluster", "down", options @ ..] => cluster::down(options),
         ["faults" | "soak", ..] => run(cargo()

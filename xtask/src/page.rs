@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::gateway::{self, Behind, Gateway};
+use crate::gateway::{self, Backend, Gateway};
 use crate::interop::tours::{Target, point, python, script, url};
 use crate::{cache, run, skipped};
 
@@ -26,10 +26,10 @@ pub fn run_tour() -> Result<()> {
     };
     let python = python()?;
     let binary = gateway::build()?;
-    let open = Gateway::start(&binary, Behind::Embedded, &[], cache()?.join("page-open.log"))?;
+    let open = Gateway::start(&binary, Backend::Embedded, &[], cache()?.join("page-open.log"))?;
     let token = format!("admin.token={TOKEN}");
     let log = cache()?.join("page-guarded.log");
-    let guarded = Gateway::start(&binary, Behind::Embedded, &[&token], log)?;
+    let guarded = Gateway::start(&binary, Backend::Embedded, &[&token], log)?;
     let mut tour = script(&python, "page_tour.py");
     point(&mut tour, &Target::beegate(&open));
     tour.env("BEEGATE_PAGE_GUARDED", url(guarded.admin))

@@ -62,7 +62,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
     // JVMs start one after the other, because members that get no CPU time suspect each other.
     let start = |version: &&Version| Peers::start(version, MEMBERS, false);
     let mut clusters = versions.iter().map(start).collect::<Result<Vec<_>>>()?;
-    let rows = xtask::side_by_side(versions.iter().zip(&mut clusters), |(version, peers)| {
+    let rows = xtask::concurrently(versions.iter().zip(&mut clusters), |(version, peers)| {
         let row = unsecured(version, peers, &binary, short);
         row.map_err(|error| explain(error, version, peers))
     })?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::gateway::{Gateway, MemberOptions, SessionHandle, SessionInfo, Shutdown};
 use crate::runtime::supervise::Fatal;
-use crate::tests::{PATIENCE, eventually};
+use crate::tests::{TEST_TIMEOUT, eventually};
 use beegate_config::Config;
 use beegate_metrics as metrics;
 use beegate_model::Frontend;
@@ -84,7 +84,7 @@ async fn gateways_of_a_fleet_announce_their_load_and_shutdown() {
     one.fleet().leave();
     eventually("its draining", || seen().is_some_and(|one| one.announcement.draining)).await;
     assert!(changes.borrow_and_update().version >= 3);
-    one_stop.stop(PATIENCE).await;
+    one_stop.stop(TEST_TIMEOUT).await;
     eventually("its end", || names(&two) == ["gateway-blue-b"]).await;
     for stop in [two_stop, other_stop, alone_stop] {
         stop.stop(Duration::ZERO).await;

@@ -48,7 +48,7 @@ struct Common {
 
 impl fmt::Debug for Common {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Whole").field("paths", &self.paths).finish_non_exhaustive()
+        f.debug_struct("Gateway").field("paths", &self.paths).finish_non_exhaustive()
     }
 }
 

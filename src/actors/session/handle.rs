@@ -317,8 +317,8 @@ impl JobDeliveries {
     }
 
     /// Waits for the next delivery; `None` once the call has ended.
-    pub fn next(&mut self) -> impl Future<Output = Option<Result<JobDelivery, GatewayError>>> {
-        poll_fn(|cx| self.queue.poll_next(cx))
+    pub async fn next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
+        poll_fn(|cx| self.queue.poll_next(cx)).await
     }
 
     /// Returns the next delivery if it is ready.

@@ -96,7 +96,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
         let calls: Vec<_> = (0..120).map(|n| begin(&session, command(n))).collect();
         let mut held = Vec::new();
         while held.len() < 120 {
-            held.push(tokio::time::timeout(PATIENCE, arrived.recv()).await.unwrap().unwrap());
+            held.push(tokio::time::timeout(TEST_TIMEOUT, arrived.recv()).await.unwrap().unwrap());
         }
         held.into_iter().rev().for_each(Arrived::complete);
         for (n, reply) in (0..).zip(join_all(calls).await) {
@@ -104,7 +104,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
         }
         relayed.broker.on_command(Arrived::complete);
     }
-    assert_eq!(shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 #[tokio::test]

@@ -59,8 +59,10 @@ pub(super) async fn announce_one(
 ) -> Address {
     let (listener, udp) = membership::bind("127.0.0.1", 0).await.unwrap();
     let own = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
-    let options =
-        EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: config.limits.frame_size };
+    let options = EndpointOptions {
+        connect_timeout: TEST_TIMEOUT,
+        frame_bytes_max: config.limits.frame_size,
+    };
     let endpoint = Endpoint::new(&config.cluster.name, own.clone(), options);
     let messenger = Messenger::new(endpoint.clone(), MessengerOptions::default());
     let candidate = Candidate::new();
@@ -171,7 +173,7 @@ async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
         caller.await.expect("no command failed");
     }
     stop.cancel();
-    assert_eq!(shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 /// A broker rejects requests from unknown members, and logs them with a stack trace.
@@ -208,13 +210,13 @@ async fn old_streams_are_removed_once_a_broker_has_discovered_the_gateway() {
     let (_gateway, shutdown) = started.await.unwrap();
     let mut all = BTreeMap::new();
     while all.len() < 4 {
-        let news = tokio::time::timeout(PATIENCE, requested.recv()).await;
+        let news = tokio::time::timeout(TEST_TIMEOUT, requested.recv()).await;
         let (number, knows) = news.expect("all get the request").expect("the brokers live");
         assert!(all.insert(number, knows).is_none(), "broker {number} gets one request");
     }
     assert!(all.values().all(|knows| *knows), "{all:?}");
     stop.cancel();
-    assert_eq!(shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 /// A configuration with one broker, and a field that this gateway does not know.
@@ -287,12 +289,12 @@ async fn a_change_is_relayed_in_the_bytes_that_arrived() {
     .await;
 
     // The sender is a broker that the gateway has not met yet.
-    let options = EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: 1 << 20 };
+    let options = EndpointOptions { connect_timeout: TEST_TIMEOUT, frame_bytes_max: 1 << 20 };
     let endpoint = Endpoint::new(broker::CLUSTER, Address::new("127.0.0.1", 9), options);
     let sender = Messenger::new(endpoint, MessengerOptions::default());
     let address = gateway.view().members[0].address.parse().unwrap();
     sender.send(&address, configuration::GOSSIP_SUBJECT, configuration_payload(8)).unwrap();
-    let change = tokio::time::timeout(PATIENCE, relayed.recv()).await.unwrap();
+    let change = tokio::time::timeout(TEST_TIMEOUT, relayed.recv()).await.unwrap();
     assert_eq!(change, Some(configuration_payload(8)));
     assert_eq!(gateway.view().configuration.unwrap().version, 8);
     shutdown.stop(Duration::ZERO).await;

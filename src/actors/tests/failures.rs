@@ -66,7 +66,7 @@ async fn a_command_on_a_broken_connection_may_have_been_executed() {
         })
         .await;
     }
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -91,7 +91,7 @@ async fn garbage_and_giant_frames_end_the_connection_and_nothing_else() {
         assert!(matches!(error, GatewayError::ConnectionClosed { .. }), "{error}");
     }
     assert!(gateway.actors().iter().all(|actor| actor.restarts.panic == 0));
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -116,9 +116,9 @@ async fn a_refused_connection_fails_at_once_or_is_retried() {
     });
     tokio::time::sleep(Duration::from_millis(60)).await;
     let _broker = FakeBroker::start_at(&[1], port).await;
-    let responded = tokio::time::timeout(PATIENCE, waiting).await.unwrap().unwrap();
+    let responded = tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap().unwrap();
     assert_eq!(responded.unwrap().key, Key::new(PartitionId(1), 9));
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -137,8 +137,8 @@ async fn a_stale_leader_is_retried_until_the_new_one_is_known() {
     });
     tokio::time::sleep(Duration::from_millis(60)).await;
     gateway.publish(view(2, &[Some(&new.address)]));
-    assert!(tokio::time::timeout(PATIENCE, waiting).await.unwrap().unwrap().is_ok());
-    shutdown.stop(PATIENCE).await;
+    assert!(tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap().unwrap().is_ok());
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -162,9 +162,9 @@ async fn a_deposed_leader_may_respond_briefly_before_its_requests_fail() {
     assert!(execute(&session, keyed(1, 3)).await.is_ok(), "the new leader responds");
     quick_one.complete();
     assert!(quick.await.unwrap().is_ok());
-    let error = tokio::time::timeout(PATIENCE, never).await.unwrap().unwrap().unwrap_err();
+    let error = tokio::time::timeout(TEST_TIMEOUT, never).await.unwrap().unwrap().unwrap_err();
     assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -231,13 +231,13 @@ async fn an_abandoned_command_releases_its_permit() {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, tries).await.expect("the permit is released");
+    tokio::time::timeout(TEST_TIMEOUT, tries).await.expect("the permit is released");
     late.complete();
     eventually("the late reply is recognised", || {
         gateway.actors().iter().any(|actor| actor.observed["late_replies"] == 1)
     })
     .await;
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -304,7 +304,7 @@ async fn jobs_of_an_abandoned_activation_are_returned() {
         assert_eq!(JobRecord::from_bytes(&returned.request.value).unwrap().retries, 3);
         returned.complete();
     }
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -315,5 +315,5 @@ async fn broker_errors_keep_their_code() {
     let error = execute(&session(&gateway), keyed(1, 1)).await.unwrap_err();
     let code = ErrorCode::MalformedRequest;
     assert_eq!(error, GatewayError::Broker { code, message: "what?".into() });
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }

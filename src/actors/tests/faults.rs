@@ -47,7 +47,7 @@ async fn creations_avoid_a_stalled_leader_until_it_recovers() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, keyed_elsewhere).await.expect("ejected");
+    tokio::time::timeout(TEST_TIMEOUT, keyed_elsewhere).await.expect("ejected");
     assert!(observed(&gateway, 1)["ejected_since"].is_i64());
     for _ in 0..6 {
         assert_eq!(execute(&session, creation()).await.unwrap().partition.0, 2);
@@ -73,7 +73,7 @@ async fn creations_avoid_a_stalled_leader_until_it_recovers() {
     let mut picked = picked.map(|reply| reply.unwrap().partition.0);
     picked.sort_unstable();
     assert_eq!(picked, [1, 2], "without a restart");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -97,7 +97,7 @@ async fn a_partition_that_times_out_is_probed_until_it_responds() {
     while observed(&gateway, 1)["probes"] != 2 {
         let response = execute(&session, brief(creation())).await;
         assert!(response.is_ok_and(|reply| reply.partition.0 == 2) || held.try_recv().is_ok());
-        assert!(begin.elapsed() < PATIENCE, "no second probe");
+        assert!(begin.elapsed() < TEST_TIMEOUT, "no second probe");
     }
     assert!(begin.elapsed() >= Duration::from_millis(1_000), "{:?}", begin.elapsed());
     bad.on_command(Arrived::complete);
@@ -106,9 +106,9 @@ async fn a_partition_that_times_out_is_probed_until_it_responds() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, healed).await.expect("probed again");
+    tokio::time::timeout(TEST_TIMEOUT, healed).await.expect("probed again");
     assert_eq!(observed(&gateway, 1)["health"], "healthy");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -121,10 +121,10 @@ async fn no_partition_is_avoided_if_all_are_unresponsive() {
     let one = held.recv().await.unwrap();
     eventually("ejected", || observed(&gateway, 1)["health"] == "silent").await;
     let second = call(&session, creation());
-    let two = tokio::time::timeout(PATIENCE, held.recv()).await.expect("sent").unwrap();
+    let two = tokio::time::timeout(TEST_TIMEOUT, held.recv()).await.expect("sent").unwrap();
     [one, two].into_iter().for_each(Arrived::complete);
     assert!(first.await.unwrap().is_ok() && second.await.unwrap().is_ok());
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -146,7 +146,8 @@ async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
         }
         gateway.publish(with(term, successor));
         for call in returns {
-            let response = tokio::time::timeout(PATIENCE, call).await.expect("answered").unwrap();
+            let response =
+                tokio::time::timeout(TEST_TIMEOUT, call).await.expect("answered").unwrap();
             // The creation may have been one for the other partition.
             let Err(error) = response else { continue };
             assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
@@ -156,7 +157,7 @@ async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
         drop(timed_out);
         while held.try_recv().is_ok() {}
     }
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -180,14 +181,14 @@ async fn unsent_commands_go_to_the_new_leader() {
     gateway.publish(view(2, &[Some(&new.address)]));
     let (mut executed, mut unknown) = (0, 0);
     for call in calls {
-        match tokio::time::timeout(PATIENCE, call).await.expect("answered").unwrap() {
+        match tokio::time::timeout(TEST_TIMEOUT, call).await.expect("answered").unwrap() {
             Ok(_) => executed += 1,
             Err(GatewayError::LeaderChanged { .. }) => unknown += 1,
             Err(other) => panic!("{other}"),
         }
     }
     assert!(executed > 0 && unknown > 0, "{executed} executed, {unknown} perhaps");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -214,5 +215,5 @@ async fn a_suspected_leader_that_responds_is_restored() {
     }
     assert!(execute(&session, keyed(1, 1)).await.is_ok(), "keyed commands are not held back");
     assert_eq!(observed(&gateway, 1)["health"], "healthy", "its response refutes the suspicion");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }

@@ -54,7 +54,7 @@ async fn fixture() -> Fixture {
     config.quotas.tenant.concurrency = 100;
     config.cluster.name = broker::CLUSTER.to_owned();
     // No probe may hide a missed notification.
-    config.long_polling.probe_timeout = PATIENCE * 10;
+    config.long_polling.probe_timeout = TEST_TIMEOUT * 10;
     let default = FakeBroker::start(&[1]).await;
     let other = FakeBroker::of_group(GROUP, &[1, 2]).await;
     let stop = CancellationToken::new();
@@ -72,8 +72,10 @@ async fn fixture() -> Fixture {
         }
     };
     let contact = announce_one(&config, &default.address, stop.clone(), (0, None), more).await;
-    let options =
-        EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: config.limits.frame_size };
+    let options = EndpointOptions {
+        connect_timeout: TEST_TIMEOUT,
+        frame_bytes_max: config.limits.frame_size,
+    };
     let endpoint = Endpoint::new(&config.cluster.name, contact.clone(), options);
     let (gateway, shutdown) = Gateway::start(
         config,
@@ -174,7 +176,7 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
         );
         assert!(text.lines().any(|found| found == line), "{line}\nnot in\n{text}");
     }
-    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 #[tokio::test]
@@ -193,7 +195,7 @@ async fn keys_and_quotas_of_tenants_hold_within_a_group() {
     let mut names: Vec<_> = busiest.iter().filter_map(|one| one["name"].as_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["acme", "billing/acme"]);
-    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 #[tokio::test]
@@ -222,9 +224,11 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
     });
     let gateway = fixture.own_address();
     let available = Bytes::from(encode_jobs_available("t"));
-    let report = fixture.messenger.request(&gateway, "billing-jobsAvailable", available, PATIENCE);
+    let report =
+        fixture.messenger.request(&gateway, "billing-jobsAvailable", available, TEST_TIMEOUT);
     report.await.unwrap();
-    let delivery = tokio::time::timeout(PATIENCE, waits.next()).await.unwrap().unwrap().unwrap();
+    let delivery =
+        tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.unwrap().unwrap().unwrap();
     assert!(!delivery.jobs.is_empty());
     delivery.delivered();
 
@@ -248,7 +252,7 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
         let id = added.iter().find(|(name, _)| name == subject).unwrap().1;
         let push = JobPush { key, record: JobRecord { retries: 3, ..Default::default() } };
         let push = encoded(&PushStreamRequest { id, payload: push.to_bytes() });
-        let pushed = fixture.messenger.request(&gateway, "stream-push", push, PATIENCE);
+        let pushed = fixture.messenger.request(&gateway, "stream-push", push, TEST_TIMEOUT);
         let taken = async {
             let delivery = stream.next().await.unwrap().unwrap();
             assert_eq!(delivery.jobs[0].key, Key(key));
@@ -258,10 +262,10 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
         assert!(PushStreamResponse::decode(&reply.unwrap()).is_ok());
     }
     let unknown =
-        fixture.messenger.request(&gateway, "sales-jobsAvailable", Bytes::new(), PATIENCE);
+        fixture.messenger.request(&gateway, "sales-jobsAvailable", Bytes::new(), TEST_TIMEOUT);
     assert!(unknown.await.is_err(), "there is no such group");
     drop(streams);
-    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 #[tokio::test]
@@ -273,7 +277,7 @@ async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
     eventually("both queried", || seen.lock().unwrap().len() == 2).await;
     fixture.announce_role(&info(0, &fixture.other.address, 0));
     eventually("gone", || fixture.gateway.for_group(GROUP).is_none()).await;
-    let ended = tokio::time::timeout(PATIENCE, waits.next()).await.unwrap();
+    let ended = tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.unwrap();
     assert!(ended.is_none(), "its waiting poll ends");
     let there = session(&fixture.gateway).via(&fixture.open_group().await);
     eventually("a leader", || {
@@ -282,5 +286,5 @@ async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
     .await;
     let command = Command { kind: CommandKind::FailJob, ..keyed(2, 1) };
     assert!(execute(&there, command).await.is_ok());
-    assert_eq!(fixture.shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(fixture.shutdown.stop(TEST_TIMEOUT).await, 0);
 }

@@ -34,7 +34,10 @@ fn create(
 async fn response_of(
     created: tokio::task::JoinHandle<Result<Reply, GatewayError>>,
 ) -> Result<Reply, GatewayError> {
-    tokio::time::timeout(PATIENCE, created).await.expect("a response in time").expect("no panic")
+    tokio::time::timeout(TEST_TIMEOUT, created)
+        .await
+        .expect("a response in time")
+        .expect("no panic")
 }
 
 #[tokio::test]
@@ -62,7 +65,7 @@ async fn creations_with_the_same_key_run_once() {
     assert!(arrived.try_recv().is_err(), "the broker saw two creations");
     let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
     assert_eq!((&observed["keys"], &observed["ran"]), (&2.into(), &2.into()), "{observed}");
-    assert_eq!(shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 #[tokio::test]
@@ -125,7 +128,7 @@ async fn a_late_response_is_cached_for_the_retry() {
     assert!(response_of(create(&session, "late", brief)).await.is_ok());
     assert!(response_of(create(&session, "gone", creation())).await.is_ok());
     assert!(arrived.try_recv().is_err(), "the broker saw each once");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -144,7 +147,7 @@ async fn a_creation_with_an_unknown_outcome_is_not_repeated() {
     assert!(unknown.to_string().contains("broken"), "{unknown}");
     assert!(matches!(unknown, GatewayError::OutcomeUnknown { .. }));
     assert!(response_of(create(&session, "b", creation())).await.is_ok());
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -165,7 +168,7 @@ async fn keys_are_ignored_unless_enabled() {
     }
     let observed = gateway.actors_of(|kind| kind == "idempotency").remove(0).observed;
     assert_eq!((&observed["ran"], &observed["evicted"]), (&3.into(), &2.into()), "{observed}");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 const SECRET: &str = "known to the fleet";
@@ -227,7 +230,7 @@ async fn responses_to(session: &SessionHandle, keys: usize) -> Vec<Bytes> {
     for key in 0..keys {
         let key = format!("order-{key}");
         let created = session.execute_once(key.as_bytes(), None, creation(), None);
-        let (response, _) = tokio::time::timeout(PATIENCE, created).await.expect("in time");
+        let (response, _) = tokio::time::timeout(TEST_TIMEOUT, created).await.expect("in time");
         responses.push(response.expect("created").value);
     }
     responses
@@ -271,14 +274,14 @@ async fn gateways_of_a_fleet_create_once_together() {
     assert!(cached(&three) > 0);
 
     // Keys that only this gateway had are lost; all others remain.
-    one_stop.stop(PATIENCE).await;
+    one_stop.stop(TEST_TIMEOUT).await;
     all_know(&[&two, &three]).await;
     let after = responses(&two, KEYS).await;
     let same = after.iter().zip(&through_one).filter(|(after, before)| after == before).count();
     assert!(same >= cached(&three).min(KEYS / 4), "{same} of {KEYS}");
     assert_eq!(responses(&three, KEYS).await, after);
     for stop in [two_stop, three_stop] {
-        stop.stop(PATIENCE).await;
+        stop.stop(TEST_TIMEOUT).await;
     }
     stop.cancel();
 }
@@ -320,7 +323,7 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     assert_eq!(responses(&one, KEYS).await, responses(&two, KEYS).await);
     assert_eq!(counts(), [KEYS, KEYS], "the same keys mean others here");
     for stop in [one_stop, two_stop] {
-        stop.stop(PATIENCE).await;
+        stop.stop(TEST_TIMEOUT).await;
     }
     stop.cancel();
 }
@@ -344,7 +347,7 @@ async fn unauthenticated_peers_create_nothing() {
     let (open, open_stop) = joined_with("open", &contact, open).await;
     let lenient = |config: &mut Config| config.fleet.admit_unauthenticated = true;
     let (lenient, lenient_stop) = joined_with("lenient", &contact, lenient).await;
-    let options = EndpointOptions { connect_timeout: PATIENCE, frame_bytes_max: 1 << 20 };
+    let options = EndpointOptions { connect_timeout: TEST_TIMEOUT, frame_bytes_max: 1 << 20 };
     let somebody = Endpoint::new(broker::CLUSTER, Address::new("127.0.0.1", 1), options);
     let messenger = Messenger::new(somebody, MessengerOptions::default());
     let all = [(&guarded, "guarded"), (&alone, "alone"), (&open, "open"), (&lenient, "lenient")];
@@ -356,14 +359,15 @@ async fn unauthenticated_peers_create_nothing() {
         eventually("its address", || address().is_some()).await;
         let there: Address = address().expect("it was present a moment ago");
         for subject in ["beegate-create-once", "beegate-recall"] {
-            let request = messenger.request(&there, subject, Bytes::from_static(b"\x01"), PATIENCE);
+            let request =
+                messenger.request(&there, subject, Bytes::from_static(b"\x01"), TEST_TIMEOUT);
             let refused = request.await;
             assert!(matches!(refused, Err(RequestError::NoHandler { .. })), "{refused:?}");
         }
     }
     assert_eq!(created.load(Relaxed), 0);
     for stop in [guarded_stop, alone_stop, open_stop, lenient_stop] {
-        stop.stop(PATIENCE).await;
+        stop.stop(TEST_TIMEOUT).await;
     }
     stop.cancel();
 }
@@ -400,7 +404,7 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     assert_ne!(responses(&old, KEYS).await, through_one);
     assert_eq!(created.load(Relaxed), 2 * KEYS);
     for stop in [old_stop, one_stop, two_stop] {
-        stop.stop(PATIENCE).await;
+        stop.stop(TEST_TIMEOUT).await;
     }
     stop.cancel();
 }

@@ -121,7 +121,7 @@ impl Fixture {
             &self.gateway_address,
             "stream-push",
             encoded(&request),
-            PATIENCE,
+            TEST_TIMEOUT,
         );
         pushed.await.unwrap()
     }
@@ -256,7 +256,10 @@ async fn revoked_credentials_end_a_stream_and_return_its_queued_job() {
     let (mut stream, key) = stream_with_queued_job(&fixture, stream).await;
     let reason = EndReason::Unauthenticated("revoked".to_owned());
     revoke.send(reason.clone()).unwrap();
-    assert_eq!(tokio::time::timeout(PATIENCE, fixture.returned_keys.recv()).await, Ok(Some(key)));
+    assert_eq!(
+        tokio::time::timeout(TEST_TIMEOUT, fixture.returned_keys.recv()).await,
+        Ok(Some(key))
+    );
     eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
     assert!(stream.next().await.is_none());
     assert_eq!(stream.end_reason(), Some(reason));
@@ -267,7 +270,10 @@ async fn a_session_that_panics_returns_queued_jobs_without_its_frontend() {
     let mut fixture = fixture().await;
     let (mut stream, key) = stream_with_queued_job(&fixture, fixture.open("w")).await;
     assert!(fixture.gateway.inject_session_panic(fixture.session.id()));
-    assert_eq!(tokio::time::timeout(PATIENCE, fixture.returned_keys.recv()).await, Ok(Some(key)));
+    assert_eq!(
+        tokio::time::timeout(TEST_TIMEOUT, fixture.returned_keys.recv()).await,
+        Ok(Some(key))
+    );
     eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
     assert!(stream.next().await.is_none());
     assert!(matches!(stream.end_reason(), Some(EndReason::Unavailable(_))));
@@ -280,7 +286,7 @@ async fn expired_credentials_end_only_their_own_stream() {
     let mut lasting = fixture.open("w");
     fixture.session = fixture.session.clone().with_expiry(Some(fixture.gateway.now() + Millis(50)));
     let mut expiring = fixture.open("w");
-    assert!(tokio::time::timeout(PATIENCE, expiring.next()).await.unwrap().is_none());
+    assert!(tokio::time::timeout(TEST_TIMEOUT, expiring.next()).await.unwrap().is_none());
     assert!(matches!(expiring.end_reason(), Some(EndReason::Unauthenticated(_))));
     assert!(futures::poll!(std::pin::pin!(lasting.next())).is_pending());
 }
@@ -398,8 +404,9 @@ async fn clients_that_do_not_read_hold_only_their_windows() {
     // The broker was sent a success for these jobs, so the gateway has to return them.
     let mut returned = std::collections::BTreeSet::new();
     while returned.len() < 32 {
-        returned
-            .extend(tokio::time::timeout(PATIENCE, fixture.returned_keys.recv()).await.unwrap());
+        returned.extend(
+            tokio::time::timeout(TEST_TIMEOUT, fixture.returned_keys.recv()).await.unwrap(),
+        );
     }
 }
 
@@ -409,7 +416,7 @@ async fn many_clients_learn_that_their_actor_panicked() {
     fixture.shutdown.jobs().streams().of("t").send(Panic);
     for client in &mut clients {
         assert!(matches!(client.next().await, Some(Err(GatewayError::ActorRestarted { .. }))));
-        assert!(tokio::time::timeout(PATIENCE, client.next()).await.expect("an end").is_none());
+        assert!(tokio::time::timeout(TEST_TIMEOUT, client.next()).await.expect("an end").is_none());
     }
     let reply = fixture.push(stream, 7).await;
     assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::NotFound);

@@ -25,7 +25,7 @@ use beegate_error::GatewayError;
 use beegate_model::{ClusterView, Command, CommandKind, Frontend, Key, PartitionId, Reply, Route};
 use beegate_wire::Address;
 
-pub use harness::{PATIENCE, eventually};
+pub use harness::{TEST_TIMEOUT, eventually};
 
 fn config() -> Config {
     let mut config = Config::defaults();
@@ -71,5 +71,5 @@ fn creation() -> Command {
 }
 
 async fn execute(session: &SessionHandle, command: Command) -> Result<Reply, GatewayError> {
-    tokio::time::timeout(PATIENCE, session.execute(command)).await.expect("a response in time")
+    tokio::time::timeout(TEST_TIMEOUT, session.execute(command)).await.expect("a response in time")
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use super::broker::{Arrived, FakeBroker, view};
-use super::{PATIENCE, config, creation, execute, gateway, keyed, session};
+use super::{TEST_TIMEOUT, config, creation, execute, gateway, keyed, session};
 use beegate_error::GatewayError;
 use beegate_model::{Command, ErrorCode};
 
@@ -80,7 +80,7 @@ async fn refused_completions(adaptive: bool) -> f64 {
     while let Some(ended) = callers.join_next().await {
         ended.unwrap();
     }
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
     let (completed, refused) = (counts.completed.load(Relaxed), counts.refused.load(Relaxed));
     f64::from(refused) / f64::from(completed + refused)
 }

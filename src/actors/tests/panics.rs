@@ -58,7 +58,7 @@ async fn under_load(disturb: impl AsyncFn(&Gateway, &SessionHandle)) -> BTreeMap
     }
     assert_eq!(gateway.shared().admission().in_flight(), 0, "all permits are free");
     assert_eq!(gateway.shared().admission().bytes(), 0);
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
     outcomes
 }
 
@@ -126,7 +126,7 @@ async fn a_session_that_panics_ends_alone() {
     drop(failing);
     let sessions = || gateway.actors().into_iter().filter(|a| a.kind == "session").count();
     assert_eq!(sessions(), 1, "it is removed with its last handle");
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 /// What happened to the jobs of a broker with an endless supply.
@@ -202,7 +202,7 @@ async fn poll_until(stop: Arc<AtomicBool>, session: SessionHandle) -> Polled {
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, complete_poll).await.expect("every poll ends");
+        tokio::time::timeout(TEST_TIMEOUT, complete_poll).await.expect("every poll ends");
         match error {
             None => assert!(polled.jobs.len() > before, "an end without jobs and reason"),
             Some(GatewayError::ActorRestarted { actor: "job-activation", .. }) => {
@@ -235,7 +235,7 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
         })
         .await;
         shutdown.jobs().activation().all().for_each(|one| one.send(Panic));
-        let end = tokio::time::timeout(PATIENCE, waits.next()).await.expect("it ends");
+        let end = tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.expect("it ends");
         let restarted = GatewayError::ActorRestarted { actor: "job-activation", partition: None };
         assert_eq!(end.unwrap().unwrap_err(), restarted);
         eventually("counted and running again", || {
@@ -260,7 +260,7 @@ async fn a_job_activation_that_panics_ends_its_polls_and_loses_no_job() {
     let ends = all.jobs.iter().chain(&ledger.returned_keys).copied();
     assert_eq!(ends.collect::<BTreeSet<i64>>(), ledger.activated);
     assert_eq!(gateway.shared().admission().in_flight(), 0);
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -272,11 +272,11 @@ async fn an_essential_actor_that_fails_too_often_ends_the_process() {
     for _ in 0..5 {
         gateway.dispatcher().send(Panic);
     }
-    let reason = tokio::time::timeout(PATIENCE, reasons.recv()).await.unwrap().unwrap();
+    let reason = tokio::time::timeout(TEST_TIMEOUT, reasons.recv()).await.unwrap().unwrap();
     assert_eq!(reason, "dispatcher failed 5 times within 60 s");
     let dispatcher = actor(&gateway, "dispatcher").unwrap();
     assert_eq!((dispatcher.state, dispatcher.restarts.panic), (ActorState::Failed, 5));
     let error = execute(&session(&gateway), keyed(1, 1)).await.unwrap_err();
     assert_eq!(error, GatewayError::ActorRestarted { actor: "dispatcher", partition: None });
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }

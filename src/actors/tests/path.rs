@@ -25,7 +25,7 @@ async fn commands_reach_their_partition_and_get_responses() {
     ]
     .into();
     assert_eq!(picked, [1, 2, 1]);
-    assert_eq!(shutdown.stop(PATIENCE).await, 0);
+    assert_eq!(shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
 #[tokio::test]
@@ -48,7 +48,7 @@ async fn replies_may_come_in_any_order() {
     for (n, call) in calls.into_iter().enumerate() {
         assert_eq!(call.await.unwrap().unwrap().key, Key::new(PartitionId(1), n as u64));
     }
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -66,7 +66,7 @@ async fn an_unresponsive_broker_times_out_with_the_recorded_message() {
     );
     assert!(started.elapsed() >= Duration::from_millis(300));
     assert_eq!(error.to_string(), expected);
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -90,7 +90,7 @@ async fn a_keyed_command_waits_for_a_leader_and_a_rest_command_does_not() {
     tokio::time::sleep(Duration::from_millis(50)).await;
     gateway.publish(view(2, &[Some(&broker.address)]));
     assert!(waiting.await.unwrap().is_ok());
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -115,5 +115,5 @@ async fn creation_moves_on_only_when_nothing_was_executed() {
         error,
         GatewayError::Broker { code: broken, message: "broken (partition 1)".into() }
     );
-    shutdown.stop(PATIENCE).await;
+    shutdown.stop(TEST_TIMEOUT).await;
 }

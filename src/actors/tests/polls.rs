@@ -16,7 +16,7 @@ async fn job_types_are_spread_over_the_threads_and_reported_as_one_sum() {
     for number in 0..20 {
         let poll = ActivateJobs { job_type: format!("type-{number}"), max_jobs: 2, ..poll() };
         let mut deliveries = session.activate_jobs(poll);
-        let jobs = tokio::time::timeout(PATIENCE, deliveries.next()).await.expect("a response");
+        let jobs = tokio::time::timeout(TEST_TIMEOUT, deliveries.next()).await.expect("a response");
         jobs.unwrap().unwrap().delivered();
     }
     let actors = gateway.actors();

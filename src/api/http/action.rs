@@ -93,7 +93,7 @@ impl Call<'_> {
 
     fn style(&self) -> Style {
         let fields = library::fields(self.request.headers(), self.frontend.exact);
-        Style { keys: self.response_format.keys, fields: fields }
+        Style { keys: self.response_format.keys, fields }
     }
 
     /// A JSON response.

@@ -195,7 +195,8 @@ async fn a_helper_serves_every_second_connection() {
     tokio::spawn(listener.serve(endpoint(address.port), Arc::new(handlers), options, stop));
     let (messenger, mut helped) = (Messenger::new(endpoint(1), Default::default()), Vec::new());
     for _ in 0..4 {
-        let pending = messenger.request_fresh(&address, "helped", Bytes::new(), harness::PATIENCE);
+        let pending =
+            messenger.request_fresh(&address, "helped", Bytes::new(), harness::TEST_TIMEOUT);
         helped.extend(pending.await.unwrap());
     }
     helper.shutdown_background();

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use beegate::api::grpc::proto as pb;
 use beegate::broker;
 use beegate::model::{Key, PartitionId};
-use harness::{PATIENCE, eventually, soon};
+use harness::{TEST_TIMEOUT, eventually, soon};
 use tonic::{Code, Status};
 
 use crate::fixture::{Fixture, complete, creation, task_process};
@@ -35,7 +35,7 @@ impl Fixture {
                 if response.code() == Code::NotFound {
                     break;
                 }
-                assert!(begin.elapsed() < PATIENCE, "partition {partition}: {response}");
+                assert!(begin.elapsed() < TEST_TIMEOUT, "partition {partition}: {response}");
             }
         }
         begin.elapsed()
@@ -203,10 +203,10 @@ async fn polls_and_streams_survive_a_broker_restart() {
     for id in ["polled", "pushed"] {
         client.create_process_instance(creation(id, "{}")).await.expect("creates");
     }
-    let polled = tokio::time::timeout(PATIENCE, polled).await.expect("woken");
+    let polled = tokio::time::timeout(TEST_TIMEOUT, polled).await.expect("woken");
     let polled = polled.expect("runs").expect("jobs").expect("a message").jobs.remove(0);
     complete(&mut client, polled.key).await.expect("completes");
-    let pushed = tokio::time::timeout(PATIENCE, stream.message()).await;
+    let pushed = tokio::time::timeout(TEST_TIMEOUT, stream.message()).await;
     let pushed = pushed.expect("pushed").expect("a job").expect("a message");
     complete(&mut client, pushed.key).await.expect("completes");
     fixture.engines_empty().await;

@@ -47,7 +47,7 @@ async fn requests_over_the_limit_are_rejected_without_waiting() {
         complete(&mut worker, job.key).await.expect("completes");
     }
     for call in held {
-        let ended = tokio::time::timeout(harness::PATIENCE, call).await.expect("in time");
+        let ended = tokio::time::timeout(harness::TEST_TIMEOUT, call).await.expect("in time");
         ended.expect("not cancelled").expect("the instance ended");
     }
     fixture.engines_empty().await;
@@ -83,7 +83,7 @@ async fn request_bytes_and_per_session_limits_are_enforced() {
     for job in take(&mut other, "t", 10).await {
         complete(&mut other, job.key).await.expect("completes");
     }
-    let ended = tokio::time::timeout(harness::PATIENCE, held).await.expect("in time");
+    let ended = tokio::time::timeout(harness::TEST_TIMEOUT, held).await.expect("in time");
     ended.expect("not cancelled").expect("the instance ended");
     fixture.engines_empty().await;
     drop((client, other));

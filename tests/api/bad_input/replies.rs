@@ -141,7 +141,7 @@ async fn send_command(
     to: &Address,
     payload: Bytes,
 ) -> Result<Bytes, RequestError> {
-    messenger.request(to, "command-api-1", payload, harness::PATIENCE).await
+    messenger.request(to, "command-api-1", payload, harness::TEST_TIMEOUT).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -191,7 +191,7 @@ async fn the_broker_rejects_malformed_requests() {
         let error = ErrorResponse::decode(&response).expect("an error");
         assert_eq!(error.code, code, "{}", error.message);
     }
-    let unknown = messenger.request(&to, "command-api-9", Bytes::new(), harness::PATIENCE);
+    let unknown = messenger.request(&to, "command-api-9", Bytes::new(), harness::TEST_TIMEOUT);
     let unknown = unknown.await.expect_err("no such partition");
     assert!(matches!(unknown, RequestError::NoHandler { .. }), "{unknown}");
 
@@ -202,7 +202,7 @@ async fn the_broker_rejects_malformed_requests() {
         let mut rest = Vec::new();
         let closed = stream.read_to_end(&mut rest);
         // Both a close and a reset are acceptable.
-        drop(tokio::time::timeout(harness::PATIENCE, closed).await.expect("in time"));
+        drop(tokio::time::timeout(harness::TEST_TIMEOUT, closed).await.expect("in time"));
     }
     let mut client = fixture.client().await;
     let message = pb::PublishMessageRequest { name: "m".into(), ..Default::default() };

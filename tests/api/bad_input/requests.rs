@@ -17,7 +17,7 @@ const SERVICE: &str = "/gateway_protocol.Gateway/";
 /// Sends a raw body and returns the response's status code and message.
 async fn send(channel: &mut Channel, request: Request<Body>) -> Response<Body> {
     std::future::poll_fn(|cx| channel.poll_ready(cx)).await.expect("ready");
-    let response = tokio::time::timeout(harness::PATIENCE, channel.call(request)).await;
+    let response = tokio::time::timeout(harness::TEST_TIMEOUT, channel.call(request)).await;
     response.expect("timed out").expect("a response")
 }
 

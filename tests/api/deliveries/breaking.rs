@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use harness::raw::frame;
 use prost::Message as _;
 use serde_json::json;
@@ -107,7 +107,7 @@ async fn disconnect_after(to: SocketAddr, request: &[u8], count: usize, leave: L
     let mut stream = TcpStream::connect(to).await.expect("connects");
     stream.write_all(request).await.expect("sends");
     let mut read = vec![0; count];
-    tokio::time::timeout(PATIENCE, stream.read_exact(&mut read))
+    tokio::time::timeout(TEST_TIMEOUT, stream.read_exact(&mut read))
         .await
         .expect("in time")
         .expect("the response");
@@ -127,7 +127,7 @@ async fn read_all(to: SocketAddr, request: &[u8], job: FindJob) -> Vec<u8> {
     let mut read = Vec::new();
     while !job(&read).1 {
         let more = stream.read_buf(&mut read);
-        let more = tokio::time::timeout(PATIENCE, more).await.expect("in time").expect("reads");
+        let more = tokio::time::timeout(TEST_TIMEOUT, more).await.expect("in time").expect("reads");
         assert!(more > 0, "ended early");
     }
     // A client that has read everything owns the job, however it disconnects.
@@ -191,7 +191,8 @@ async fn create(client: &mut GatewayClient<Channel>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_job_is_delivered_or_returned_wherever_its_response_is_cut() {
-    let fixture = Fixture::start(|config| config.long_polling.probe_timeout = PATIENCE * 10).await;
+    let fixture =
+        Fixture::start(|config| config.long_polling.probe_timeout = TEST_TIMEOUT * 10).await;
     fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     let frontends = [
         ("gRPC", fixture.grpc, grpc_poll(), grpc_job as FindJob, 5),

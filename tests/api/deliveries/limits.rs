@@ -84,7 +84,7 @@ async fn take_until(
 ) {
     let begin = std::time::Instant::now();
     while jobs.len() < count {
-        assert!(begin.elapsed() < harness::PATIENCE, "{} of {count} jobs came", jobs.len());
+        assert!(begin.elapsed() < harness::TEST_TIMEOUT, "{} of {count} jobs came", jobs.len());
         jobs.extend(take(client, "t", 5).await);
     }
 }

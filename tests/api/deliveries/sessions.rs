@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use beegate::api::admin::{Lifecycle, serve_admin};
 use beegate::api::grpc::proto as pb;
 use beegate::config::LogFormat;
-use harness::{PATIENCE, eventually};
+use harness::{TEST_TIMEOUT, eventually};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -58,7 +58,7 @@ async fn rest_poll(fixture: &Fixture) -> TcpStream {
 
 async fn read_until_closed(mut socket: TcpStream) -> String {
     let mut received = String::new();
-    let read = tokio::time::timeout(PATIENCE, socket.read_to_string(&mut received)).await;
+    let read = tokio::time::timeout(TEST_TIMEOUT, socket.read_to_string(&mut received)).await;
     read.expect("the gateway closes the connection").expect("without a reset");
     received
 }
@@ -87,7 +87,7 @@ async fn a_session_that_panics_returns_its_jobs_and_closes_only_its_connection()
 
     assert!(fixture.gateway.inject_session_panic(id));
     closed(&fixture, id).await;
-    let _ended = tokio::time::timeout(PATIENCE, waiting).await.expect("its poll ends");
+    let _ended = tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect("its poll ends");
     let mut keys = Vec::new();
     while let Ok(Some(job)) = unread.message().await {
         keys.push(job.key);
@@ -106,7 +106,7 @@ async fn a_session_that_panics_returns_its_jobs_and_closes_only_its_connection()
 
     fixture.deploy(&task_process("q", "other")).await.expect("deploys");
     other.create_process_instance(creation("q", "{}")).await.expect("creates");
-    let job = tokio::time::timeout(PATIENCE, other_stream.message()).await.expect("a push");
+    let job = tokio::time::timeout(TEST_TIMEOUT, other_stream.message()).await.expect("a push");
     assert_eq!(job.expect("the other stream is open").expect("a job").r#type, "other");
     assert_eq!(session_with(&fixture, "open_streams").await, other_id);
     failing.topology(pb::TopologyRequest {}).await.expect("the client reconnects");

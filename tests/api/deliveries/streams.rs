@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::{PATIENCE, eventually};
+use harness::{TEST_TIMEOUT, eventually};
 use serde_json::json;
 use tonic::transport::Channel;
 
@@ -128,7 +128,7 @@ async fn burst(workers: usize) {
     futures::future::join_all(creators).await;
     let mut keys = std::collections::BTreeSet::new();
     for _ in 0..JOBS {
-        let key = tokio::time::timeout(PATIENCE, jobs.recv()).await;
+        let key = tokio::time::timeout(TEST_TIMEOUT, jobs.recv()).await;
         let key = key.unwrap_or_else(|_| panic!("{} of {JOBS}: {}", keys.len(), streams(&fixture)));
         assert!(keys.insert(key.expect("workers run")), "a job came twice");
     }
@@ -171,8 +171,8 @@ async fn all_streams_and_polls_end_cleanly_when_the_gateway_stops() {
     drop(client);
     let stopped = tokio::spawn(fixture.drain());
     for end in ends {
-        let end = tokio::time::timeout(PATIENCE, end).await.expect("ends").expect("no panic");
+        let end = tokio::time::timeout(TEST_TIMEOUT, end).await.expect("ends").expect("no panic");
         assert_eq!(end.map_err(|status| status.to_string()), Ok(true), "an empty OK");
     }
-    tokio::time::timeout(PATIENCE, stopped).await.expect("stops").expect("no panic");
+    tokio::time::timeout(TEST_TIMEOUT, stopped).await.expect("stops").expect("no panic");
 }

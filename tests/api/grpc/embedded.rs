@@ -1,10 +1,10 @@
 //! End to end: client, gRPC, actors, gossip, transport and the embedded broker.
 
 use beegate::broker::{self, BrokerHandle};
-use harness::{PATIENCE, Retry, eventually};
+use harness::{Retry, TEST_TIMEOUT, eventually};
 
 use super::*;
-use crate::setup::{Frontends, beside};
+use crate::setup::{Frontends, start_gateway};
 
 const PROCESS: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -32,7 +32,7 @@ async fn system() -> System {
     // No probe may rescue a poll that misses its notification before the test times out.
     config.long_polling.probe_timeout = Duration::from_secs(600);
     let broker = broker::start(&config.broker, &config.cluster).unwrap();
-    let (gateway, shutdown) = beside(&config, &broker).await;
+    let (gateway, shutdown) = start_gateway(&config, &broker).await;
     let frontends = Frontends::open(&config, &gateway);
     let mut client = GatewayClient::new(frontends.channel().await);
     let resource = pb::Resource { name: "p.bpmn".into(), content: PROCESS.into() };
@@ -79,7 +79,7 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
     })
     .await;
     let instance = system.create().await;
-    let polled = tokio::time::timeout(PATIENCE, poll).await.expect("woken").unwrap().unwrap();
+    let polled = tokio::time::timeout(TEST_TIMEOUT, poll).await.expect("woken").unwrap().unwrap();
     let job = polled.unwrap().jobs.remove(0);
     assert_eq!((job.process_instance_key, job.variables.as_str()), (instance, r#"{"a":1}"#));
     let complete = pb::CompleteJobRequest { job_key: job.key, ..Default::default() };
@@ -99,7 +99,7 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
     })
     .await;
     let instance = system.create().await;
-    let pushed = tokio::time::timeout(PATIENCE, stream.message()).await.expect("pushed");
+    let pushed = tokio::time::timeout(TEST_TIMEOUT, stream.message()).await.expect("pushed");
     let job = pushed.unwrap().unwrap();
     assert_eq!((job.process_instance_key, job.worker.as_str()), (instance, "w"));
     let complete = pb::CompleteJobRequest { job_key: job.key, ..Default::default() };
@@ -107,7 +107,7 @@ async fn a_notification_wakes_a_poll_and_a_stream_gets_pushed_jobs() {
 
     // Shutdown closes the stream cleanly.
     let shutdown = system.shutdown.take().unwrap();
-    let left = tokio::time::timeout(PATIENCE, shutdown.stop(Duration::from_secs(5))).await;
+    let left = tokio::time::timeout(TEST_TIMEOUT, shutdown.stop(Duration::from_secs(5))).await;
     assert_eq!(left.expect("stops in time"), 0);
     assert!(stream.message().await.unwrap().is_none());
 }

@@ -3,7 +3,7 @@
 use beegate::api::grpc::fleet_proto as fleet;
 use beegate::api::grpc::fleet_proto::fleet_client::FleetClient;
 use beegate::config::TopologyAddresses;
-use harness::{PATIENCE, Retry};
+use harness::{Retry, TEST_TIMEOUT};
 
 use super::*;
 
@@ -40,14 +40,15 @@ async fn the_fleet_is_reported_on_request_and_on_every_change() {
     stage.gateway.fleet().leave();
     let leaving =
         async { while !watch.message().await.unwrap().expect("the fleet").gateways[0].draining {} };
-    tokio::time::timeout(PATIENCE, leaving).await.expect("the change is reported");
+    tokio::time::timeout(TEST_TIMEOUT, leaving).await.expect("the change is reported");
     let brokers = stage.client().topology(pb::TopologyRequest {}).await.unwrap().into_inner();
     assert_eq!((brokers.brokers[0].host.as_str(), brokers.brokers[0].port), ("127.0.0.1", 1001));
 
     // A watch does not delay the shutdown.
     stage.stop.cancel();
-    let ended =
-        tokio::time::timeout(PATIENCE, async { while watch.message().await.unwrap().is_some() {} });
+    let ended = tokio::time::timeout(TEST_TIMEOUT, async {
+        while watch.message().await.unwrap().is_some() {}
+    });
     ended.await.expect("the watch ends with OK");
 }
 

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use beegate::config::{AuthenticationMode, PasswordHash, TenantRule, User};
 
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 
 use super::*;
 
@@ -36,7 +36,7 @@ fn basic(config: &mut Config, _: &Provider) {
     config.multi_tenancy.enabled = true;
     config.authentication.mode = AuthenticationMode::Basic;
     // Generous, for busy machines.
-    config.authentication.timeout = PATIENCE;
+    config.authentication.timeout = TEST_TIMEOUT;
     config.authentication.users = vec![user("demo", S3CRET, &["t1"])];
     config.authentication.tenant_mapping =
         vec![TenantRule { user: "demo".to_owned(), ..rule(&["t2"]) }];

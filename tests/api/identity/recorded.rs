@@ -9,7 +9,7 @@ use beegate::api::grpc::proto as pb;
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, SerializeOptions};
 
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 
 use super::*;
 
@@ -134,7 +134,7 @@ fn as_recorded(config: &mut Config, provider: &Provider) {
 /// A deployment reaches the other partitions shortly after its response; the recording waited for
 /// that.
 fn early(name: &str, begin: Instant) -> bool {
-    name == "create t1" && begin.elapsed() < PATIENCE
+    name == "create t1" && begin.elapsed() < TEST_TIMEOUT
 }
 
 fn replay_rest(exact: bool) {

@@ -1,6 +1,6 @@
 //! Job streams that outlive the token with which they were opened.
 
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 
 use super::*;
 
@@ -52,7 +52,7 @@ async fn outlived(
         };
         let end = tokio::select! {
             biased;
-            end = fixture.stream(&token, PATIENCE * 4) => end,
+            end = fixture.stream(&token, TEST_TIMEOUT * 4) => end,
             () = over => None,
         };
         match end {
@@ -69,7 +69,7 @@ fn a_stream_ends_with_its_token_and_is_opened_again_with_the_next() {
         false,
         |config, provider| provider.oidc(config),
         |fixture, provider| async move {
-            let end = outlived(&fixture, &provider, PATIENCE).await.expect("an end");
+            let end = outlived(&fixture, &provider, TEST_TIMEOUT).await.expect("an end");
             let refused = end.expect_err("an error");
             assert_eq!(refused.code(), Code::Unauthenticated, "{refused}");
             assert_eq!(refused.message(), "The token of this stream has expired");

@@ -1,6 +1,6 @@
 'use strict';
 
-const { pause, PATIENCE } = require('./tour');
+const { pause, WAIT_LIMIT } = require('./tour');
 
 /** Messages published and correlated; signals. */
 async function tour(tour) {
@@ -35,7 +35,7 @@ async function correlated(tour) {
   const { client } = tour.api;
   const instance = await tour.start('message', { order: 'k-4' });
   const message = { name: tour.name('paid'), correlationKey: 'k-4', variables: { by: 'Grace' } };
-  const deadline = Date.now() + PATIENCE;
+  const deadline = Date.now() + WAIT_LIMIT;
   let answer;
   while (answer === undefined) {
     // The subscription is opened after the creation's response is sent.

@@ -8,7 +8,7 @@ const { check, equal } = require('./tap');
 
 const RESOURCES = join('tests', 'interop', 'resources', 'clients');
 /** Long enough for a busy machine, in milliseconds. */
-const PATIENCE = 20_000;
+const WAIT_LIMIT = 20_000;
 /** Long enough that no job times out during the tour. */
 const JOB_TIMEOUT = 30 * 60_000;
 /** Instances start round robin, so this many successes in a row cover every partition. */
@@ -54,7 +54,7 @@ class Tour {
 
   /** Waits until a deployed process has reached all partitions. */
   async known(process, version) {
-    const deadline = Date.now() + PATIENCE;
+    const deadline = Date.now() + WAIT_LIMIT;
     for (let inARow = 0; inARow < ENOUGH; inARow += 1) {
       try {
         await this.api.create({ process, version });
@@ -70,7 +70,7 @@ class Tour {
   /** Waits for the one job of a type and activates it. */
   async take(type, fetch) {
     const timeout = JOB_TIMEOUT;
-    const ask = { type: this.name(type), timeout, requestTimeout: PATIENCE, fetch };
+    const ask = { type: this.name(type), timeout, requestTimeout: WAIT_LIMIT, fetch };
     const jobs = await this.api.activate(ask);
     if (jobs.length !== 1) throw new Error(`${jobs.length} jobs ${type}, not one`);
     return jobs[0];
@@ -119,7 +119,7 @@ class Tour {
 
   /** Waits for a condition. */
   async eventually(what, condition, found) {
-    const deadline = Date.now() + PATIENCE;
+    const deadline = Date.now() + WAIT_LIMIT;
     while (!condition()) {
       if (Date.now() > deadline) throw new Error(`never: ${what}: ${JSON.stringify(found())}`);
       await pause(20);
@@ -128,4 +128,4 @@ class Tour {
   }
 }
 
-module.exports = { Tour, pause, PATIENCE, JOB_TIMEOUT, UNKNOWN };
+module.exports = { Tour, pause, WAIT_LIMIT, JOB_TIMEOUT, UNKNOWN };

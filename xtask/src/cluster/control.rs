@@ -9,7 +9,7 @@ use beegate_net::{Endpoint, EndpointOptions, HAND_OVER, Messenger, MessengerOpti
 use beegate_wire::address::Address;
 
 use super::{Cluster, Shape, pids, signal_group};
-use crate::gateway::ask;
+use crate::gateway::http_request;
 
 /// Timeout for a broker's status request, which is not retried.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
@@ -67,7 +67,7 @@ impl Cluster {
 fn leaders(shape: &Shape) -> BTreeMap<u16, u16> {
     let led = |node| {
         let (_, body) =
-            ask("GET", shape.broker_ports(node).admin, "/broker", REQUEST_TIMEOUT).ok()?;
+            http_request("GET", shape.broker_ports(node).admin, "/broker", REQUEST_TIMEOUT).ok()?;
         let status: serde_json::Value = serde_json::from_str(&body).ok()?;
         let partitions = status["partitions"].as_array()?;
         let led = partitions.iter().filter(|partition| partition["leader"] == true);

@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 
 use super::{GatewayClient, cpu, rss_mb};
 use crate::cache;
-use crate::gateway::{Behind, Gateway};
+use crate::gateway::{Backend, Gateway};
 
 const CLIENTS: usize = 1000;
 const TYPES: usize = 50;
@@ -35,10 +35,10 @@ pub fn run(binary: &std::path::Path) -> Result<()> {
     for kind in [Waiting::Polls, Waiting::Streams] {
         // Use a new process for each case, so that memory figures are independent.
         let log = cache()?.join("figures-broker.log");
-        let broker = Gateway::start(binary, Behind::Embedded, &[], log)?;
+        let broker = Gateway::start(binary, Backend::Embedded, &[], log)?;
         let contact = [format!("127.0.0.1:{}", broker.internal)];
         let log = cache()?.join("figures-gateway.log");
-        let gateway = Gateway::start(binary, Behind::Cluster(&contact), &[], log)?;
+        let gateway = Gateway::start(binary, Backend::Cluster(&contact), &[], log)?;
         runtime.block_on(measure(&gateway, kind))?;
         gateway.stop()?;
         broker.stop()?;

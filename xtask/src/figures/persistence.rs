@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 
 use super::{GatewayClient, create_request, deploy, pb, rss_mb};
 use crate::cache;
-use crate::gateway::{Behind, Gateway};
+use crate::gateway::{Backend, Gateway};
 
 const IN_FLIGHT: usize = 64;
 const CONNECTIONS: usize = 8;
@@ -29,7 +29,7 @@ pub fn run(binary: &Path) -> Result<()> {
         let data = format!("broker.data={}", folder.display());
         let set: &[&str] = if persistent { &[&data] } else { &[] };
         let log = cache()?.join(if persistent { "figures-kept.log" } else { "figures-memory.log" });
-        Gateway::start(binary, Behind::Embedded, set, log)
+        Gateway::start(binary, Backend::Embedded, set, log)
     };
     let delete_data = || match std::fs::remove_dir_all(&folder) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),

@@ -9,7 +9,7 @@ use super::tours::{Target, Tours, url};
 use super::{fleet, proxies, rolling, xds};
 use crate::cache;
 use crate::cluster::{Cluster, Shape};
-use crate::gateway::{self, Behind, Gateway};
+use crate::gateway::{self, Backend, Gateway};
 
 /// Not the ports of `cluster up`: a developer's cluster may be running.
 const PORTS: u16 = 28500;
@@ -22,12 +22,12 @@ const MEMBER: &str = "beegate-interop";
 pub fn run(options: &[&str]) -> Result<()> {
     let (tours, libraries) = (Tours::prepare()?, Libraries::prepare()?);
     let binary = gateway::build()?;
-    let shape = Shape { ports: PORTS, ..Shape::default() }.with_words(options)?;
+    let shape = Shape { ports: PORTS, ..Shape::default() }.with_args(options)?;
     let cluster = Cluster::start(shape)?;
     let points = cluster.shape.contact_points();
     let log = cache()?.join("interop-cluster.log");
     let member = format!("cluster.member_id={MEMBER}");
-    let gateway = Gateway::start(&binary, Behind::Cluster(&points), &[&member], log)?;
+    let gateway = Gateway::start(&binary, Backend::Cluster(&points), &[&member], log)?;
     let join = gateway.ready_after;
     println!("joined and ready after {:.1} ms", join.as_secs_f64() * 1000.0);
     ensure!(join < JOIN_LIMIT, "joining took {join:?}, more than {JOIN_LIMIT:?}");
@@ -39,7 +39,7 @@ pub fn run(options: &[&str]) -> Result<()> {
     libraries.run(&target)?;
     xds::run(&binary, &points)?;
     let restarts = [rolling::run, proxies::run, fleet::run];
-    xtask::side_by_side(restarts, |suite| suite(&tours, &binary, &points))?;
+    xtask::concurrently(restarts, |suite| suite(&tours, &binary, &points))?;
     let took = gateway.stop()?;
     println!("stopped within {:.1} s of SIGTERM", took.as_secs_f64());
     cluster.stop()

@@ -11,7 +11,7 @@ use super::load::Load;
 use super::proxies::{Proxy, program};
 use super::tours::Tours;
 use crate::cache;
-use crate::gateway::{self, Behind, Gateway, Ports, ask};
+use crate::gateway::{self, Backend, Gateway, Ports, http_request};
 
 /// Gateways of the fleet.
 const SIZE: usize = 3;
@@ -38,7 +38,7 @@ pub fn alone(brokers: &[&str]) -> Result<()> {
         return run(&tours, &binary, &points);
     }
     let log = cache()?.join("interop-fleet-broker.log");
-    let broker = Gateway::start(&binary, Behind::Embedded, &[], log)?;
+    let broker = Gateway::start(&binary, Backend::Embedded, &[], log)?;
     run(&tours, &binary, &[format!("127.0.0.1:{}", broker.internal)])?;
     broker.stop().map(drop)
 }
@@ -53,7 +53,7 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
         let log = cache()?.join(format!("interop-fleet-{place}.log"));
         let rack = format!("fleet.rack_id=rack-{place}");
         let settings = [SETTINGS, &[&*rack]].concat();
-        Gateway::start_on(ports, &[], binary, Behind::Cluster(contact_points), &settings, log)
+        Gateway::start_on(ports, &[], binary, Backend::Cluster(contact_points), &settings, log)
     };
     let places = (0..SIZE).map(|_| Ports::free()).collect::<Result<Vec<_>>>()?;
     let mut gateways =
@@ -94,13 +94,13 @@ pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()
     load.end()?;
     drop(balancer);
     println!("a fleet behind HAProxy: {:.1} s", began.elapsed().as_secs_f64());
-    xtask::side_by_side(gateways, Gateway::stop).map(drop)
+    xtask::concurrently(gateways, Gateway::stop).map(drop)
 }
 
 /// A gateway's view of the fleet.
 fn fleet(port: u16, query: &str) -> Result<Value> {
     let path = format!("/cluster/gateways{query}");
-    let (status, body) = ask("GET", port, &path, Duration::from_secs(5))?;
+    let (status, body) = http_request("GET", port, &path, Duration::from_secs(5))?;
     ensure!(status == 200, "{path} returned {status}: {body}");
     serde_json::from_str(&body).with_context(|| format!("{path} returned {body}"))
 }

@@ -18,7 +18,7 @@ mod xds;
 use anyhow::{Result, bail};
 
 use crate::cache;
-use crate::gateway::{self, Behind, Gateway};
+use crate::gateway::{self, Backend, Gateway};
 use libraries::Libraries;
 pub(crate) use libraries::{compiled, java_program, node, require_program};
 use tours::{Target, Tours, url};
@@ -53,7 +53,7 @@ fn embedded() -> Result<()> {
     // Remove the events of an earlier run. An error only means that there are none.
     std::fs::remove_file(&events).ok();
     let export = format!("broker.export_to=file:{}", events.display());
-    let gateway = Gateway::start(&binary, Behind::Embedded, &[&export], log)?;
+    let gateway = Gateway::start(&binary, Backend::Embedded, &[&export], log)?;
     println!("ready after {:.1} ms", gateway.ready_after.as_secs_f64() * 1000.0);
     let target = Target { embedded: url(gateway.admin), ..Target::beegate(&gateway) };
     tours.run(&target)?;
@@ -73,7 +73,7 @@ fn embedded() -> Result<()> {
 fn xds_alone() -> Result<()> {
     let binary = gateway::build()?;
     let log = cache()?.join("interop-xds.log");
-    let gateway = Gateway::start(&binary, Behind::Embedded, &[], log)?;
+    let gateway = Gateway::start(&binary, Backend::Embedded, &[], log)?;
     xds::run(&binary, &[format!("127.0.0.1:{}", gateway.internal)])?;
     gateway.stop().map(drop)
 }

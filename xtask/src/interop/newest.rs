@@ -8,7 +8,7 @@ use anyhow::Result;
 
 use super::libraries::Libraries;
 use super::tours::{Target, environment, point, script};
-use crate::gateway::{Behind, Gateway};
+use crate::gateway::{Backend, Gateway};
 use crate::{cache, run};
 
 /// The virtual environment and requirements for each version of the Python client.
@@ -22,7 +22,7 @@ pub fn check(libraries: &Libraries, binary: &Path) -> Result<()> {
     let installed = |(name, wanted): (&str, &str)| Ok(environment(name, wanted)?.join("python"));
     let pythons: Vec<PathBuf> = PYTHONS.into_iter().map(installed).collect::<Result<_>>()?;
     let log = cache()?.join("interop-newest.log");
-    let gateway = Gateway::start(binary, Behind::Embedded, &["rest.keys=string"], log)?;
+    let gateway = Gateway::start(binary, Backend::Embedded, &["rest.keys=string"], log)?;
     let target = Target::beegate(&gateway);
     let of_python = pythons.iter().map(|python| script(python, "orchestration_tour.py"));
     let of_node = libraries.node().map(|folder| {

@@ -10,7 +10,7 @@ use beegate_proto::gateway as pb;
 use pb::gateway_client::GatewayClient;
 use serde_json::Value;
 
-use crate::gateway::{self, Behind, Gateway, ask};
+use crate::gateway::{self, Backend, Gateway, http_request};
 use crate::{cache, ports, root, run, skipped};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -22,7 +22,7 @@ const MODELS: [&str; 3] = [
     "tests/interop/process-test/resources/order.bpmn",
 ];
 /// An unprivileged user, because OpenSearch refuses to run as root.
-const NOBODY: &str = "65534";
+const UNREACHABLE: &str = "65534";
 
 /// Runs the suite if OpenSearch is installed or micromamba can install it.
 pub fn alone() -> Result<()> {
@@ -49,7 +49,7 @@ pub fn alone() -> Result<()> {
     ];
     let set: Vec<&str> = set.iter().map(String::as_str).collect();
     let log = cache()?.join("interop-opensearch.log");
-    let start = || Gateway::start(&binary, Behind::Embedded, &set, log.clone());
+    let start = || Gateway::start(&binary, Backend::Embedded, &set, log.clone());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
 
     let mut gateway = start()?;
@@ -189,7 +189,7 @@ impl Server {
         let options: Vec<&str> = options.lines().filter(is_ours).collect();
         std::fs::write(config.join("jvm.options"), options.join("\n"))?;
         run(Command::new("chmod").arg("755").arg(within))?;
-        run(Command::new("chown").args(["-R", NOBODY]).arg(&folder))?;
+        run(Command::new("chown").args(["-R", UNREACHABLE]).arg(&folder))?;
         Ok(Self { home, folder, port: ports[0], child: None })
     }
 
@@ -197,7 +197,7 @@ impl Server {
         let java = self.home.join("../../lib/jvm");
         let mut command = Command::new("setpriv");
         command
-            .args(["--reuid", NOBODY, "--regid", NOBODY, "--clear-groups"])
+            .args(["--reuid", UNREACHABLE, "--regid", UNREACHABLE, "--clear-groups"])
             .arg(self.home.join("bin/opensearch"))
             .env("OPENSEARCH_PATH_CONF", self.folder.join("config"))
             .env("OPENSEARCH_TMPDIR", self.folder.join("tmp"))
@@ -209,7 +209,7 @@ impl Server {
             .stdout(std::fs::File::create(cache()?.join("opensearch.log"))?);
         self.child = Some(command.spawn().context("cannot start OpenSearch")?);
         let began = Instant::now();
-        while ask("GET", self.port, "/", TIMEOUT).is_err() {
+        while http_request("GET", self.port, "/", TIMEOUT).is_err() {
             ensure!(began.elapsed() < TIMEOUT, "no OpenSearch; see opensearch.log in the cache");
             std::thread::sleep(Duration::from_millis(200));
         }
@@ -227,11 +227,11 @@ impl Server {
 
     /// The documents found through the aliases that dashboards use.
     fn documents(&self, expected: &Documents) -> Result<Documents> {
-        ask("POST", self.port, "/_refresh", TIMEOUT)?;
+        http_request("POST", self.port, "/_refresh", TIMEOUT)?;
         let mut all = Documents::new();
         for kind in expected.keys() {
             let path = format!("/zeebe-record-{kind}/_search?size=10000&ignore_unavailable=true");
-            let (status, body) = ask("GET", self.port, &path, TIMEOUT)?;
+            let (status, body) = http_request("GET", self.port, &path, TIMEOUT)?;
             ensure!(status == 200, "{path}: {status} {body}");
             let answer: Value = serde_json::from_str(&body)?;
             let hits = answer["hits"]["hits"].as_array().context("no hits")?;

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::libraries::{attempt, java_and_maven, maven};
 use super::licences;
-use crate::gateway::{Behind, Gateway};
+use crate::gateway::{Backend, Gateway};
 use crate::{cache, run};
 
 const FOLDER: &str = "tests/interop/process-test";
@@ -25,7 +25,7 @@ pub fn check(binary: &Path, gateway: &Gateway, events: &Path) -> Result<()> {
     attempt(|| run(maven(FOLDER, None).arg("test-compile")))?;
     suite(gateway, &format!("!{TENANTS}"), events)?;
     let log = cache()?.join("interop-tenants.log");
-    let tenants = Gateway::start(binary, Behind::Embedded, &["multi_tenancy.enabled=true"], log)?;
+    let tenants = Gateway::start(binary, Backend::Embedded, &["multi_tenancy.enabled=true"], log)?;
     suite(&tenants, TENANTS, events)?;
     tenants.stop()?;
     println!("process-test passed");

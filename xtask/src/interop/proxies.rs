@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use super::load::Load;
 use super::tours::Tours;
-use crate::gateway::{self, Behind, Gateway, Ports};
+use crate::gateway::{self, Backend, Gateway, Ports};
 use crate::{cache, ports, root, skipped};
 
 /// The clients' source address; the proxies connect from 127.0.0.1.
@@ -35,7 +35,7 @@ pub fn alone() -> Result<()> {
     let tours = Tours::prepare()?;
     let binary = gateway::build()?;
     let log = cache()?.join("interop-proxies-broker.log");
-    let gateway = Gateway::start(&binary, Behind::Embedded, &[], log)?;
+    let gateway = Gateway::start(&binary, Backend::Embedded, &[], log)?;
     run(&tours, &binary, &[format!("127.0.0.1:{}", gateway.internal)])?;
     gateway.stop().map(drop)
 }
@@ -52,7 +52,7 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
         std::fs::remove_file(&file).ok();
         let file = format!("access_log.file={}", file.display());
         let settings: Vec<&str> = SETTINGS.into_iter().chain([file.as_str()]).collect();
-        Gateway::start(binary, Behind::Cluster(brokers), &settings, log)
+        Gateway::start(binary, Backend::Cluster(brokers), &settings, log)
     };
     let (first, second) = (start("1")?, start("2")?);
     let (haproxy, ports) = Proxy::haproxy("proxies", &[first.ports(), second.ports()])?;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::tours::{Target, Tours, url};
-use crate::gateway::{self, Behind, Gateway, get};
+use crate::gateway::{self, Backend, Gateway, get};
 use crate::{cache, ports, root};
 
 /// The startup timeout of the identity provider.
@@ -21,7 +21,7 @@ pub fn alone() -> Result<()> {
 /// Runs each suite against a gateway configured like the recorded one.
 pub fn run(tours: &Tours, binary: &Path) -> Result<()> {
     let suites = [plain, multitenancy, no_brokers, identity, hard_times];
-    xtask::side_by_side(suites, |suite| suite(tours, binary)).map(drop)
+    xtask::concurrently(suites, |suite| suite(tours, binary)).map(drop)
 }
 
 fn log(suite: &str) -> Result<PathBuf> {
@@ -35,16 +35,16 @@ fn replay(tours: &Tours, suite: &str, start: impl Fn(PathBuf) -> Result<Gateway>
 }
 
 fn plain(tours: &Tours, binary: &Path) -> Result<()> {
-    replay(tours, "plain", |log| Gateway::start(binary, Behind::Embedded, &[], log))
+    replay(tours, "plain", |log| Gateway::start(binary, Backend::Embedded, &[], log))
 }
 
 fn multitenancy(tours: &Tours, binary: &Path) -> Result<()> {
     let settings = ["multi_tenancy.enabled=true", "compatibility.exact=true"];
-    replay(tours, "multitenancy", |log| Gateway::start(binary, Behind::Embedded, &settings, log))
+    replay(tours, "multitenancy", |log| Gateway::start(binary, Backend::Embedded, &settings, log))
 }
 
 fn no_brokers(tours: &Tours, binary: &Path) -> Result<()> {
-    replay(tours, "no-brokers", |log| Gateway::start(binary, Behind::Nothing, &[], log))
+    replay(tours, "no-brokers", |log| Gateway::start(binary, Backend::Nothing, &[], log))
 }
 
 fn identity(tours: &Tours, binary: &Path) -> Result<()> {
@@ -59,16 +59,16 @@ fn identity(tours: &Tours, binary: &Path) -> Result<()> {
         ("CAMUNDA_IDENTITY_AUDIENCE", "zeebe-api"),
     ];
     replay(tours, "identity", |log| {
-        Gateway::start_in(&environment, binary, Behind::Embedded, &[], log)
+        Gateway::start_with_env(&environment, binary, Backend::Embedded, &[], log)
     })
 }
 
 /// Checks the recordings of an overloaded broker and of a lost one.
 fn hard_times(tours: &Tours, binary: &Path) -> Result<()> {
-    let mut broker = Gateway::start(binary, Behind::Embedded, &[], log("broker")?)?;
+    let mut broker = Gateway::start(binary, Backend::Embedded, &[], log("broker")?)?;
     let contact = [format!("127.0.0.1:{}", broker.internal)];
     let exact = ["compatibility.exact=true"];
-    let gateway = Gateway::start(binary, Behind::Cluster(&contact), &exact, log("hard-times")?)?;
+    let gateway = Gateway::start(binary, Backend::Cluster(&contact), &exact, log("hard-times")?)?;
     tours.hard_times(&Target::beegate(&gateway), None)?;
     tours.hard_times(&Target::beegate(&gateway), Some(broker.pid()))?;
     broker.kill()?;

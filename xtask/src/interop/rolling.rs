@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use super::load::Load;
 use super::tours::Tours;
 use crate::cache;
-use crate::gateway::{self, Behind, Gateway, get};
+use crate::gateway::{self, Backend, Gateway, get};
 
 /// The interval of the load balancer's readiness probe.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
@@ -33,7 +33,7 @@ pub fn alone(brokers: &str) -> Result<()> {
 pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     let start = |name: String| {
         let log = cache()?.join(format!("interop-rolling-{name}.log"));
-        Gateway::start(binary, Behind::Cluster(brokers), SETTINGS, log)
+        Gateway::start(binary, Backend::Cluster(brokers), SETTINGS, log)
     };
     let mut gateways = vec![start("0".to_owned())?, start("1".to_owned())?];
     let known = |gateways: &[Gateway]| gateways.iter().map(|g| (g.grpc, g.monitoring)).collect();

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::Result;
 
 use super::tours::{Target, Tours, point};
-use crate::gateway::{Behind, Gateway};
+use crate::gateway::{Backend, Gateway};
 use crate::{cache, ports, run};
 
 /// Starts a gateway that exports spans to the script, which also makes the traced calls.
@@ -13,7 +13,7 @@ pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
     let port = ports::free(1)?.into_iter().sum::<u16>();
     let endpoint = format!("tracing.otlp_endpoint=http://127.0.0.1:{port}");
     let log = cache()?.join("interop-traces.log");
-    let gateway = Gateway::start(binary, Behind::Embedded, &[&endpoint], log)?;
+    let gateway = Gateway::start(binary, Backend::Embedded, &[&endpoint], log)?;
     let mut script = tours.script("otlp_check.py");
     point(&mut script, &Target::beegate(&gateway));
     run(script.env("BEEGATE_OTLP_PORT", port.to_string()))?;

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::libraries::{attempt, java_program, require_program};
 use super::tours::{self, script};
-use crate::gateway::{Behind, Gateway, ask};
+use crate::gateway::{Backend, Gateway, http_request};
 use crate::{cache, run as execute, skipped};
 
 const GO_FOLDER: &str = "tests/interop/go-xds";
@@ -119,7 +119,8 @@ impl Drop for Client {
 
 /// The number of calls of this rpc that a gateway received.
 fn started(gateway: &Gateway, method: &str) -> Result<u64> {
-    let (status, text) = ask("GET", gateway.monitoring, "/metrics", Duration::from_secs(5))?;
+    let (status, text) =
+        http_request("GET", gateway.monitoring, "/metrics", Duration::from_secs(5))?;
     ensure!(status == 200, "the metrics request returned {status}");
     let label = format!("grpc_method=\"{method}\"");
     let of = |line: &&str| line.starts_with("grpc_server_started_total{") && line.contains(&label);
@@ -195,7 +196,7 @@ pub fn run(binary: &Path, point: &[String]) -> Result<()> {
 fn start(binary: &Path, point: &[String], name: &str, more: &[&str]) -> Result<Gateway> {
     let log = cache()?.join(format!("interop-xds-{name}.log"));
     let fleet = ["fleet.cluster_id=xds", "drain.delay=1s", "drain.timeout=20s"];
-    Gateway::start(binary, Behind::Cluster(point), &[&fleet, more].concat(), log)
+    Gateway::start(binary, Backend::Cluster(point), &[&fleet, more].concat(), log)
 }
 
 /// Gateways in two racks start and stop.

@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
 use crate::cache;
-use crate::gateway::{Behind, Gateway};
+use crate::gateway::{Backend, Gateway};
 pub use client::{Call, Client};
 use stub::Stub;
 
@@ -37,7 +37,7 @@ impl Rig {
         std::fs::create_dir_all(&logs)?;
         let (contact, log) =
             ([stub.address.to_string()], logs.join(format!("{}.log", stub.address.port)));
-        let gateway = Gateway::start(binary, Behind::Cluster(&contact), settings, log)?;
+        let gateway = Gateway::start(binary, Backend::Cluster(&contact), settings, log)?;
         Ok(Self { gateway, stub, runtime })
     }
 

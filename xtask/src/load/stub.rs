@@ -25,7 +25,7 @@ use beegate_wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message};
 use beegate_wire::swim::Version;
 use beegate_wire::{Address, DecodeError};
 use bytes::{Bytes, BytesMut};
-use harness::PATIENCE;
+use harness::TEST_TIMEOUT;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -70,7 +70,7 @@ impl Stub {
             version: Version::new(8, 6, 0),
             properties: [(PROPERTY.to_owned(), info(&address, partitions).to_property()?)].into(),
             // A gateway under valgrind responds slowly.
-            config: SwimConfig { probe_timeout: PATIENCE.into(), ..SwimConfig::default() },
+            config: SwimConfig { probe_timeout: TEST_TIMEOUT.into(), ..SwimConfig::default() },
             contact_points: Vec::new(),
             seed: 1,
         };
@@ -93,8 +93,8 @@ impl Stub {
     pub async fn push(&mut self, job_type: &str) -> Result<()> {
         let known = self.streams.wait_for(|streams| streams.contains_key(job_type.as_bytes()));
         let (gateway, push) =
-            tokio::time::timeout(PATIENCE, known).await??[job_type.as_bytes()].clone();
-        let response = self.messenger.request(&gateway, "stream-push", push, PATIENCE).await?;
+            tokio::time::timeout(TEST_TIMEOUT, known).await??[job_type.as_bytes()].clone();
+        let response = self.messenger.request(&gateway, "stream-push", push, TEST_TIMEOUT).await?;
         anyhow::ensure!(
             response == encoded(&PushStreamResponse),
             "a push is refused: {response:?}"

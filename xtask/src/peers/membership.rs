@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::process::{Peers, TIMEOUT, Version};
 use crate::cache;
-use crate::gateway::{Behind, Gateway, ask, get};
+use crate::gateway::{Backend, Gateway, get, http_request};
 
 /// How often one member is restarted.
 pub const RESTARTS: usize = 30;
@@ -22,8 +22,8 @@ pub fn join(
 ) -> Result<Gateway> {
     let log = cache()?.join(format!("peers-8.{}.log", version.minor));
     let points = format!("cluster.initial_contact_points={}", peers.contact_points.join(","));
-    // `Behind::Cluster` would wait for readiness.
-    let gateway = Gateway::start(binary, Behind::Nothing, &[settings, &[&points]].concat(), log)?;
+    // `Backend::Cluster` would wait for readiness.
+    let gateway = Gateway::start(binary, Backend::Nothing, &[settings, &[&points]].concat(), log)?;
     wait_for_leaders(&gateway, "/v2/topology", 1)?;
     let port = gateway.internal.to_string();
     for _ in 0..2 {
@@ -43,7 +43,8 @@ pub fn join(
 /// Waits until the topology at `path` has a leader for each of this many partitions.
 pub fn wait_for_leaders(gateway: &Gateway, path: &str, partitions: u16) -> Result<()> {
     xtask::until(&format!("{path} shows {partitions} leaders"), TIMEOUT, || {
-        let topology: Value = serde_json::from_str(&ask("GET", gateway.rest, path, TIMEOUT)?.1)?;
+        let topology: Value =
+            serde_json::from_str(&http_request("GET", gateway.rest, path, TIMEOUT)?.1)?;
         let brokers = topology["brokers"].as_array().into_iter().flatten();
         let replicas = brokers.filter_map(|broker| broker["partitions"].as_array()).flatten();
         let leaders = replicas.filter(|replica| replica["role"] == "leader").count();
@@ -94,7 +95,7 @@ pub fn restarts_keep_ids_intact(version: &Version, binary: &Path) -> Result<()> 
         "cluster.membership.failure_timeout=500ms",
     ];
     let log = cache()?.join("peers-restarts.log");
-    let gateway = Gateway::start(binary, Behind::Cluster(&peers.contact_points), &settings, log)?;
+    let gateway = Gateway::start(binary, Backend::Cluster(&peers.contact_points), &settings, log)?;
     for restart in 1..=RESTARTS {
         let before = peers.mark();
         peers.control(&format!("restart {}", RESTARTED.0))?;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::commands::Client;
 use super::membership::wait_for_leaders;
 use super::process::{Peers, TIMEOUT, Version};
-use crate::gateway::{Behind, Gateway, ask};
+use crate::gateway::{Backend, Gateway, http_request};
 use crate::interop::tours::{Target, environment, point, script};
 use crate::interop::{java_program, node};
 use crate::{cache, run};
@@ -81,7 +81,7 @@ pub fn check(
         "rest.keys=string",
     ];
     let log = cache()?.join(format!("peers-8.{}-secured.log", version.minor));
-    let gateway = Gateway::start(binary, Behind::Cluster(&peers.contact_points), &settings, log)?;
+    let gateway = Gateway::start(binary, Backend::Cluster(&peers.contact_points), &settings, log)?;
     let before = peers.mark();
     for mut client in clients.commands()? {
         point(&mut client, &Target::beegate(&gateway));
@@ -157,7 +157,7 @@ pub fn mixed_versions(version: &Version, peers: &mut Peers, gateway: &Gateway) -
     for (announced, encoding) in [("8.7.26", "jwt"), (version.full, "msgpack")] {
         peers.control(&format!("version 0 {announced}"))?;
         xtask::until("the gateway sees the new version", TIMEOUT, || {
-            let topology = ask("GET", gateway.rest, "/v2/topology", TIMEOUT)?.1;
+            let topology = http_request("GET", gateway.rest, "/v2/topology", TIMEOUT)?.1;
             let topology: Value = serde_json::from_str(&topology)?;
             let mut brokers = topology["brokers"].as_array().into_iter().flatten();
             Ok(brokers.any(|broker| broker["nodeId"] == 0 && broker["version"] == announced))

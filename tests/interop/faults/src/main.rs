@@ -32,7 +32,7 @@ pub struct Options {
 }
 
 impl Options {
-    fn from_words(words: &[&str]) -> Result<Self> {
+    fn from_args(words: &[&str]) -> Result<Self> {
         let mut options = Self { short: false, only: None, minutes: 10, ports: 30000 };
         let mut words = words.iter();
         while let Some(word) = words.next() {
@@ -72,7 +72,7 @@ fn main() -> ExitCode {
 
 fn run(words: &[&str]) -> Result<()> {
     let Some((&suite, words)) = words.split_first() else { bail!("`faults` or `soak`?") };
-    let options = Options::from_words(words)?;
+    let options = Options::from_args(words)?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     match suite {

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use xtask::gateway::{self, Behind, Gateway, ask};
+use xtask::gateway::{self, Backend, Gateway, http_request};
 
 use crate::Options;
 use crate::figures::ms;
@@ -35,7 +35,7 @@ fn join(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let log = xtask::cache()?.join("faults-join.log");
     for point in stage.cluster.shape.contact_points() {
         let points = [point.clone()];
-        let joined = Gateway::start(&binary, Behind::Cluster(&points), &[], log.clone())?;
+        let joined = Gateway::start(&binary, Backend::Cluster(&points), &[], log.clone())?;
         let began = Instant::now();
         let wanted = usize::from(stage.cluster.shape.brokers);
         let seen = xtask::until("the members are known", JOIN, || Ok(brokers(&joined)? == wanted));
@@ -112,7 +112,7 @@ fn twins(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
 }
 
 fn cluster_of(gateway: &Gateway) -> Result<serde_json::Value> {
-    let (_, body) = ask("GET", gateway.admin, "/cluster", Duration::from_secs(5))?;
+    let (_, body) = http_request("GET", gateway.admin, "/cluster", Duration::from_secs(5))?;
     Ok(serde_json::from_str(&body)?)
 }
 

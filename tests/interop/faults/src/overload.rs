@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tokio::task::JoinSet;
 use tonic::{Code, Status};
-use xtask::gateway::ask;
+use xtask::gateway::http_request;
 
 use crate::client::Client;
 use crate::jobs::fresh_type;
@@ -95,7 +95,7 @@ pub async fn play(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
         let all = tally.refused() == 0 && tally.failed.load(Relaxed) == 0;
         verdicts.check(&format!("{what} are still accepted"), all, tally);
     }
-    let (status, metrics) = ask("GET", stage.beegate.monitoring, "/metrics", DEADLINE)?;
+    let (status, metrics) = http_request("GET", stage.beegate.monitoring, "/metrics", DEADLINE)?;
     ensure!(status == 200, "the metrics request returned {status}");
     let lines =
         metrics.lines().filter(|line| line.starts_with("beegate_partition_throttled_total"));

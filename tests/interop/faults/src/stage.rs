@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use xtask::cluster::{Cluster, Shape};
-use xtask::gateway::{self, Behind, Gateway, ask};
+use xtask::gateway::{self, Backend, Gateway, http_request};
 
 use crate::client::{Client, partition_of};
 
@@ -85,7 +85,8 @@ impl Stage {
     /// Asks every leader that is not the primary choice of its partition to step down, as operators do.
     pub fn rebalance(&self) -> Result<()> {
         let port = self.beegate.admin;
-        let (status, body) = ask("POST", port, "/actuator/rebalance", Duration::from_secs(10))?;
+        let (status, body) =
+            http_request("POST", port, "/actuator/rebalance", Duration::from_secs(10))?;
         if status != 200 {
             bail!("rebalancing returned {status}: {body}");
         }
@@ -97,5 +98,5 @@ impl Stage {
 pub fn start_beegate(cluster: &Cluster, name: &str, more: &[&str]) -> Result<Gateway> {
     let log = xtask::cache()?.join(format!("{name}.log"));
     let points = cluster.shape.contact_points();
-    Gateway::start(&gateway::build()?, Behind::Cluster(&points), more, log)
+    Gateway::start(&gateway::build()?, Backend::Cluster(&points), more, log)
 }

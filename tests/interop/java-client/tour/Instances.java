@@ -64,7 +64,7 @@ final class Instances {
             .latestVersion()
             .variables(variables)
             .withResult()
-            .requestTimeout(Tour.PATIENCE)
+            .requestTimeout(Tour.WAIT_LIMIT)
             .send()
             .join();
     tour.equal(variables.size(), result.getVariablesAsMap().size(), "a result has all variables");
@@ -83,7 +83,7 @@ final class Instances {
             .variables(variables)
             .withResult()
             .fetchVariables("yes", "unknown")
-            .requestTimeout(Tour.PATIENCE)
+            .requestTimeout(Tour.WAIT_LIMIT)
             .send()
             .join();
     tour.equal(Map.of("yes", true), some.getVariablesAsMap(), "or only the requested ones");

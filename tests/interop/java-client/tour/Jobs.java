@@ -44,7 +44,7 @@ final class Jobs {
             .timeout(Tour.JOB_TIMEOUT)
             .workerName("Fräulein Smilla")
             .fetchVariables("amount", "order", "unknown")
-            .requestTimeout(Tour.PATIENCE)
+            .requestTimeout(Tour.WAIT_LIMIT)
             .send()
             .join()
             .getJobs();
@@ -87,7 +87,7 @@ final class Jobs {
             .jobType(tour.name("work"))
             .maxJobsToActivate(10)
             .timeout(Tour.JOB_TIMEOUT)
-            .requestTimeout(Tour.PATIENCE)
+            .requestTimeout(Tour.WAIT_LIMIT)
             .send();
     Tour.pause(300);
     began = System.nanoTime();
@@ -158,7 +158,7 @@ final class Jobs {
     var client = tour.client;
     var create = client.newCreateInstanceCommand().bpmnProcessId(tour.name("error"));
     var result =
-        create.latestVersion().withResult().requestTimeout(Tour.PATIENCE).send();
+        create.latestVersion().withResult().requestTimeout(Tour.WAIT_LIMIT).send();
     var job = tour.take("charge");
     client
         .newThrowErrorCommand(job)
@@ -199,7 +199,7 @@ final class Jobs {
             .send();
     // A stream takes a moment to register with every broker. Until then, jobs wait for a poll.
     int started = 0;
-    long deadline = System.nanoTime() + Tour.PATIENCE.toNanos();
+    long deadline = System.nanoTime() + Tour.WAIT_LIMIT.toNanos();
     while (received.isEmpty() && System.nanoTime() < deadline) {
       tour.start("work", Map.of("n", started, "m", 1));
       started += 1;

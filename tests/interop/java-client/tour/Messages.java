@@ -42,7 +42,7 @@ final class Messages {
             .latestVersion()
             .variables(Map.of("order", "Schlüssel-1"))
             .withResult()
-            .requestTimeout(Tour.PATIENCE)
+            .requestTimeout(Tour.WAIT_LIMIT)
             .send()
             .join();
     tour.equal("Ada", result.getVariable("by"), "it waits for its instance");

@@ -21,7 +21,7 @@ import java.util.function.Supplier;
 /** One tour: its client, its resource names, and helpers for all steps. */
 final class Tour {
   /** Long enough for a busy machine. */
-  static final Duration PATIENCE = Duration.ofSeconds(20);
+  static final Duration WAIT_LIMIT = Duration.ofSeconds(20);
   /** Instances start round robin, so this many successes in a row cover every partition. */
   private static final int ENOUGH = 12;
   /** Long enough that no job times out during the tour. */
@@ -75,7 +75,7 @@ final class Tour {
 
   /** Waits until a deployed process has reached all partitions. */
   void known(String process, int version) {
-    long deadline = System.nanoTime() + PATIENCE.toNanos();
+    long deadline = System.nanoTime() + WAIT_LIMIT.toNanos();
     int inARow = 0;
     while (inARow < ENOUGH) {
       try {
@@ -113,7 +113,7 @@ final class Tour {
             .maxJobsToActivate(1)
             .timeout(JOB_TIMEOUT)
             .workerName("tour")
-            .requestTimeout(PATIENCE)
+            .requestTimeout(WAIT_LIMIT)
             .send()
             .join()
             .getJobs();
@@ -194,10 +194,10 @@ final class Tour {
 
   /** Waits for a condition. */
   static void eventually(String what, BooleanSupplier condition, Supplier<?> found) {
-    long deadline = System.nanoTime() + PATIENCE.toNanos();
+    long deadline = System.nanoTime() + WAIT_LIMIT.toNanos();
     while (!condition.getAsBoolean()) {
       if (System.nanoTime() > deadline) {
-        throw new AssertionError("not within " + PATIENCE + ": " + what + ", but " + found.get());
+        throw new AssertionError("not within " + WAIT_LIMIT + ": " + what + ", but " + found.get());
       }
       pause(20);
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use xtask::gateway::ask;
+use xtask::gateway::http_request;
 
 use super::worker::{Ledger, StreamWorker, collect};
 use super::{SETTLE, fresh_type, partitions};
@@ -141,7 +141,7 @@ async fn pushed_from(
 async fn wait_for_streams(stage: &Stage, wanted: u64, limit: Duration) -> Result<Duration> {
     let known = |node| {
         let port = stage.cluster.shape.broker_ports(node).admin;
-        let (_, body) = ask("GET", port, "/broker", Duration::from_secs(2)).ok()?;
+        let (_, body) = http_request("GET", port, "/broker", Duration::from_secs(2)).ok()?;
         let told: serde_json::Value = serde_json::from_str(&body).ok()?;
         told["job_stream_registrations"].as_u64()
     };

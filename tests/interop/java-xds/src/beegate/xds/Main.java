@@ -28,7 +28,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  */
 public final class Main {
   private static final int PAUSE_MILLIS = 5;
-  private static final int PATIENCE_SECONDS = 20;
+  private static final int TIMEOUT_SECONDS = 20;
 
   /** Passes messages as raw bytes. An empty request asks for everything. */
   private static final MethodDescriptor.Marshaller<byte[]> BYTES =
@@ -78,7 +78,7 @@ public final class Main {
       Thread.sleep(PAUSE_MILLIS);
     }
     System.out.println("xds client in Java: calls=" + calls + " failed=" + failed);
-    channel.shutdownNow().awaitTermination(PATIENCE_SECONDS, TimeUnit.SECONDS);
+    channel.shutdownNow().awaitTermination(TIMEOUT_SECONDS, TimeUnit.SECONDS);
     System.exit(failed > 0 ? 1 : 0);
   }
 
@@ -92,7 +92,7 @@ public final class Main {
 
   private static void call(final Channel channel) {
     final CallOptions options =
-        CallOptions.DEFAULT.withDeadlineAfter(PATIENCE_SECONDS, TimeUnit.SECONDS);
+        CallOptions.DEFAULT.withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS);
     ClientCalls.blockingUnaryCall(channel, GATEWAYS, options, new byte[0]);
   }
 
