@@ -8,17 +8,11 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use http::{Method, Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client as Pool;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 
-use beegate_tls::{self as tls, TlsError};
+use beegate_tls::{self as tls, HttpClient, TlsError};
 
 /// Maximum size of a response body, in bytes.
 const BODY_MAX: usize = 1 << 20;
-/// How long an idle connection stays open: less than common servers allow.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 const JSON: &str = "application/json";
 
 /// A request that produced no usable response.
@@ -51,7 +45,7 @@ impl FetchError {
 /// The client. Clones share connections.
 #[derive(Clone)]
 pub(super) struct Client {
-    pool: Pool<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    pool: HttpClient,
     timeout: Duration,
 }
 
@@ -63,17 +57,7 @@ impl Client {
         ca_file: &str,
         timeout: Duration,
     ) -> Result<Self, TlsError> {
-        let tls = tls::client(key, ca_file)?;
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_connect_timeout(Some(timeout));
-        let connector =
-            HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
-        let pool = Pool::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .build(connector.wrap_connector(tcp));
-        Ok(Self { pool, timeout })
+        Ok(Self { pool: HttpClient::new(tls::client(key, ca_file)?, timeout), timeout })
     }
 
     /// Sends a GET request, optionally with a bearer token, and returns the body of a 200.

@@ -17,10 +17,6 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rand::RngExt as _;
 use tokio::sync::mpsc::{self, Receiver, error::TryRecvError};
 use tokio::time::Instant;
@@ -31,7 +27,7 @@ use response::{Verdict, backoff, verdict};
 use beegate_config as config;
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_request_log::{Entry, RequestLog};
-use beegate_tls::{self as tls, TlsError};
+use beegate_tls::{self as tls, HttpClient, TlsError};
 
 /// Capacity of the queue, in entries.
 const QUEUE: usize = 4096;
@@ -87,8 +83,6 @@ pub struct Exporter {
     thread: Option<JoinHandle<()>>,
 }
 
-type Pool = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
-
 /// Starts exporting the request log's sampled calls.
 ///
 /// # Errors
@@ -99,7 +93,7 @@ pub fn start(
     metrics: &beegate_metrics::Registry,
 ) -> Result<Exporter, StartError> {
     let uri = address(&settings.otlp_endpoint)?;
-    let pool = pool()?;
+    let pool = HttpClient::new(tls::client("tracing.otlp_endpoint", "")?, TIMEOUT);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (queue, entries) = mpsc::channel::<Entry>(QUEUE);
     let stop = CancellationToken::new();
@@ -153,21 +147,8 @@ fn headers(settings: &config::Tracing) -> Result<HeaderMap, StartError> {
     Ok(headers)
 }
 
-/// An HTTP client that trusts the system's root certificates.
-fn pool() -> Result<Pool, StartError> {
-    let tls = tls::client("tracing.otlp_endpoint", "")?;
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_connect_timeout(Some(TIMEOUT));
-    let connector =
-        HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
-    Ok(Client::builder(TokioExecutor::new())
-        .pool_timer(TokioTimer::new())
-        .build(connector.wrap_connector(tcp)))
-}
-
 struct Worker {
-    pool: Pool,
+    pool: HttpClient,
     uri: Uri,
     headers: HeaderMap,
     resource: serde_json::Value,

@@ -3,7 +3,7 @@
 //!
 //! `pem` and `material` parse and validate certificates and keys; `watch` reads the files and
 //! reloads them. [`ServerTls`] serves the frontends, [`ClusterTls`] both ends of a connection
-//! between members, and [`client`] requests to servers outside the cluster. [`principal()`] names a
+//! between members, and [`HttpClient`] requests to servers outside the cluster. [`principal()`] names a
 //! client by its certificate. `api`, `net` and `broker` wrap their sockets with these.
 //!
 //! Invariants: beegate does not start with a certificate that is invalid or does not match its key.
@@ -12,6 +12,7 @@
 
 mod cluster;
 mod crypto;
+mod http_client;
 mod material;
 mod pem;
 mod principal;
@@ -24,6 +25,7 @@ mod watch;
 mod tests;
 
 pub use cluster::ClusterTls;
+pub use http_client::HttpClient;
 pub use material::Problem;
 pub use principal::principal;
 pub use refused::{Refused, refused};

@@ -4,12 +4,9 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use bytes::Bytes;
 use http::{Request, StatusCode, header};
-use http_body_util::{BodyExt as _, Empty};
+use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
 
 use super::cli::EventsArguments;
@@ -69,10 +66,10 @@ async fn open(arguments: &EventsArguments) -> Result<Incoming, CallError> {
     if let Some(file) = &arguments.token_file {
         request = request.header(header::AUTHORIZATION, bearer(file)?);
     }
-    let request = request.body(Empty::<Bytes>::new());
+    let request = request.body(Full::default());
     let request = request.map_err(|_| CallError::Address(address.clone()))?;
     let unreachable = |cause: String| CallError::Unreachable { address: address.clone(), cause };
-    let client = Client::builder(TokioExecutor::new()).build_http();
+    let client = beegate_tls::HttpClient::new(super::http::tls_config(None)?, RESPONSE_TIMEOUT);
     let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.request(request)).await;
     let response =
         response.map_err(|_| unreachable(format!("no response within {RESPONSE_TIMEOUT:?}")))?;

@@ -6,10 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 use rustls::ClientConfig;
 
 use super::error::{CallError, root_cause};
@@ -20,15 +16,13 @@ const BODY_MAX: usize = 16 << 20;
 
 /// Speaks HTTP/1.1, with or without TLS. It does not follow redirects.
 pub(super) struct HttpClient {
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    client: tls::HttpClient,
     timeout: Duration,
 }
 
 impl HttpClient {
     pub(super) fn new(ca_file: Option<&Path>, timeout: Duration) -> Result<Self, CallError> {
-        let connector = HttpsConnectorBuilder::new().with_tls_config(tls_config(ca_file)?);
-        let connector = connector.https_or_http().enable_http1().build();
-        Ok(Self { client: Client::builder(TokioExecutor::new()).build(connector), timeout })
+        Ok(Self { client: tls::HttpClient::new(tls_config(ca_file)?, timeout), timeout })
     }
 
     /// Sends a request and reads the whole response.

@@ -100,7 +100,7 @@ const DEVIATIONS: &[(&str, &str, u16, &str)] = &[
     ("03-cluster", "enable unknown exporter", 400, FIXED),
     ("03-cluster", "enable without body", 400, FIXED),
     // The JVM gateway responds with 200 and a serialized exception that contains 500.
-    ("05-exporting-rebalance-banning", "unknown", 400, "none of pause, resume"),
+    ("05-exporting-rebalance-banning", "unknown", 400, "not one of pause, resume"),
     // The JVM gateway responds with 204 regardless of the outcome.
     ("05-exporting-rebalance-banning", "ban unknown key", 400, "cannot ban instances"),
     ("05-exporting-rebalance-banning", "ban 0", 404, "belongs to none"),

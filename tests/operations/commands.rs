@@ -61,7 +61,7 @@ fn convert_reads_files_and_standard_input() {
     let output = child.wait_with_output().expect("ends");
     assert_eq!(output.status.code(), Some(1));
     let out = String::from_utf8(output.stdout).expect("text");
-    assert!(out.contains("NOT TAKEN OVER"), "{out}");
+    assert!(out.contains("NOT CONVERTED"), "{out}");
 
     assert_eq!(run(beegate().args(["convert", "/no/such/file"])).0, 78);
 }

@@ -84,12 +84,14 @@ async fn run(drive: Drive, calls: Rc<Connection>) {
         Box::new(move |reason| ended.ended(reason, peer))
     };
     let io = FrameGuard::new(io, watch, activity, on_abuse);
-    let ((leave, leaving), (greeted, pings)) = (mpsc::channel(1), oneshot::channel());
+    let ((leave, leaving), (handshake_done, pings)) = (mpsc::channel(1), oneshot::channel());
     // Fails only if the connection has already closed.
     let go_away = || _ = leave.try_send(());
-    let http = serve_http2(io, Rc::clone(&socket), calls, leaving, greeted);
+    let http = serve_http2(io, Rc::clone(&socket), calls, leaving, handshake_done);
     let http = AbortOnDropHandle::new(task::spawn_local(http));
     tokio::select! {
+        // The session ends as soon as the task does. The task comes first, so that its error is counted.
+        biased;
         outcome = http => {
             if let Ok(Err(e)) = outcome {
                 if is_abuse(&e) {
@@ -112,7 +114,7 @@ async fn serve_http2(
     socket: Rc<ClientSocket>,
     calls: Rc<Connection>,
     mut leaving: mpsc::Receiver<()>,
-    greeted: oneshot::Sender<Option<PingPong>>,
+    handshake_done: oneshot::Sender<Option<PingPong>>,
 ) -> Result<(), h2::Error> {
     let mut http = h2::server::Builder::new()
         .initial_window_size(WINDOW)
@@ -126,7 +128,7 @@ async fn serve_http2(
         .handshake::<_, Bytes>(io)
         .await?;
     // Without a receiver this task is about to be aborted.
-    greeted.send(http.ping_pong()).ok();
+    handshake_done.send(http.ping_pong()).ok();
     poll_fn(|cx| {
         if leaving.poll_recv(cx).is_ready() {
             http.graceful_shutdown();
@@ -183,8 +185,8 @@ mod tests {
         let (near, far) = tokio::io::duplex(4096);
         let (_requests, mut client) = h2::client::handshake(far).await.unwrap();
         let mut server = h2::server::handshake(near).await.unwrap();
-        let (greeted, pings) = oneshot::channel();
-        greeted.send(server.ping_pong()).unwrap();
+        let (handshake_done, pings) = oneshot::channel();
+        handshake_done.send(server.ping_pong()).unwrap();
         tokio::spawn(async move { server.accept().await.is_none() });
         let mut dead = pin!(ping_timeout(pings, &silent));
         tokio::select! {

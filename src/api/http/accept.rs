@@ -310,6 +310,8 @@ where
         }
     };
     tokio::select! {
+        // The session ends as soon as the task does. The task comes first, so that its error is counted.
+        biased;
         outcome = AbortOnDropHandle::new(connection) => {
             if let Ok(Err(error)) = outcome {
                 if let Some(reason) = fault(&error) {

@@ -6,14 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
 
 use super::opensearch;
 use super::progress::Exported;
-use beegate_tls as tls;
+use beegate_tls::{self as tls, HttpClient};
 
 /// The timeout of a request.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -27,7 +23,7 @@ const RESPONSE_BYTES: usize = 16 << 20;
 /// An HTTP export target.
 pub struct Server {
     runtime: tokio::runtime::Runtime,
-    client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
+    client: HttpClient,
     url: String,
     /// Whether it is OpenSearch or Elasticsearch.
     bulk: bool,
@@ -48,8 +44,7 @@ impl Server {
             return Err("it has no host".to_owned());
         }
         let tls = tls::client("broker.export_to", "").map_err(|error| error.to_string())?;
-        let connector = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
-        let client = Client::builder(TokioExecutor::new()).build(connector.enable_http1().build());
+        let client = HttpClient::new(tls, TIMEOUT);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
         Ok(Self { runtime, client, url, bulk: bulk.is_some(), prepared: BTreeSet::new() })
