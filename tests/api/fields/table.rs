@@ -48,7 +48,7 @@ impl Table {
                 let fields = fields.map(|(index, (name, kind))| {
                     let name = name.trim_end_matches('?');
                     let value = match kind.as_str().or(kind[1].as_str()).expect("a type") {
-                        "bool" => json!((index + round / 3) % 2 == 0),
+                        "bool" => json!((index + round / 3).is_multiple_of(2)),
                         kind => self.sample(kind, &format!("{path}.{name}"), round),
                     };
                     (name.to_owned(), value)
