@@ -94,7 +94,7 @@ async fn change(context: &Context, item: &Item) -> Result<(), ItemError> {
             let moves = steps.iter().map(|step| MoveInstruction {
                 source_element_id: step.source_element_id.clone(),
                 target_element_id: step.target_element_id.clone(),
-                use_source_parent: true,
+                infer_ancestor_scope: true,
                 ..MoveInstruction::default()
             });
             let moves = property_bytes(&moves.collect::<Vec<_>>());

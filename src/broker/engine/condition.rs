@@ -1,7 +1,7 @@
 //! Subscriptions of conditional events. A condition is re-evaluated when one of its variables
 //! changes.
 
-use super::state::{ConditionWait, Entries, Event, Name, Step};
+use super::state::{ConditionWait, Event, Name, Step};
 
 use super::transaction::Transaction;
 use beegate_bpmn::{Condition, ElementKind, Trigger};
@@ -13,23 +13,33 @@ pub fn wait(tx: &mut Transaction<'_>, wait: ConditionWait) {
     tx.push(Step::CheckCondition { wait: Box::new(wait) });
 }
 
-/// Queues a check of each condition that reads these variables. Call it before they are set.
-pub fn on_variables_change(tx: &mut Transaction<'_>, changed: Key, entries: &Entries) {
-    let Some(instance) = tx.state.elements.get(changed) else { return };
+/// The conditions that read these variables of a scope. Each name comes with whether the variable
+/// exists already.
+pub fn affected<'a>(
+    tx: &Transaction<'_>,
+    changed: Key,
+    names: impl Iterator<Item = (&'a Name, bool)> + Clone,
+) -> Vec<ConditionWait> {
     let state = &*tx.state;
-    let concerned = |wait: &&ConditionWait| {
+    let Some(instance) = state.elements.get(changed) else { return Vec::new() };
+    let is_affected = |wait: &&ConditionWait| {
         let Some(condition) = model(tx, wait) else { return false };
-        let changes = |name: &Name| {
-            let exists = state.variables.get(changed, name).is_some();
+        let changes = |(name, exists): (&Name, bool)| {
             let wanted = if exists { condition.on_update } else { condition.on_create };
             wanted && mentions(condition.expression.text(), &name.0)
         };
-        entries.iter().any(|(name, _)| changes(name))
+        names.clone().any(changes)
             && state.elements.enclosing(wait.scope).any(|scope| scope == changed)
     };
     let waits = state.conditions.of_process_instance(instance.process_instance);
-    let concerned: Vec<_> = waits.filter(concerned).cloned().collect();
-    for wait in concerned {
+    waits.filter(is_affected).cloned().collect()
+}
+
+/// Queues one check of each condition, those of outer scopes first.
+pub fn check(tx: &mut Transaction<'_>, mut waits: Vec<ConditionWait>) {
+    waits.sort_by_key(|wait| (wait.owner, wait.event));
+    waits.dedup();
+    for wait in waits {
         tx.push(Step::CheckCondition { wait: Box::new(wait) });
     }
 }

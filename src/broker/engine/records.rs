@@ -43,6 +43,8 @@ pub struct ElementRef {
     pub caller: Option<(Key, Key)>,
     /// Whether it is the body of a multi-instance activity.
     pub is_body: bool,
+    /// Whether it is the inner instance of an ad-hoc sub-process, in which one activation runs.
+    pub is_inner_instance: bool,
     /// For a process instance: its tags and business id.
     pub names: Option<Box<Labels>>,
 }
@@ -52,6 +54,23 @@ impl ElementRef {
     #[must_use]
     pub fn element(&self) -> &Element {
         self.definition.process.element(self.element)
+    }
+
+    /// Its `elementId` in records.
+    #[must_use]
+    pub fn element_id(&self) -> String {
+        let suffix = if self.is_inner_instance { "#innerInstance" } else { "" };
+        [&self.element().id, suffix].concat()
+    }
+
+    /// Its `bpmnElementType` in records.
+    #[must_use]
+    pub fn element_type(&self) -> &'static str {
+        match (self.is_body, self.is_inner_instance) {
+            (true, _) => "MULTI_INSTANCE_BODY",
+            (_, true) => "AD_HOC_SUB_PROCESS_INNER_INSTANCE",
+            _ => self.element().bpmn_element_type(),
+        }
     }
 }
 
@@ -214,6 +233,7 @@ impl State {
             scope: instance.scope,
             caller,
             is_body: instance.part == Part::Body,
+            is_inner_instance: matches!(instance.part, Part::Flow(_)),
             names: instance.names.clone(),
         }
     }
@@ -254,7 +274,12 @@ pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Reco
             None
         }
     };
+    let collection = changed_collection(state, &event);
     state.apply(event);
+    collection
+        .and_then(|(key, is_new)| collection_set(state, key, is_new))
+        .into_iter()
+        .for_each(&mut push);
     if let Some(process_instance) = migrated {
         let instances = state.elements.of_process_instance(process_instance).into_iter();
         instances
@@ -262,6 +287,33 @@ pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Reco
             .map(Change::ElementMigrated)
             .for_each(push);
     }
+}
+
+/// The longest output collection that is recorded after each item. Each record holds the whole
+/// list, so a longer one is recorded only when it is created and when its activity ends.
+const MAX_TRACKED_ITEMS: usize = 1_000;
+
+/// The activity whose output collection must be recorded after an event, and whether it is new.
+fn changed_collection(state: &State, event: &Event) -> Option<(Key, bool)> {
+    let is_long =
+        |key: &Key| state.loops.get(*key).is_some_and(|it| it.output_len() > MAX_TRACKED_ITEMS);
+    match event {
+        Event::LoopBegun { key, .. } | Event::AdHocBegun { key, .. } => Some((*key, true)),
+        Event::LoopCollected { key, .. } if !is_long(key) => Some((*key, false)),
+        Event::ElementCompleting { key } | Event::ElementTerminating { key, .. }
+            if is_long(key) =>
+        {
+            Some((*key, false))
+        }
+        _ => None,
+    }
+}
+
+/// An output collection as a local variable of its activity.
+fn collection_set(state: &State, key: Key, is_new: bool) -> Option<Change> {
+    let (name, value) = state.loops.get(key)?.output()?;
+    let entries = vec![(name.clone(), value)];
+    Some(Change::VariablesSet { scope: state.element_ref_of(key)?, entries, are_new: vec![is_new] })
 }
 
 fn change(state: &State, event: &Event) -> Option<Change> {
@@ -299,7 +351,7 @@ fn change(state: &State, event: &Event) -> Option<Change> {
             Change::FlowTaken { scope: state.element_ref_of(*scope)?, flow: *flow }
         }
         Event::VariablesSet { scope, entries } => {
-            let is_new = |(name, _): &_| state.variables.get(*scope, name).is_none();
+            let is_new = |(name, _): &_| !state.has_local(*scope, name);
             Change::VariablesSet {
                 scope: state.element_ref_of(*scope)?,
                 entries: entries.clone(),
@@ -419,7 +471,7 @@ fn job_change(state: &State, event: &Event) -> Option<Change> {
             let job = state.jobs.get(*key)?;
             let step = if job.state == JobState::ErrorThrown {
                 JobStep::ErrorThrown
-            } else if state.is_ending(*element_instance) {
+            } else if state.is_ending(*element_instance) || is_replaced_by_task(state, job) {
                 JobStep::Canceled
             } else {
                 JobStep::Completed
@@ -428,6 +480,13 @@ fn job_change(state: &State, event: &Event) -> Option<Change> {
         }
         _ => None,
     }
+}
+
+/// Whether a job belongs to a user task that was migrated to a native one.
+fn is_replaced_by_task(state: &State, job: &Job) -> bool {
+    let instance = state.elements.get(job.element_instance).filter(|_| job.listener.is_none());
+    let kind = instance.map(|it| &it.definition.process.element(it.element).kind);
+    matches!(kind, Some(ElementKind::UserTask(task)) if task.native)
 }
 
 /// Appends records that describe the whole state, for a consumer that has none yet.
@@ -441,6 +500,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
                 let are_new = vec![true; entries.len()];
                 Change::VariablesSet { scope: state.element_ref_of(scope)?, entries, are_new }
             }
+            Entity::Loop(key, _) => collection_set(state, key, true)?,
             Entity::Job(job) => Change::Job { job, step: JobStep::Created },
             Entity::UserTask(task) => Change::UserTask { task, state: "CREATED" },
             Entity::Incident(incident) => Change::Incident {

@@ -58,6 +58,9 @@ pub fn execute(tx: &mut Transaction<'_>, from: PartitionId, command: RemoteComma
         }
         RemoteCommand::Subscribe(command) => correlation::subscribe(tx, from, *command),
         RemoteCommand::Unsubscribe(id) => correlation::unsubscribe(tx, &id),
+        RemoteCommand::MigrateSubscription { id, process_id, interrupting } => {
+            tx.emit(Event::SubscriptionMigrated { id, process_id, interrupting });
+        }
         RemoteCommand::Correlate(command) => correlation::deliver(tx, from, *command),
         RemoteCommand::Correlated { id, message } => correlation::accepted(tx, id, message),
         RemoteCommand::NotCorrelated { id, message, process_id } => {

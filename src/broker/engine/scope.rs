@@ -1,11 +1,11 @@
 //! Variable scopes: lookup through the enclosing scopes, and propagation of updates.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
 use super::condition;
-use super::state::{Entries, Event, Name, State, document};
+use super::state::{ConditionWait, Entries, Event, Name, State, document};
 use super::transaction::Transaction;
 use beegate_model::Key;
 use beegate_wire::record::Document;
@@ -21,14 +21,9 @@ fn collected(state: &State, scope: Key) -> Option<(&Name, Bytes)> {
     state.loops.get(scope)?.output()
 }
 
-fn has_local(state: &State, scope: Key, name: &Name) -> bool {
-    state.variables.get(scope, name).is_some()
-        || state.loops.get(scope).and_then(|found| found.output_name()) == Some(name)
-}
-
 /// The value of a variable as seen from a scope.
 pub fn lookup(state: &State, scope: Key, name: &Name) -> Option<Bytes> {
-    let scope = state.elements.enclosing(scope).find(|key| has_local(state, *key, name))?;
+    let scope = state.elements.enclosing(scope).find(|key| state.has_local(*key, name))?;
     own(state, scope, name)
 }
 
@@ -55,21 +50,47 @@ pub fn collect(state: &State, scope: Key, fetch: &[String]) -> Document {
 
 /// Sets local variables of a scope.
 pub fn set_local(tx: &mut Transaction<'_>, scope: Key, entries: Entries) {
-    if !entries.is_empty() {
-        condition::on_variables_change(tx, scope, &entries);
-        tx.emit(Event::VariablesSet { scope, entries });
-    }
+    let affected = set(tx, scope, entries);
+    condition::check(tx, affected);
 }
 
 /// Sets each variable in the innermost enclosing scope that defines it, or else in the process.
 pub fn propagate(tx: &mut Transaction<'_>, scope: Key, mut entries: Entries) {
     let mut current = scope;
+    let mut affected = Vec::new();
     while let Some(parent) = tx.state.elements.get(current).and_then(|element| element.scope) {
         let (here, above) =
-            entries.into_iter().partition(|(name, _)| has_local(tx.state, current, name));
-        set_local(tx, current, here);
+            entries.into_iter().partition(|(name, _)| tx.state.has_local(current, name));
+        affected.extend(set(tx, current, here));
         entries = above;
         current = parent;
     }
-    set_local(tx, current, entries);
+    affected.extend(set(tx, current, entries));
+    condition::check(tx, affected);
+}
+
+/// Stores the values that differ from the current ones, and returns the conditions that read them.
+fn set(tx: &mut Transaction<'_>, scope: Key, mut entries: Entries) -> Vec<ConditionWait> {
+    let is_unchanged =
+        |(name, value): &(Name, Bytes)| own(tx.state, scope, name).as_ref() == Some(value);
+    if entries.iter().any(is_unchanged) {
+        // For a repeated name, the last value counts.
+        let last: BTreeMap<Name, Bytes> = entries.into_iter().collect();
+        entries = last.into_iter().filter(|entry| !is_unchanged(entry)).collect();
+    }
+    if entries.is_empty() {
+        return Vec::new();
+    }
+    let names = entries.iter().map(|(name, _)| (name, tx.state.has_local(scope, name)));
+    let affected = condition::affected(tx, scope, names);
+    tx.emit(Event::VariablesSet { scope, entries });
+    affected
+}
+
+/// Sets an item of an output collection, or appends it if `index` is past the end.
+pub fn collect_output(tx: &mut Transaction<'_>, key: Key, index: usize, value: Bytes) {
+    let name = tx.state.loops.get(key).and_then(|found| found.output_name());
+    let affected = condition::affected(tx, key, name.map(|name| (name, true)).into_iter());
+    tx.emit(Event::LoopCollected { key, index, value });
+    condition::check(tx, affected);
 }

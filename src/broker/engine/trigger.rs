@@ -1,6 +1,8 @@
 //! Triggering of timer, signal and conditional events.
 
-use super::state::{BroadcastCommand, ConditionWait, Entries, Event, Repetition, Timer, entries};
+use super::state::{
+    BroadcastCommand, ConditionWait, Entries, Event, Phase, Repetition, Timer, entries,
+};
 use super::transaction::Transaction;
 use super::{condition, element, overload, suspension};
 use beegate_bpmn::ElementIndex;
@@ -47,6 +49,14 @@ pub fn condition(tx: &mut Transaction<'_>, wait: &ConditionWait) {
     let waits = tx.state.conditions.of_owner(wait.process_instance, wait.owner);
     let condition = condition::model(tx, wait).filter(|_| waits.contains(wait));
     let Some(expression) = condition.map(|condition| condition.expression.clone()) else { return };
+    // Evaluation is top-down and stops at a scope that an event has interrupted.
+    let is_interrupted = |key: Key| {
+        let scope = tx.state.elements.get(key);
+        scope.is_some_and(|it| it.phase == Phase::Terminating || it.interruption.is_some())
+    };
+    if tx.state.elements.enclosing(wait.owner).skip(1).any(is_interrupted) {
+        return;
+    }
     if element::holds(tx, wait.scope, &expression) {
         trigger_owner(tx, wait.owner, wait.event, Entries::new());
     }

@@ -149,16 +149,14 @@ fn object(bytes: &bytes::Bytes) -> Value {
 fn element(element_ref: &ElementRef, intent: &'static str) -> Content {
     let element = element_ref.definition.process.element(element_ref.element);
     let (parent_element, parent) = element_ref.caller.unwrap_or((Key(-1), Key(-1)));
-    let kind =
-        if element_ref.is_body { "MULTI_INSTANCE_BODY" } else { element.bpmn_element_type() };
     let value = json!({
         "bpmnProcessId": element_ref.definition.process_id(),
         "version": element_ref.definition.version,
         "processDefinitionKey": element_ref.definition.key.0,
         "processInstanceKey": element_ref.process_instance.0,
-        "elementId": element.id,
+        "elementId": element_ref.element_id(),
         "flowScopeKey": element_ref.scope.map_or(-1, |scope| scope.0),
-        "bpmnElementType": kind,
+        "bpmnElementType": element_ref.element_type(),
         "bpmnEventType": element.bpmn_event_type(),
         "parentProcessInstanceKey": parent.0,
         "parentElementInstanceKey": parent_element.0,

@@ -222,15 +222,13 @@ fn element_began(
 ) -> Written {
     let element = element_ref.definition.process.element(element_ref.element);
     if element_ref.scope.is_some() {
-        let kind =
-            if element_ref.is_body { "MULTI_INSTANCE_BODY" } else { element.bpmn_element_type() };
         return Row::new(&ELEMENT_INSTANCES, element_ref.key)
             .at(element_ref)
             .set("startDate", at)
             .set("endDate", end.map(|(at, _)| at))
-            .set("elementId", &*element.id)
+            .set("elementId", element_ref.element_id())
             .set("elementName", element.name.as_deref().unwrap_or(&element.id))
-            .set("type", kind)
+            .set("type", element_ref.element_type())
             .set("state", end.map_or("ACTIVE", |(_, state)| state))
             .set("elementInstanceScopeKey", element_ref.scope)
             .put(database);
@@ -271,14 +269,54 @@ fn root(database: &Connection, process_instance: Key) -> rusqlite::Result<Key> {
     Ok(found.map_or(process_instance, Key))
 }
 
+/// The updates of what a migrated element instance waits for. Ended jobs and resolved incidents keep
+/// their definition.
+const MIGRATIONS: [&str; 5] = [
+    "UPDATE jobs SET processDefinitionId = :id, processDefinitionKey = :definition, \
+     elementId = :element WHERE processInstanceKey = :instance AND elementInstanceKey = :key \
+     AND endTime IS NULL",
+    "UPDATE incidents SET processDefinitionId = :id, processDefinitionKey = :definition, \
+     elementId = :element WHERE processInstanceKey = :instance AND elementInstanceKey = :key \
+     AND state = 'ACTIVE'",
+    "UPDATE \"user-tasks\" SET processDefinitionId = :id, processDefinitionKey = :definition, \
+     processDefinitionVersion = :version, processName = :process, elementId = :element, \
+     name = :name WHERE processInstanceKey = :instance AND elementInstanceKey = :key",
+    "UPDATE \"message-subscriptions\" SET processDefinitionId = :id \
+     WHERE processInstanceKey = :instance AND elementInstanceKey = :key",
+    "UPDATE waits SET processDefinitionKey = :definition WHERE elementInstanceKey = :key",
+];
+
+fn migrate_dependents(database: &Connection, element_ref: &ElementRef) -> Written {
+    let definition = &element_ref.definition;
+    let (id, element) = (definition.process_id(), element_ref.element_id());
+    let values: [(&str, &dyn rusqlite::ToSql); 8] = [
+        (":id", &id),
+        (":definition", &definition.key.0),
+        (":version", &definition.version),
+        (":process", &definition.process.name),
+        (":element", &element),
+        (":name", &element_ref.element().name),
+        (":instance", &element_ref.process_instance.0),
+        (":key", &element_ref.key.0),
+    ];
+    for sql in MIGRATIONS {
+        // SQLite rejects a parameter that the statement does not have.
+        let used: Vec<(&str, &dyn rusqlite::ToSql)> =
+            values.iter().copied().filter(|(name, _)| sql.contains(*name)).collect();
+        database.prepare_cached(sql)?.execute(used.as_slice())?;
+    }
+    Ok(())
+}
+
 fn migrated(database: &Connection, element_ref: &ElementRef) -> Written {
+    migrate_dependents(database, element_ref)?;
     if element_ref.scope.is_none() {
         return with_definition(element_ref).change(database);
     }
     let element = element_ref.definition.process.element(element_ref.element);
     Row::new(&ELEMENT_INSTANCES, element_ref.key)
         .at(element_ref)
-        .set("elementId", &*element.id)
+        .set("elementId", element_ref.element_id())
         .set("elementName", element.name.as_deref().unwrap_or(&element.id))
         .change(database)
 }
@@ -403,7 +441,7 @@ fn incident_changed(
         .set("errorMessage", &*incident.message)
         .set("creationTime", at)
         .set("state", "ACTIVE")
-        .set("elementId", &*element_ref.definition.process.element(element_ref.element).id)
+        .set("elementId", element_ref.element_id())
         .set("elementInstanceKey", element_ref.key)
         .set("jobKey", incident.job)
         .set("root", root(database, element_ref.process_instance)?)

@@ -214,7 +214,7 @@ fn elements_of(
 }
 
 /// The number of instances of each element per state. Those with an incident do not count as
-/// active.
+/// active, and the body of a multi-instance activity does not count at all.
 ///
 /// # Errors
 /// A database error.
@@ -224,9 +224,12 @@ pub fn elements(database: &Connection, within: &Condition) -> QueryResult<Json> 
         "SELECT e.elementId, e.active - coalesce(i.troubled, 0), e.canceled, coalesce(i.troubled, 0), \
          e.completed FROM (SELECT elementId, sum(state = 'ACTIVE') AS active, \
          sum(state = 'TERMINATED') AS canceled, sum(state = 'COMPLETED') AS completed \
-         FROM \"element-instances\" WHERE {sql} GROUP BY elementId) e \
+         FROM \"element-instances\" WHERE type <> 'MULTI_INSTANCE_BODY' AND {sql} \
+         GROUP BY elementId) e \
          LEFT JOIN (SELECT elementId, count(DISTINCT elementInstanceKey) AS troubled FROM incidents \
-         WHERE state = 'ACTIVE' AND {sql} GROUP BY elementId) i ON i.elementId = e.elementId \
+         WHERE state = 'ACTIVE' AND {sql} AND NOT EXISTS (SELECT 1 FROM \"element-instances\" b \
+         WHERE b.elementInstanceKey = incidents.elementInstanceKey \
+         AND b.type = 'MULTI_INSTANCE_BODY') GROUP BY elementId) i ON i.elementId = e.elementId \
          ORDER BY e.elementId"
     );
     let mut select = database.prepare_cached(&sql)?;

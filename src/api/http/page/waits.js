@@ -27,6 +27,7 @@ function reason(job) {
 function byKind(model, { elementId, hasIncident, type }) {
   if (hasIncident) return 'its incident to be resolved';
   if (type === 'MULTI_INSTANCE_BODY') return 'its inner instances';
+  if (type === 'AD_HOC_SUB_PROCESS_INNER_INSTANCE') return 'its child elements';
   const { event, kind, holds } = model.elements.get(elementId) ?? {};
   if (event) return `its ${event}`;
   if (kind === 'eventBasedGateway') return 'one of its events';

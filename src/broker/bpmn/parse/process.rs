@@ -194,12 +194,8 @@ impl<'r, 'a, 'input> Reader<'r, 'a, 'input> {
                 0 => IoMapping::default(),
                 _ => extensions::io_mapping(self, node),
             };
-            if matches!(
-                kind,
-                Some(ElementKind::PassTask(_) | ElementKind::IntermediateThrowEvent(Throw::None))
-            ) {
-                // Camunda also ignores the mappings of elements that have no behavior.
-                io_mapping = IoMapping::default();
+            if let Some(kind) = &kind {
+                drop_unused_mappings(kind, &mut io_mapping);
             }
             elements.push(Element {
                 id: node.label().to_owned(),
@@ -227,6 +223,19 @@ impl<'r, 'a, 'input> Reader<'r, 'a, 'input> {
             }
         }
         elements
+    }
+}
+
+/// Removes the mappings that Camunda accepts but does not apply.
+fn drop_unused_mappings(kind: &ElementKind, mapping: &mut IoMapping) {
+    match kind {
+        ElementKind::PassTask(_) => *mapping = IoMapping::default(),
+        ElementKind::IntermediateThrowEvent(Throw::None) => mapping.inputs.clear(),
+        ElementKind::IntermediateThrowEvent(Throw::Compensation(_))
+        | ElementKind::EndEvent(Throw::Compensation(_) | Throw::Terminate) => {
+            mapping.outputs.clear();
+        }
+        _ => {}
     }
 }
 

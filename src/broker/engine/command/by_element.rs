@@ -1,8 +1,10 @@
 //! Translates modification instructions that name elements into ones that name element instances.
 
+use std::collections::BTreeSet;
+
 use super::outcome::{Refusal, reject};
-use crate::element;
-use crate::state::{ElementInstance, State};
+use crate::element::{self, Unreachable};
+use crate::state::{ElementInstance, Part, Phase, State};
 use beegate_bpmn::{ElementIndex, Process};
 use beegate_model::{Key, RejectionType};
 use beegate_wire::record::{
@@ -35,11 +37,18 @@ pub fn resolve(
     }
     for requested in requested.move_instructions {
         let target = find(process, &requested.target_element_id)?;
+        let mut merged = BTreeSet::new();
         for source in sources(state, instance, &requested)? {
             ended.push(terminate(source));
+            let ancestor_scope_key = ancestor(state, source, target, &requested);
+            // The tokens of one multi-instance activity become one token in each target scope.
+            if body_around(state, source).is_some_and(|it| !merged.insert((it, ancestor_scope_key)))
+            {
+                continue;
+            }
             record.activate_instructions.push(ActivateInstruction {
                 element_id: requested.target_element_id.clone(),
-                ancestor_scope_key: ancestor(state, process, source, target, &requested),
+                ancestor_scope_key,
                 variable_instructions: requested.variable_instructions.clone(),
                 ancestor_scope_keys: Vec::new(),
             });
@@ -60,9 +69,16 @@ fn find(process: &Process, id: &str) -> Result<ElementIndex, Refusal> {
     }
 }
 
+/// The active instances of an element. Inner instances are left out: they end with their activity.
 fn instances(state: &State, process_instance: Key, element: ElementIndex) -> Vec<Key> {
     let mut found = state.elements.of_process_instance(process_instance);
-    found.retain(|key| state.elements.get(*key).is_some_and(|found| found.element == element));
+    found.retain(|key| {
+        state.elements.get(*key).is_some_and(|found| {
+            found.element == element
+                && found.phase != Phase::Terminating
+                && matches!(found.part, Part::Whole | Part::Body)
+        })
+    });
     found
 }
 
@@ -78,22 +94,25 @@ fn sources(
     Ok(instances(state, instance.key, element))
 }
 
-/// The scope to activate the target in: the given one, or the nearest that encloses the source.
-fn ancestor(
-    state: &State,
-    process: &Process,
-    source: Key,
-    target: ElementIndex,
-    requested: &MoveInstruction,
-) -> i64 {
-    if !requested.infer_ancestor_scope && !requested.use_source_parent {
+/// The nearest multi-instance body that contains an element instance.
+fn body_around(state: &State, key: Key) -> Option<Key> {
+    let is_body = |key: &Key| state.elements.get(*key).is_some_and(|it| it.part == Part::Body);
+    state.elements.enclosing(key).skip(1).find(is_body)
+}
+
+/// The scope to activate the target in: the given one, the source's parent, or the nearest scope of
+/// the source that encloses the target.
+fn ancestor(state: &State, source: Key, target: ElementIndex, requested: &MoveInstruction) -> i64 {
+    let mut around = state.elements.enclosing(source).skip(1);
+    let found = if requested.infer_ancestor_scope {
+        around.find(|scope| {
+            let found = element::target_scope(state, Key::NONE, Some(*scope), target);
+            found != Err(Unreachable::NoAncestor)
+        })
+    } else if requested.use_source_parent {
+        around.next()
+    } else {
         return requested.ancestor_scope_key;
-    }
-    let scope = |key: &Key| state.elements.get(*key)?.scope;
-    let around = std::iter::successors(scope(&source), scope);
-    let encloses = |key: &Key| {
-        let found = state.elements.get(*key);
-        found.is_some_and(|found| element::scopes(process, target).any(|it| it == found.element))
     };
-    around.into_iter().find(encloses).map_or(-1, |scope| scope.0)
+    found.map_or(-1, |scope| scope.0)
 }

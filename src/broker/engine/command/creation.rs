@@ -147,7 +147,13 @@ fn starts(
             );
             return reject(RejectionType::InvalidArgument, reason);
         };
-        if let Err(problem) = element::can_activate(process, element) {
+        let is_repeated = |scope| process.element(scope).multi_instance.is_some();
+        let checked = if element::scopes(process, element).any(is_repeated) {
+            Err(element::NO_MULTI_INSTANCE)
+        } else {
+            element::can_activate(process, element)
+        };
+        if let Err(problem) = checked {
             let reason = format!(
                 "Expected to create instance of process with start instructions but the element \
                  with id '{id}' cannot be started at: {problem}."

@@ -1,14 +1,16 @@
 //! The command that migrates a process instance to another definition.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::migration_rules::Rules;
 use super::outcome::{Processed, Refusal, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
-use crate::state::{Definition, ElementInstance, MigrationPlan, Phase, State};
+use crate::state::{Definition, ElementInstance, MigrationPlan, Phase};
 use crate::transaction::Transaction;
-use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Process};
+use beegate_bpmn::{ElementIndex, FlowIndex, Process};
 use beegate_model::intent::process_instance_migration;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{ProcessInstanceMigrationRecord, Record};
@@ -38,14 +40,16 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(RejectionType::NotFound, reason);
     };
     let target = target.clone();
-    let mut plan = plan(instance, &target, &record)?;
+    let plan = plan(instance, &target, &record)?;
     let instances = tx.state.elements.of_process_instance(key);
+    let rules = Rules { state: tx.state, target: &target, plan: &plan };
     for instance in instances.iter().filter_map(|key| tx.state.elements.get(*key)) {
-        check(tx.state, key, instance, &target.process, &plan)?;
-        map_flows(key, instance, &target.process, &mut plan)?;
+        if let Err((rejection, problem)) = rules.check(instance) {
+            return refuse(key, rejection, &problem);
+        }
     }
-    if let Err(failure) = element::migrate(tx, key, &instances, &target, plan) {
-        return refuse(key, RejectionType::InvalidState, &failure.message);
+    if let Err(problem) = element::migrate(tx, key, &instances, &target, plan) {
+        return refuse(key, RejectionType::InvalidState, &problem);
     }
     let value_type = ValueType::ProcessInstanceMigration;
     event(command.key, value_type, process_instance_migration::MIGRATED, &record)
@@ -60,108 +64,33 @@ fn plan(
     target: &Arc<Definition>,
     record: &ProcessInstanceMigrationRecord,
 ) -> Result<MigrationPlan, Refusal> {
+    let source = &instance.definition.process;
+    let flow = |process: &Process, id: &str| {
+        process.flows.iter().position(|flow| flow.id == id).map(|at| FlowIndex(at as u32))
+    };
     let mut plan = MigrationPlan::default();
+    let mut mapped = BTreeSet::new();
     for mapping in &record.mapping_instructions {
-        let ids = [
-            ("source", &mapping.source_element_id, &instance.definition.process),
-            ("target", &mapping.target_element_id, &target.process),
-        ];
-        let mut found = [ElementIndex::PROCESS; 2];
-        for (slot, (side, id, process)) in found.iter_mut().zip(ids) {
-            let Some(element) = process.find(id) else {
+        let (from, to) = (&mapping.source_element_id, &mapping.target_element_id);
+        for (side, id, process) in [("source", from, source), ("target", to, &target.process)] {
+            if process.find(id).is_none() && flow(process, id).is_none() {
                 let problem = format!(
                     "mapping instructions contain a non-existing {side} element id '{id}'. \
                      Elements provided in mapping instructions must exist in the {side} process \
                      definition."
                 );
                 return refuse(instance.key, RejectionType::InvalidArgument, &problem);
-            };
-            *slot = element;
+            }
         }
-        let [from, to] = found;
-        if plan.elements.insert(from, to).is_some() {
-            let id = &mapping.source_element_id;
+        if !mapped.insert(from) {
             let problem =
-                format!("the mapping instructions contain duplicate source element ids '{id}'.");
+                format!("the mapping instructions contain duplicate source element ids '{from}'.");
             return refuse(instance.key, RejectionType::InvalidArgument, &problem);
         }
+        // An element that is mapped to a flow, or the reverse, counts as unmapped.
+        plan.elements.extend(source.find(from).zip(target.process.find(to)));
+        plan.flows.extend(flow(source, from).zip(flow(&target.process, to)));
     }
     plan.elements.insert(ElementIndex::PROCESS, ElementIndex::PROCESS);
     Ok(plan)
-}
-
-/// Checks that an element instance can be migrated to the element it is mapped to.
-fn check(
-    state: &State,
-    key: Key,
-    instance: &ElementInstance,
-    target: &Process,
-    plan: &MigrationPlan,
-) -> Result<(), Refusal> {
-    let source = instance.definition.process.element(instance.element);
-    let Some(mapped) = plan.elements.get(&instance.element) else {
-        let problem = format!(
-            "no mapping instruction defined for active element with id '{}'. Elements cannot be \
-             migrated without a mapping.",
-            source.id
-        );
-        return refuse(key, RejectionType::InvalidState, &problem);
-    };
-    let mapped = target.element(*mapped);
-    if !is_like(source, mapped) {
-        let problem = format!(
-            "active element with id '{}' and type '{}' is mapped to an element with id '{}' and \
-             different type '{}'. Elements must be mapped to elements of the same type.",
-            source.id,
-            source.bpmn_element_type(),
-            mapped.id,
-            mapped.bpmn_element_type()
-        );
-        return refuse(key, RejectionType::InvalidState, &problem);
-    }
-    let scope = instance.scope.and_then(|scope| state.elements.get(scope));
-    // The instances of a multi-instance activity are in its body.
-    let around = scope.filter(|scope| scope.element != instance.element);
-    let expected = around.and_then(|scope| plan.elements.get(&scope.element)).copied();
-    if around.is_some() && expected != mapped.flow_scope {
-        let problem = format!(
-            "the flow scope of active element with id '{}' is changed. The flow scope of an element \
-             cannot be changed during migration.",
-            source.id
-        );
-        return refuse(key, RejectionType::InvalidState, &problem);
-    }
-    Ok(())
-}
-
-fn is_like(source: &Element, target: &Element) -> bool {
-    let is_native = |element: &Element| match &element.kind {
-        ElementKind::UserTask(task) => Some(task.native),
-        _ => None,
-    };
-    source.bpmn_element_type() == target.bpmn_element_type()
-        && source.bpmn_event_type() == target.bpmn_event_type()
-        && is_native(source) == is_native(target)
-        && source.multi_instance.is_some() == target.multi_instance.is_some()
-}
-
-/// Maps each flow with a token to the target's flow with the same id.
-fn map_flows(
-    key: Key,
-    instance: &ElementInstance,
-    target: &Process,
-    plan: &mut MigrationPlan,
-) -> Result<(), Refusal> {
-    for flow in instance.tokens.keys() {
-        let id = &instance.definition.process.flow(*flow).id;
-        let Some(same) = target.flows.iter().position(|flow| flow.id == *id) else {
-            let problem = format!(
-                "the sequence flow '{id}', on which a token waits, does not exist in the target \
-                 process definition."
-            );
-            return refuse(key, RejectionType::InvalidState, &problem);
-        };
-        plan.flows.insert(*flow, FlowIndex(same as u32));
-    }
-    Ok(())
 }

@@ -18,6 +18,7 @@ mod job;
 mod job_batch;
 mod message;
 mod migration;
+mod migration_rules;
 mod modification;
 mod outcome;
 mod resource;

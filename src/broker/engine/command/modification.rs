@@ -6,7 +6,7 @@ use super::by_element::{self, refuse};
 use super::outcome::{Processed, Refusal, check_size, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
-use crate::element::{self, Ambiguous, Target};
+use crate::element::{self, Unreachable};
 use crate::state::{ElementInstance, Entries, Phase, State, entries};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, Process};
@@ -20,6 +20,8 @@ use beegate_wire::record::{
 struct Activation {
     element: ElementIndex,
     ancestor: Option<Key>,
+    /// The innermost existing scope of the element.
+    scope: Key,
     variables: Vec<(ElementIndex, Entries)>,
 }
 
@@ -45,17 +47,15 @@ pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let ended = terminations(tx, instance, &record, &activations)?;
     for (activation, instruction) in activations.into_iter().zip(&mut record.activate_instructions)
     {
-        let Activation { element, ancestor, variables } = activation;
-        // An earlier instruction may have entered the scope.
-        let Ok(target_scope) = element::target_scope(tx.state, key, ancestor, element) else {
-            continue;
-        };
+        let Activation { element, ancestor, scope, variables } = activation;
+        // An earlier instruction may have entered the scope, or a second instance of it.
+        let found = element::target_scope(tx.state, key, ancestor, element);
+        let found = found.or_else(|_| element::target_scope(tx.state, key, Some(scope), element));
+        let Ok(target_scope) = found else { continue };
         let scopes = element::activate_at(tx, target_scope, element, variables);
         instruction.ancestor_scope_keys = scopes.into_iter().map(|scope| scope.0).collect();
     }
-    for key in ended {
-        element::terminate(tx, key, None);
-    }
+    element::terminate_by_modification(tx, &ended);
     let value_type = ValueType::ProcessInstanceModification;
     event(command.key, value_type, process_instance_modification::MODIFIED, &record)
 }
@@ -98,25 +98,41 @@ fn activation(
     let Some(element) = process.find(id) else {
         return refuse(process, &format!("element '{id}' could not be found"));
     };
-    if let Err(problem) = element::can_activate(process, element) {
-        let problem = format!(
+    let unsupported = |problem: &str| {
+        format!(
             "it contains one or more activate instructions for elements that are unsupported: \
              '{id}'. {problem}."
-        );
-        return refuse(process, &problem);
+        )
+    };
+    if let Err(problem) = element::can_activate(process, element) {
+        return refuse(process, &unsupported(problem));
     }
-    let ancestor = ancestor(tx.state, instance, process, element, instruction)?;
-    if let Err(Ambiguous) = element::target_scope(tx.state, instance.key, ancestor, element) {
-        let problem = format!(
-            "it contains one or more activate instructions for an element that has a flow scope \
-             with more than one active instance: '{id}'. Can't decide in which instance of the \
-             flow scope the element should be activated. Please specify an ancestor element \
-             instance key for this activate instruction."
-        );
-        return refuse(process, &problem);
-    }
+    let ancestor = ancestor(tx.state, instance, process, instruction)?;
+    let scope = match element::target_scope(tx.state, instance.key, ancestor, element) {
+        Ok(target) => target.scope,
+        Err(Unreachable::MultiInstance) => {
+            return refuse(process, &unsupported(element::NO_MULTI_INSTANCE));
+        }
+        Err(Unreachable::Ambiguous) => {
+            let problem = format!(
+                "it contains one or more activate instructions for an element that has a flow \
+                 scope with more than one active instance: '{id}'. Can't decide in which instance \
+                 of the flow scope the element should be activated. Please specify an ancestor \
+                 element instance key for this activate instruction."
+            );
+            return refuse(process, &problem);
+        }
+        Err(Unreachable::NoAncestor) => {
+            let problem = format!(
+                "it contains one or more activate instructions with an ancestor scope key that is \
+                 not an ancestor of the element to activate: '{}'",
+                instruction.ancestor_scope_key
+            );
+            return refuse(process, &problem);
+        }
+    };
     let variables = variables(tx, process, element, instruction)?;
-    Ok(Activation { element, ancestor, variables })
+    Ok(Activation { element, ancestor, scope, variables })
 }
 
 /// The ancestor scope of an instruction. Zero and negative keys mean none.
@@ -124,7 +140,6 @@ fn ancestor(
     state: &State,
     instance: &ElementInstance,
     process: &Process,
-    element: ElementIndex,
     instruction: &ActivateInstruction,
 ) -> Result<Option<Key>, Refusal> {
     let key = Key(instruction.ancestor_scope_key);
@@ -132,17 +147,10 @@ fn ancestor(
         return Ok(None);
     }
     let found = state.elements.get(key).filter(|found| found.phase == Phase::Active);
-    let Some(found) = found.filter(|found| found.process_instance == instance.key) else {
+    if found.is_none_or(|found| found.process_instance != instance.key) {
         let problem = format!(
             "it contains one or more activate instructions with an ancestor scope key that does \
              not exist, or is not in an active state: '{key}'"
-        );
-        return refuse(process, &problem);
-    };
-    if element::scopes(process, element).all(|scope| scope != found.element) {
-        let problem = format!(
-            "it contains one or more activate instructions with an ancestor scope key that is not \
-             an ancestor of the element to activate: '{key}'"
         );
         return refuse(process, &problem);
     }
@@ -177,7 +185,8 @@ fn variables(
     Ok(variables)
 }
 
-/// The element instances to terminate, including the scopes that would be left empty.
+/// The element instances to terminate, with their descendants and the scopes that would be left
+/// empty. Parents come first.
 fn terminations(
     tx: &Transaction<'_>,
     instance: &ElementInstance,
@@ -203,10 +212,17 @@ fn terminations(
         );
         return refuse(process, &problem);
     }
-    let targets = activations.iter().filter_map(|activation| {
-        element::target_scope(state, instance.key, activation.ancestor, activation.element).ok()
-    });
-    let retained: BTreeSet<Key> = targets.map(|Target { scope, .. }| scope).collect();
+    let retained: BTreeSet<Key> = activations.iter().map(|activation| activation.scope).collect();
+    let required = retained.iter().flat_map(|scope| state.elements.enclosing(*scope));
+    let required: BTreeSet<Key> = required.filter(|scope| keys.contains(scope)).collect();
+    if !required.is_empty() {
+        let problem = format!(
+            "it contains one or more activate instructions for elements whose required flow scope \
+             instance is also being terminated: {}",
+            quoted(required)
+        );
+        return refuse(process, &problem);
+    }
     let ended = with_emptied_scopes(state, keys, &retained);
     if ended.contains(&instance.key) && instance.caller.is_some() {
         return refuse(
@@ -216,7 +232,9 @@ fn terminations(
              parent process instead.",
         );
     }
-    Ok(ended.into_iter().collect())
+    let mut all = state.elements.of_process_instance(instance.key);
+    all.retain(|key| state.elements.enclosing(*key).any(|scope| ended.contains(&scope)));
+    Ok(all)
 }
 
 fn with_emptied_scopes(

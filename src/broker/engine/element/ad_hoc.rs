@@ -1,52 +1,85 @@
-//! Ad-hoc sub-processes. Each activated element gets a scope of its own, in which its outgoing
-//! flows are taken. When such a scope completes, the completion condition is evaluated or, if a
-//! worker drives the sub-process, a new job is created.
+//! Ad-hoc sub-processes. Each activated element runs in an inner instance, in which its outgoing
+//! flows are taken. When an inner instance or an event sub-process completes, the completion
+//! condition is evaluated or, if a worker drives the sub-process, a new job is created.
 
 use super::context::{Context, Failure};
 use super::lifecycle::{self, activated};
-use super::{expression, job_task, subscriptions};
+use super::{compensation, expression, job_task, subscriptions};
 use crate::scope;
 use crate::state::{
-    ElementInstance, Entries, Entry, Event, IncidentKind, Job, Name, Part, Phase, Step, entries,
+    ElementInstance, Entries, Entry, Event, IncidentKind, Job, Name, Part, Phase, State, Step,
+    entries,
 };
 use crate::transaction::Transaction;
 use beegate_bpmn::{AdHoc, ElementIndex, ElementKind};
 use beegate_feel::Value;
 use beegate_model::Key;
+use beegate_wire::msgpack::Reader;
 use beegate_wire::record::ActivateElement;
 
 /// The variable that lists the activatable elements for workers.
 const ELEMENTS: &str = "adHocSubProcessElements";
 
+/// Whether an element instance is an ad-hoc sub-process itself, and not its multi-instance body or
+/// an inner instance.
+pub fn is_ad_hoc(state: &State, key: Key) -> bool {
+    state.elements.get(key).is_some_and(|found| {
+        let kind = &found.definition.process.element(found.element).kind;
+        matches!(kind, ElementKind::AdHocSubProcess(_))
+            && matches!(found.part, Part::Whole | Part::Iteration(_))
+    })
+}
+
 /// Enters the sub-process and activates the elements of its active elements collection.
 pub fn begin(tx: &mut Transaction<'_>, context: &Context, model: &AdHoc) -> Result<(), Failure> {
-    let known = vec![(Name(ELEMENTS.into()), expression::bytes(&model.elements))];
-    scope::set_local(tx, context.key, known);
+    describe_elements(tx, context.key, model);
     let elements = elements(tx, context, model)?;
     let job = new_job(tx, context, model)?;
     subscriptions::subscribe(tx, context)?;
     activated(tx, context);
-    let output = model.output.as_ref().map(|output| Name(output.collection.as_str().into()));
-    let ends_when_empty = model.completion_condition.is_none() && model.worker.is_none();
-    tx.emit(Event::AdHocBegun { key: context.key, output, ends_when_empty });
-    let elements = elements.into_iter().map(|element| (element, Entries::new()));
-    activate(tx, context.key, elements.collect());
+    open(tx, context.key, model);
+    for element in elements {
+        begin_inner(tx, context.key, vec![element], Entries::new());
+    }
     if let Some(job) = job {
         replace_job(tx, context.key, job);
     }
     Ok(())
 }
 
-/// Activates elements, each with its local variables.
-fn activate(tx: &mut Transaction<'_>, sub_process: Key, elements: Vec<(ElementIndex, Entries)>) {
-    for (element, variables) in elements {
-        let index = tx.state.loops.get(sub_process).map_or(0, |found| found.begun);
-        let Some(container) = tx.state.elements.get(sub_process) else { return };
-        let new = ElementInstance::inside(container, container.element);
-        let entry = Entry::Elements(vec![element]);
-        let instance = Box::new(ElementInstance { part: Part::Flow(index), entry, ..new });
-        lifecycle::begin(tx, instance, Vec::new(), variables);
+/// Sets the variable that lists the activatable elements.
+pub fn describe_elements(tx: &mut Transaction<'_>, key: Key, model: &AdHoc) {
+    let known = vec![(Name(ELEMENTS.into()), expression::bytes(&model.elements))];
+    scope::set_local(tx, key, known);
+}
+
+/// Creates the output collection and lets the sub-process accept inner instances.
+pub fn open(tx: &mut Transaction<'_>, key: Key, model: &AdHoc) {
+    let output = model.output.as_ref().map(|output| Name(output.collection.as_str().into()));
+    let ends_when_empty = model.completion_condition.is_none() && model.worker.is_none();
+    tx.emit(Event::AdHocBegun { key, output, ends_when_empty });
+}
+
+/// Activates an inner instance with its local variables, and `elements` in it.
+pub fn begin_inner(
+    tx: &mut Transaction<'_>,
+    sub_process: Key,
+    elements: Vec<ElementIndex>,
+    mut variables: Entries,
+) -> Option<Key> {
+    let index = tx.state.loops.get(sub_process).map_or(0, |found| found.begun);
+    let container = tx.state.elements.get(sub_process)?;
+    // Declared locally, so that concurrent inner instances do not overwrite each other's result.
+    if let ElementKind::AdHocSubProcess(model) = &Context::of(container).element().kind
+        && let Some(result) = model.output.as_ref().and_then(|output| output.variable.as_deref())
+        && variables.iter().all(|(name, _)| &*name.0 != result)
+    {
+        variables.push((Name(result.into()), expression::bytes(&Value::Null)));
     }
+    let new = ElementInstance::inside(container, container.element);
+    let entry = Entry::Elements(elements);
+    let instance = Box::new(ElementInstance { part: Part::Flow(index), entry, ..new });
+    Some(lifecycle::begin(tx, instance, Vec::new(), variables))
 }
 
 fn elements(
@@ -75,10 +108,15 @@ fn elements(
     ids.into_iter().map(find).collect()
 }
 
-/// The element of the sub-process with this id.
+/// The activatable element with this id: one that no flow or event leads to.
 fn inside(context: &Context, id: &str) -> Option<ElementIndex> {
     let process = &context.definition.process;
-    process.find(id).filter(|found| process.element(*found).flow_scope == Some(context.index))
+    process.find(id).filter(|found| {
+        let element = process.element(*found);
+        element.flow_scope == Some(context.index)
+            && element.incoming.is_empty()
+            && !matches!(element.kind, ElementKind::BoundaryEvent(_) | ElementKind::EventSubProcess)
+    })
 }
 
 /// The job in which the worker decides what happens next; `None` if no worker drives the
@@ -90,7 +128,7 @@ fn new_job(tx: &Transaction<'_>, context: &Context, model: &AdHoc) -> Result<Opt
 }
 
 /// Creates the worker's job. It replaces an open one, which is outdated.
-pub fn replace_job(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
+fn replace_job(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
     let Some(container) = tx.state.elements.get(sub_process) else { return };
     if container.phase != Phase::Active || container.interrupted {
         return;
@@ -101,56 +139,49 @@ pub fn replace_job(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
     job_task::create(tx, job);
 }
 
-/// The next job of a worker-driven sub-process in which an event sub-process has completed.
-pub fn job_after_event_sub_process(
-    tx: &Transaction<'_>,
-    ended: &Context,
-    scope: Key,
-) -> Result<Option<Job>, Failure> {
-    if !matches!(ended.element().kind, ElementKind::EventSubProcess) {
-        return Ok(None);
-    }
-    next_job(tx, scope)
-}
-
-/// The next job of a sub-process, unless it is about to complete.
-fn next_job(tx: &Transaction<'_>, sub_process: Key) -> Result<Option<Job>, Failure> {
-    let Some(container) = tx.state.elements.get(sub_process) else { return Ok(None) };
-    let context = Context::of(container);
-    match &context.element().kind {
-        ElementKind::AdHocSubProcess(model)
-            if tx.state.loops.get(sub_process).is_some_and(|found| !found.cut) =>
-        {
-            new_job(tx, &context, model)
-        }
-        _ => Ok(None),
-    }
-}
-
-/// Completes the scope of one activated element.
-pub fn flow_completed(
-    tx: &mut Transaction<'_>,
-    context: &Context,
-    model: &AdHoc,
-    sub_process: Key,
-) -> Result<(), Failure> {
-    let job = next_job(tx, sub_process)?;
-    if let Some(output) = &model.output {
-        let value = expression::value_after(tx, context.key, &[], &output.element)?;
-        let (key, value) = (sub_process, expression::bytes(&value));
-        tx.emit(Event::LoopCollected { key, index: usize::MAX, value });
-    }
-    let done = match &model.completion_condition {
-        Some(condition) => expression::boolean_after(tx, context.key, &[], condition)?,
-        None => false,
+/// Completes an inner instance or an event sub-process: collects its output and decides how the
+/// sub-process continues.
+pub fn child_completed(tx: &mut Transaction<'_>, child: &Context) -> Result<(), Failure> {
+    let Some(container) = child.scope.and_then(|key| tx.state.elements.get(key)) else {
+        return Ok(());
     };
-    tx.emit(Event::ElementCompleted { key: context.key });
+    let context = Context::of(container);
+    let ElementKind::AdHocSubProcess(model) = &context.element().kind else { return Ok(()) };
+    let key = context.key;
+    let is_open = !container.interrupted && tx.state.loops.get(key).is_some_and(|it| !it.cut);
+    // Everything is evaluated first, so that a retry after an incident collects the output once.
+    let job = if is_open { new_job(tx, &context, model)? } else { None };
+    let output = model.output.as_ref();
+    let output = output.map(|it| expression::value_after(tx, child.key, &[], &it.element));
+    let output = output.transpose()?;
+    let done = match &model.completion_condition {
+        Some(condition) if is_open => {
+            let collected = output.as_ref().and_then(|value| collection_with(tx.state, key, value));
+            expression::boolean_after(tx, child.key, collected.as_slice(), condition)?
+        }
+        _ => false,
+    };
+    if let Some(value) = output {
+        scope::collect_output(tx, key, usize::MAX, expression::bytes(&value));
+    }
+    match child.part {
+        Part::Flow(_) => compensation::register_inner(tx, child),
+        _ => compensation::register(tx, child),
+    }
+    tx.emit(Event::ElementCompleted { key: child.key });
     if let Some(job) = job {
-        replace_job(tx, sub_process, job);
+        replace_job(tx, key, job);
     }
     let elements = Vec::new();
-    execute(tx, sub_process, Plan { elements, done, cancel_rest: done && model.cancel_remaining });
+    execute(tx, key, Plan { elements, done, cancel_rest: done && model.cancel_remaining });
     Ok(())
+}
+
+/// The name of the output collection, and its value after `last` is appended.
+fn collection_with(state: &State, sub_process: Key, last: &Value) -> Option<(String, Value)> {
+    let (name, bytes) = state.loops.get(sub_process)?.output()?;
+    let Ok(Value::List(items)) = Value::from_msgpack(&mut Reader::new(&bytes)) else { return None };
+    Some((name.0.to_string(), Value::list(items.iter().chain([last]).cloned().collect())))
 }
 
 /// Validated instructions for an ad-hoc sub-process.
@@ -172,9 +203,7 @@ pub fn plan(
     cancel_rest: bool,
 ) -> Result<Plan, String> {
     let found = tx.state.elements.get(sub_process).filter(|found| {
-        found.phase == Phase::Active
-            && !found.interrupted
-            && tx.state.loops.get(found.key).is_some()
+        found.phase == Phase::Active && !found.interrupted && is_ad_hoc(tx.state, found.key)
     });
     let Some(context) = found.map(Context::of) else {
         return Err("it is not active".to_owned());
@@ -187,9 +216,6 @@ pub fn plan(
         let Some(element) = inside(&context, element_id) else {
             return Err(format!("it contains no element with id '{element_id}'"));
         };
-        if elements.iter().any(|(known, _)| *known == element) {
-            return Err(format!("the element '{element_id}' is named more than once"));
-        }
         let variables = entries(variables)
             .map_err(|error| format!("the variables of '{element_id}' cannot be read: {error}"))?;
         elements.push((element, variables));
@@ -208,6 +234,8 @@ pub fn execute(tx: &mut Transaction<'_>, sub_process: Key, plan: Plan) {
             tx.push(Step::Terminate { key: child });
         }
     }
-    activate(tx, sub_process, elements);
+    for (element, variables) in elements {
+        begin_inner(tx, sub_process, vec![element], variables);
+    }
     lifecycle::check_scope(tx, sub_process);
 }

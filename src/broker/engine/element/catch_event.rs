@@ -1,7 +1,7 @@
 //! The effect of a triggered catch event on the element instance that subscribed to it.
 
 use super::{event_sub_process, lifecycle};
-use crate::state::{Entries, Event, MessageWait, Occurrence, Phase};
+use crate::state::{Entries, Event, MessageWait, Occurrence, Part, Phase};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::Key;
@@ -29,7 +29,15 @@ pub fn trigger(
         return;
     }
     if event == instance.element {
-        return lifecycle::complete(tx, element_instance, variables);
+        // In data of earlier releases, the body of a multi-instance receive task is subscribed too.
+        let receiver = match instance.part {
+            Part::Body => tx.state.elements.children(element_instance).first().copied(),
+            _ => Some(element_instance),
+        };
+        if let Some(receiver) = receiver {
+            lifecycle::complete(tx, receiver, variables);
+        }
+        return;
     }
     let scope = instance.scope;
     let occurrence = Occurrence { event, variables };

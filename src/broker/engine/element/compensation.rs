@@ -5,7 +5,7 @@
 
 use super::context::Context;
 use super::lifecycle;
-use crate::state::{Compensation, ElementInstance, Event, Step};
+use crate::state::{Compensation, ElementInstance, Event, Part, Step};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_model::Key;
@@ -14,9 +14,11 @@ use beegate_model::Key;
 pub fn register(tx: &mut Transaction<'_>, context: &Context) {
     let Some(scope) = context.scope else { return };
     let process = &context.definition.process;
-    if matches!(context.element().kind, ElementKind::SubProcess | ElementKind::EventSubProcess)
-        && !tx.state.compensations.of_scope(context.key).is_empty()
-    {
+    let is_sub_process = matches!(
+        context.element().kind,
+        ElementKind::SubProcess | ElementKind::EventSubProcess | ElementKind::AdHocSubProcess(_)
+    );
+    if is_sub_process && !tx.state.compensations.of_scope(context.key).is_empty() {
         tx.emit(Event::CompensationsMoved {
             from: context.key,
             to: scope,
@@ -30,6 +32,19 @@ pub fn register(tx: &mut Transaction<'_>, context: &Context) {
             let compensation = Compensation { done: context.key, activity: context.index, handler };
             tx.emit(Event::CompensationAdded { scope, compensation });
         }
+    }
+}
+
+/// Passes the compensations of a completed inner instance on to its multi-instance body or ad-hoc
+/// sub-process. The activity's own handler is registered once, when the whole activity completes.
+pub fn register_inner(tx: &mut Transaction<'_>, context: &Context) {
+    let Some(scope) = context.scope else { return };
+    let mut done = tx.state.compensations.of_scope(context.key).to_vec();
+    if !matches!(context.part, Part::Flow(_)) {
+        done.iter_mut().for_each(|compensation| compensation.activity = context.index);
+    }
+    for compensation in done {
+        tx.emit(Event::CompensationAdded { scope, compensation });
     }
 }
 

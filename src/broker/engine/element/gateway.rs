@@ -21,6 +21,8 @@ pub fn tokens_present(container: &ElementInstance, consumed: &[FlowIndex]) -> bo
 pub fn flows_to_take(tx: &Transaction<'_>, context: &Context) -> Result<Vec<FlowIndex>, Failure> {
     let element = context.element();
     match &element.kind {
+        // Like any element without outgoing flows, a gateway then ends its path.
+        _ if element.outgoing.is_empty() => Ok(Vec::new()),
         ElementKind::ExclusiveGateway(branching) => Ok(vec![first(tx, context, *branching)?]),
         ElementKind::InclusiveGateway(branching) => every(tx, context, *branching),
         // The triggered event was activated instead of the gateway's flows.
@@ -82,7 +84,6 @@ fn every(
     match (flows.is_empty(), branching.default) {
         (false, _) => Ok(flows),
         (true, Some(default)) => Ok(vec![default]),
-        (true, None) if outgoing.is_empty() => Ok(flows),
         (true, None) => Err(no_flow()),
     }
 }

@@ -4,13 +4,17 @@
 //! events and input mappings.
 
 use super::context::{Context, Failure};
-use super::{lifecycle, subscriptions};
+use super::{ad_hoc, lifecycle, subscriptions};
 use crate::incident;
 use crate::scope;
-use crate::state::{ElementInstance, Entries, Event, Phase, State};
+use crate::state::{ElementInstance, Entries, Event, Part, Phase, State};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Process};
 use beegate_model::Key;
+
+/// The reason why an element cannot be activated in a multi-instance sub-process.
+pub const NO_MULTI_INSTANCE: &str =
+    "The activation of elements inside a multi-instance subprocess is not supported";
 
 /// Checks that an element can be activated directly.
 ///
@@ -32,17 +36,6 @@ pub fn can_activate(process: &Process, index: ElementIndex) -> Result<(), &'stat
         _ if after_event_gateway => {
             Err("The activation of events belonging to an event-based gateway is not supported")
         }
-        _ if scopes(process, index).any(|scope| {
-            matches!(process.element(scope).kind, ElementKind::AdHocSubProcess(_))
-        }) =>
-        {
-            Err("The activation of elements inside an ad-hoc sub-process is not supported")
-        }
-        _ if scopes(process, index)
-            .any(|scope| process.element(scope).multi_instance.is_some()) =>
-        {
-            Err("The activation of elements inside a multi-instance subprocess is not supported")
-        }
         _ => Ok(()),
     }
 }
@@ -54,35 +47,85 @@ pub fn scopes(process: &Process, index: ElementIndex) -> impl Iterator<Item = El
     })
 }
 
+/// A level of the scope hierarchy above an element.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Level {
+    /// The process, a sub-process, or the body of a multi-instance sub-process.
+    Whole(ElementIndex),
+    /// An inner instance of a multi-instance sub-process.
+    Iteration(ElementIndex),
+    /// An inner instance of an ad-hoc sub-process.
+    Flow(ElementIndex),
+}
+
+impl Level {
+    fn of(instance: &ElementInstance) -> Self {
+        match instance.part {
+            Part::Whole | Part::Body => Self::Whole(instance.element),
+            Part::Iteration(_) => Self::Iteration(instance.element),
+            Part::Flow(_) => Self::Flow(instance.element),
+        }
+    }
+}
+
+/// The levels above an element, innermost first.
+fn levels(process: &Process, element: ElementIndex) -> Vec<Level> {
+    let mut levels = Vec::new();
+    let mut child = element;
+    for scope in scopes(process, element) {
+        if matches!(process.element(scope).kind, ElementKind::AdHocSubProcess(_))
+            && !matches!(process.element(child).kind, ElementKind::EventSubProcess)
+        {
+            levels.push(Level::Flow(scope));
+        }
+        if process.element(scope).multi_instance.is_some() {
+            levels.push(Level::Iteration(scope));
+        }
+        levels.push(Level::Whole(scope));
+        child = scope;
+    }
+    levels
+}
+
 /// The scope in which an element will be activated.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Target {
     /// The innermost existing scope.
     pub scope: Key,
-    /// The scopes that must be activated inside it, outermost first.
-    pub missing: Vec<ElementIndex>,
+    /// The scopes that must be activated inside it, innermost first.
+    missing: Vec<Level>,
 }
 
-/// Finds the scope for an element in a process instance, or below `ancestor` if that is given.
+/// The reason why an element has no scope to be activated in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unreachable {
+    /// A scope has more than one active instance.
+    Ambiguous,
+    /// It would need a new inner instance of a multi-instance sub-process.
+    MultiInstance,
+    /// The ancestor does not enclose it.
+    NoAncestor,
+}
+
+/// Finds the scope for an element. Existing scopes are reused, except below an `ancestor`.
 ///
 /// # Errors
-/// A scope has several instances, so the target is ambiguous.
+/// The reason why there is none.
 pub fn target_scope(
     state: &State,
     process_instance: Key,
     ancestor: Option<Key>,
     element: ElementIndex,
-) -> Result<Target, Ambiguous> {
-    let root = ancestor.unwrap_or(process_instance);
-    let Some(from) = state.elements.get(root) else { return Err(Ambiguous) };
-    let (start, process) = (from.element, &from.definition.process);
-    let mut missing: Vec<ElementIndex> =
-        scopes(process, element).take_while(|scope| *scope != start).collect();
-    let mut scope = root;
-    while let Some(next) = missing.last().copied() {
+) -> Result<Target, Unreachable> {
+    let mut scope = ancestor.unwrap_or(process_instance);
+    let root = state.elements.get(scope).ok_or(Unreachable::NoAncestor)?;
+    let mut missing = levels(&root.definition.process, element);
+    let depth = missing.iter().position(|level| *level == Level::of(root));
+    missing.truncate(depth.ok_or(Unreachable::NoAncestor)?);
+    while let (None, Some(next)) = (ancestor, missing.last().copied()) {
         let is_next = |key: &Key| {
             let found = state.elements.get(*key);
-            found.is_some_and(|found| found.element == next && found.phase == Phase::Active)
+            found.is_some_and(|found| Level::of(found) == next && found.phase == Phase::Active)
         };
         let mut found = state.elements.children(scope).into_iter().filter(is_next);
         match (found.next(), found.next()) {
@@ -91,16 +134,14 @@ pub fn target_scope(
                 missing.pop();
             }
             (None, _) => break,
-            (Some(_), Some(_)) => return Err(Ambiguous),
+            (Some(_), Some(_)) => return Err(Unreachable::Ambiguous),
         }
     }
-    missing.reverse();
+    if missing.iter().any(|level| matches!(level, Level::Iteration(_))) {
+        return Err(Unreachable::MultiInstance);
+    }
     Ok(Target { scope, missing })
 }
-
-/// A scope has more than one active instance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Ambiguous;
 
 /// Activates an element after setting `variables`, which are keyed by the element of their scope.
 /// Returns the keys of its scopes, innermost first.
@@ -108,42 +149,54 @@ pub fn begin(
     tx: &mut Transaction<'_>,
     target_scope: Target,
     element: ElementIndex,
-    variables: Vec<(ElementIndex, Entries)>,
+    mut variables: Vec<(ElementIndex, Entries)>,
 ) -> Vec<Key> {
     let Target { mut scope, missing } = target_scope;
-    for next in missing {
-        match enter(tx, next, scope) {
-            Some(entered) => scope = entered,
-            None => return Vec::new(),
-        }
+    let mut take = |target: ElementIndex| -> Entries {
+        let of_target = variables.iter_mut().filter(|(scope, _)| *scope == target);
+        of_target.flat_map(|(_, entries)| std::mem::take(entries)).collect()
+    };
+    // Variables come first: the subscriptions of new scopes may need them.
+    let existing = tx.state.elements.enclosing(scope).filter_map(|key| tx.state.elements.get(key));
+    let named = existing.filter(|found| !matches!(found.part, Part::Flow(_)));
+    for (key, target) in named.map(|found| (found.key, found.element)).collect::<Vec<_>>() {
+        scope::set_local(tx, key, take(target));
     }
-    let around = |key: &Key| tx.state.elements.get(*key)?.scope;
-    let scopes: Vec<Key> = std::iter::successors(Some(scope), around).collect();
-    let mut own = Entries::new();
-    for (target, entries) in variables {
-        let is_target =
-            |key: &&Key| tx.state.elements.get(**key).is_some_and(|found| found.element == target);
-        match scopes.iter().find(is_target).copied() {
-            Some(key) => scope::set_local(tx, key, entries),
-            None => own.extend(entries),
-        }
+    for level in missing.into_iter().rev() {
+        let entered = match level {
+            Level::Flow(_) => ad_hoc::begin_inner(tx, scope, Vec::new(), Entries::new()),
+            Level::Whole(next) | Level::Iteration(next) => enter(tx, next, scope, take(next)),
+        };
+        let Some(entered) = entered else { return Vec::new() };
+        scope = entered;
     }
+    let scopes = tx.state.elements.enclosing(scope).collect();
     if let Some(container) = tx.state.elements.get(scope) {
         let instance = Box::new(ElementInstance::inside(container, element));
-        lifecycle::begin(tx, instance, Vec::new(), own);
+        lifecycle::begin(tx, instance, Vec::new(), take(element));
     }
     scopes
 }
 
 /// Activates a sub-process without starting anything in it.
-fn enter(tx: &mut Transaction<'_>, element: ElementIndex, scope: Key) -> Option<Key> {
+fn enter(
+    tx: &mut Transaction<'_>,
+    element: ElementIndex,
+    scope: Key,
+    variables: Entries,
+) -> Option<Key> {
     let new = ElementInstance::inside(tx.state.elements.get(scope)?, element);
     let key = tx.new_key();
     let instance = Box::new(ElementInstance { key, ..new });
     let context = Context::of(&instance);
     tx.emit(Event::ElementActivating { instance, consumed: Vec::new() });
+    scope::set_local(tx, key, variables);
     let subscribed = subscriptions::subscribe(tx, &context);
     tx.emit(Event::ElementActivated { key });
+    if let ElementKind::AdHocSubProcess(model) = &context.element().kind {
+        ad_hoc::describe_elements(tx, key, model);
+        ad_hoc::open(tx, key, model);
+    }
     if let Err(Failure { kind, message }) = subscribed {
         incident::raise(tx, key, kind, message, None);
     }

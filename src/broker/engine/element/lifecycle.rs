@@ -197,11 +197,8 @@ pub fn finish(tx: &mut Transaction<'_>, key: Key) {
 }
 
 fn try_finish(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
-    let kind = &context.element().kind;
-    if let (Part::Flow(_), Some(scope), ElementKind::AdHocSubProcess(model)) =
-        (context.part, context.scope, kind)
-    {
-        return ad_hoc::flow_completed(tx, context, model, scope);
+    if let Part::Flow(_) = context.part {
+        return ad_hoc::child_completed(tx, context);
     }
     // The output collection is propagated to the enclosing scope.
     multi_instance::propagate_output(tx, context);
@@ -225,6 +222,10 @@ fn try_finish(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure
         terminate(tx, context.process_instance, None);
         return Ok(());
     }
+    if ad_hoc::is_ad_hoc(tx.state, scope) {
+        // An event sub-process: all other elements run in inner instances.
+        return ad_hoc::child_completed(tx, context);
+    }
     let flows = gateway::flows_to_take(tx, context)?;
     if flows.len() > 1
         && let Some(reason) = overload::reason(tx, context.process_instance)
@@ -239,15 +240,11 @@ fn try_finish(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure
         terminate_siblings(tx, scope);
         return Ok(());
     }
-    let decision = ad_hoc::job_after_event_sub_process(tx, context, scope)?;
     compensation::register(tx, context);
     for flow in flows {
         take(tx, context, scope, flow);
     }
     tx.emit(Event::ElementCompleted { key: context.key });
-    if let Some(job) = decision {
-        ad_hoc::replace_job(tx, scope, job);
-    }
     check_scope(tx, scope);
     Ok(())
 }
@@ -305,10 +302,30 @@ fn terminate_siblings(tx: &mut Transaction<'_>, scope: Key) {
 
 /// Terminates an element instance. The interrupting event, if any, is activated afterwards.
 pub fn terminate(tx: &mut Transaction<'_>, key: Key, interruption: Option<Occurrence>) {
-    let Some(instance) = tx.state.elements.get(key) else { return };
-    if instance.phase == Phase::Terminating {
-        return;
+    if begin_termination(tx, key, interruption) {
+        terminate_children(tx, key);
     }
+}
+
+/// Terminates element instances for a modification, which calls no canceling listeners of user
+/// tasks. `keys` includes all their descendants in the process instance, parents first.
+pub fn terminate_by_modification(tx: &mut Transaction<'_>, keys: &[Key]) {
+    // Every instance is marked before any is removed, so that no scope completes in between.
+    let mut keys = keys.to_vec();
+    keys.retain(|key| begin_termination(tx, *key, None));
+    for key in keys {
+        if let Some(task) = tx.state.user_tasks.of_element_instance(key) {
+            tx.emit(Event::UserTaskRemoved { key: task });
+        }
+        terminate_children(tx, key);
+    }
+}
+
+/// Marks an instance as terminating and stops its work. Returns false if it is gone or already
+/// terminating.
+fn begin_termination(tx: &mut Transaction<'_>, key: Key, interruption: Option<Occurrence>) -> bool {
+    let instance = tx.state.elements.get(key).filter(|found| found.phase != Phase::Terminating);
+    let Some(instance) = instance else { return false };
     let job = instance.job;
     // Cancellation lifts a suspension, because listener jobs may have to run.
     suspension::end(tx, key);
@@ -319,6 +336,10 @@ pub fn terminate(tx: &mut Transaction<'_>, key: Key, interruption: Option<Occurr
     task_listener::discard(tx, key);
     subscriptions::unsubscribe(tx, key);
     incident::discard(tx, key);
+    true
+}
+
+fn terminate_children(tx: &mut Transaction<'_>, key: Key) {
     let children = tx.state.elements.children(key);
     if children.is_empty() {
         return terminated(tx, key);
@@ -348,7 +369,8 @@ pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
     }
     let Some(scope) = context.scope else { return process::terminated(tx, key) };
     tx.emit(Event::ElementTerminated { key });
-    if process::ends_after(tx, context.process_instance, context.index) {
+    let is_inner = matches!(context.part, Part::Iteration(_) | Part::Flow(_));
+    if !is_inner && process::ends_after(tx, context.process_instance, context.index) {
         return terminate(tx, context.process_instance, None);
     }
     // Nothing is activated in a scope that was itself interrupted in the meantime.

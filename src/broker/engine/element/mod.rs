@@ -28,6 +28,7 @@ mod task_listener;
 mod throw_event;
 mod time;
 mod user_task;
+mod user_task_migration;
 
 pub use ad_hoc::{execute as execute_ad_hoc_plan, plan as plan_ad_hoc};
 pub use call_activity::returned as called_process_completed;
@@ -36,13 +37,17 @@ pub use context::Failure;
 pub use error::{Thrown, catch, find_catcher, uncaught};
 pub use expression::{holds, visible};
 pub use inclusive_join::join;
-pub use jump::{Ambiguous, Target, begin as activate_at, can_activate, scopes, target_scope};
-pub use lifecycle::{activate, check_scope, complete, finish, prepare, terminate};
+pub use jump::{
+    NO_MULTI_INSTANCE, Unreachable, begin as activate_at, can_activate, scopes, target_scope,
+};
+pub use lifecycle::{
+    activate, check_scope, complete, finish, prepare, terminate, terminate_by_modification,
+};
 pub use listener::completed as listener_completed;
 pub use message_start::{
     message_published as start_by_message, ready as ready_start_subscriptions,
 };
-pub use migration::migrate;
+pub use migration::{catch_events, migrate};
 pub use multi_instance::iterate;
 pub use process::{
     Launch, labelled as labelled_process, outermost as outermost_process, start as start_process,

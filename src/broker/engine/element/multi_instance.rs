@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::context::{Context, Failure};
-use super::{expression, lifecycle, subscriptions};
+use super::{compensation, expression, lifecycle, subscriptions};
 use crate::overload;
 use crate::scope;
 use crate::state::{ElementInstance, Entries, Event, Name, Part, Phase, Step};
@@ -112,9 +112,10 @@ pub fn completed(
     if let Some(output) = &model.output {
         let value = expression::value_after(tx, context.key, &[], &output.element)?;
         let value = expression::bytes(&value);
-        tx.emit(Event::LoopCollected { key: body, index, value });
+        scope::collect_output(tx, body, index, value);
     }
     let enough = is_completion_condition_met(tx, context, body, model)?;
+    compensation::register_inner(tx, context);
     tx.emit(Event::ElementCompleted { key: context.key });
     if enough {
         tx.emit(Event::LoopCut { key: body });

@@ -12,7 +12,7 @@ use crate::state::{
 };
 
 use crate::transaction::Transaction;
-use beegate_bpmn::ElementIndex;
+use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::intent::{process_instance_creation, process_instance_result};
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{
@@ -103,7 +103,12 @@ pub fn enter(tx: &mut Transaction<'_>, context: &Context) {
     let Some(instance) = tx.state.elements.get(context.key) else { return };
     match instance.entry.clone() {
         Entry::Start => {
-            if let Some(element) = context.definition.process.none_start(context.index) {
+            let start = match context.element().kind {
+                // A modification or a start instruction activated it without its trigger.
+                ElementKind::EventSubProcess => context.element().starts.first().copied(),
+                _ => context.definition.process.none_start(context.index),
+            };
+            if let Some(element) = start {
                 begin(tx, element, context.key);
             }
         }

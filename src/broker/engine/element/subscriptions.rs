@@ -7,7 +7,7 @@ use super::expression;
 use super::time::{self, Firing};
 use crate::condition;
 use crate::state::{
-    Address, ConditionWait, Event, MessageWait, RemoteCommand, Repetition, SubscribeCommand,
+    Address, ConditionWait, Event, MessageWait, Part, RemoteCommand, Repetition, SubscribeCommand,
     SubscriptionId, Timer,
 };
 
@@ -50,18 +50,27 @@ impl<'a> Awaited<'a> {
     }
 }
 
-/// The events an element subscribes to, each with whether it interrupts: its own, those after an
-/// event-based gateway, its boundary events and the start events of its event sub-processes.
-fn awaited(context: &Context) -> Vec<(ElementIndex, Awaited<'_>, bool)> {
+/// The catch events of an element instance, other than itself: those after an event-based gateway,
+/// its boundary events and the start events of its event sub-processes.
+pub fn catch_events(context: &Context) -> Vec<ElementIndex> {
     let process = &context.definition.process;
     let element = context.element();
-    let mut events = vec![context.index];
+    let mut events = Vec::new();
     if matches!(element.kind, ElementKind::EventBasedGateway) {
         events.extend(element.outgoing.iter().map(|flow| process.flow(*flow).target));
     }
     events.extend(context.part.boundary_events(element));
     events.extend(context.part.event_sub_processes(element));
-    let awaited = events.into_iter().filter_map(|event| match &process.element(event).kind {
+    events
+}
+
+/// The events an element subscribes to, each with whether it interrupts.
+fn awaited(context: &Context) -> Vec<(ElementIndex, Awaited<'_>, bool)> {
+    let process = &context.definition.process;
+    // The inner instances of a multi-instance receive task wait for its message, not the body.
+    let own = (context.part != Part::Body).then_some(context.index);
+    let events = own.into_iter().chain(catch_events(context));
+    let awaited = events.filter_map(|event| match &process.element(event).kind {
         ElementKind::IntermediateCatchEvent(trigger) => Some((event, Awaited::of(trigger)?, true)),
         ElementKind::ReceiveTask(message) => Some((event, Awaited::Message(message), true)),
         ElementKind::BoundaryEvent(boundary) => {

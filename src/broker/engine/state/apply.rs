@@ -288,6 +288,9 @@ impl State {
                 self.messages.subscribe(*subscription);
             }
             Event::SubscriptionClosed { id } => self.messages.unsubscribe(&id),
+            Event::SubscriptionMigrated { id, process_id, interrupting } => {
+                self.migrate_subscription(&id, process_id, interrupting);
+            }
             Event::CorrelationBegun { id, message, process_id } => {
                 self.messages.set_correlating(&id, Some(message));
                 self.messages.correlated(message, process_id);

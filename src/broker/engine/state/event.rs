@@ -468,6 +468,15 @@ pub enum Event {
         /// The subscription.
         id: SubscriptionId,
     },
+    /// The process instance of a message subscription was migrated.
+    SubscriptionMigrated {
+        /// The subscription.
+        id: SubscriptionId,
+        /// The target process.
+        process_id: Arc<str>,
+        /// Whether the target event interrupts.
+        interrupting: bool,
+    },
     /// A message was sent to a subscription.
     CorrelationBegun {
         /// The subscription.

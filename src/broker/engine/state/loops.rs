@@ -62,6 +62,12 @@ impl Loop {
         Some((name, out.finish()))
     }
 
+    /// The number of items in the output collection.
+    #[must_use]
+    pub fn output_len(&self) -> usize {
+        self.collected.as_ref().map_or(0, |(_, values)| values.len())
+    }
+
     /// The name of the output collection.
     #[must_use]
     pub fn output_name(&self) -> Option<&Name> {

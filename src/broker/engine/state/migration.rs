@@ -6,7 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::definitions::Definition;
-use super::elements::{ElementInstance, Entry, Phase};
+use super::elements::{ElementInstance, Entry, Occurrence, Phase};
+use super::messages::{Subscription, SubscriptionId};
 use super::partition::State;
 use beegate_bpmn::{ElementIndex, FlowIndex};
 use beegate_model::Key;
@@ -24,25 +25,41 @@ impl MigrationPlan {
     fn element(&self, source: ElementIndex) -> ElementIndex {
         self.elements.get(&source).copied().unwrap_or(source)
     }
+
+    /// The element that `source` is mapped to, or else the one with the same id.
+    fn counterpart(
+        &self,
+        from: &Definition,
+        to: &Definition,
+        source: ElementIndex,
+    ) -> Option<ElementIndex> {
+        let mapped = self.elements.get(&source).copied();
+        mapped.or_else(|| to.process.find(&from.process.element(source).id))
+    }
 }
 
 impl ElementInstance {
-    /// Whether it has open event subscriptions.
-    #[must_use]
-    pub fn waits_for_events(&self) -> bool {
-        self.phase == Phase::Active && !self.interrupted
-    }
-
     fn migrate(&mut self, definition: &Arc<Definition>, plan: &MigrationPlan) {
-        self.definition = definition.clone();
+        let before = std::mem::replace(&mut self.definition, definition.clone());
+        let counterpart = |element| plan.counterpart(&before, definition, element);
         self.element = plan.element(self.element);
-        let running = std::mem::take(&mut self.running);
-        self.running = running.into_iter().map(|(e, count)| (plan.element(e), count)).collect();
+        for (element, count) in std::mem::take(&mut self.running) {
+            *self.running.entry(plan.element(element)).or_default() += count;
+        }
         let tokens = std::mem::take(&mut self.tokens);
         let flow = |flow: FlowIndex| plan.flows.get(&flow).copied().unwrap_or(flow);
         self.tokens = tokens.into_iter().map(|(at, count)| (flow(at), count)).collect();
-        // The entry point is no longer needed.
-        self.entry = Entry::Start;
+        self.ends_after = self.ends_after.iter().copied().filter_map(counterpart).collect();
+        // Only a scope that an incident or a listener holds back still needs its entry point.
+        let starts = &definition.process.element(self.element).starts;
+        self.entry = match std::mem::take(&mut self.entry) {
+            Entry::Event(Occurrence { event, variables }) if self.phase == Phase::Activating => {
+                let event = counterpart(event).filter(|event| starts.contains(event));
+                let event = event.or(starts.first().copied());
+                event.map_or(Entry::Start, |event| Entry::Event(Occurrence { event, variables }))
+            }
+            _ => Entry::Start,
+        };
     }
 }
 
@@ -74,6 +91,10 @@ impl State {
                 .and_then(|task| self.user_tasks.get(task).cloned())
             {
                 task.definition = definition.clone();
+                if let Some(change) = &mut task.change {
+                    change.after.definition = definition.clone();
+                    change.after.element_id = id.clone();
+                }
                 task.element_id = id;
                 self.user_tasks.insert(task);
             }
@@ -96,12 +117,22 @@ impl State {
                 wait.event = plan.element(wait.event);
                 self.conditions.insert(wait);
             }
-            // Compensation handlers are rarely mapped, so fall back to the element with the same
-            // id.
-            self.compensations.migrate(key, |element| {
-                let mapped = plan.elements.get(&element).copied();
-                mapped.or_else(|| definition.process.find(&before.process.element(element).id))
-            });
+            // Only logs of earlier releases have compensations left here; `element::migrate` removes
+            // them before this event and adds the mapped ones after it.
+            self.compensations
+                .migrate(key, |element| plan.counterpart(&before, definition, element));
         }
+    }
+
+    /// Updates a message subscription, which keeps its key and its address.
+    pub(super) fn migrate_subscription(
+        &mut self,
+        id: &SubscriptionId,
+        process_id: Arc<str>,
+        interrupting: bool,
+    ) {
+        let Some(before) = self.messages.subscription(id).cloned() else { return };
+        self.messages.unsubscribe(id);
+        self.messages.subscribe(Subscription { process_id, interrupting, ..before });
     }
 }

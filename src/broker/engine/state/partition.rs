@@ -22,7 +22,7 @@ use super::step::Step;
 use super::suspensions::Suspensions;
 use super::timers::Timers;
 use super::user_tasks::UserTasks;
-use super::variables::Variables;
+use super::variables::{Name, Variables};
 use super::waits::Waits;
 use beegate_model::{Key, Millis, PartitionId};
 
@@ -80,6 +80,13 @@ pub struct State {
 }
 
 impl State {
+    /// Whether a scope defines a variable. An output collection is a variable of its activity.
+    #[must_use]
+    pub fn has_local(&self, scope: Key, name: &Name) -> bool {
+        self.variables.get(scope, name).is_some()
+            || self.loops.get(scope).and_then(|found| found.output_name()) == Some(name)
+    }
+
     /// The state of a partition that was never used.
     #[must_use]
     pub fn new(partition: PartitionId) -> Self {

@@ -60,6 +60,15 @@ pub enum RemoteCommand {
     Subscribe(Box<SubscribeCommand>),
     /// Close a subscription.
     Unsubscribe(SubscriptionId),
+    /// Update a subscription whose process instance was migrated.
+    MigrateSubscription {
+        /// The subscription.
+        id: SubscriptionId,
+        /// The target process.
+        process_id: Arc<str>,
+        /// Whether the target event interrupts.
+        interrupting: bool,
+    },
     /// A message for an element instance of the receiver.
     Correlate(Box<CorrelateCommand>),
     /// The element instance accepted the message.

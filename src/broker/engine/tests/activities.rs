@@ -38,7 +38,7 @@ fn a_script_that_fails_is_run_again_after_its_incident() {
 
 #[test]
 fn mappings_of_a_pass_through_task_have_no_effect() {
-    for tag in ["task", "manualTask", "intermediateThrowEvent"] {
+    for tag in ["task", "manualTask"] {
         let mut cluster = Cluster::new(1);
         let mapping = io(&[("=5", "i")], &[("=1 + 1", "r")]);
         let body = [start("s"), element(tag, "t", &mapping), end("e"), flows("s>t>e")];
@@ -46,6 +46,16 @@ fn mappings_of_a_pass_through_task_have_no_effect() {
         let request = cluster.start(1, "p", json!({"a": 1}));
         assert_eq!(cluster.result(request), json!({"a": 1}), "{tag}");
     }
+}
+
+#[test]
+fn an_intermediate_none_event_applies_only_its_output_mappings() {
+    let mut cluster = Cluster::new(1);
+    let mapping = io(&[("=5", "a")], &[("=a + 1", "r")]);
+    let body = [start("s"), element("intermediateThrowEvent", "t", &mapping), flows("s>t")];
+    cluster.deploy(&process("p", &body.concat()));
+    let request = cluster.start(1, "p", json!({"a": 1}));
+    assert_eq!(cluster.result(request), json!({"a": 1, "r": 2}));
 }
 
 /// The variables of an instance after a task with these mappings.

@@ -27,7 +27,7 @@ fn completes_when_all_activated_elements_have() {
         let (job, _) = cluster.take(1, job_type);
         cluster.complete(job, json!({ "result": result }));
     }
-    let expected = json!({"begin": ["c", "a"], "result": 3, "results": [2, 3]});
+    let expected = json!({"begin": ["c", "a"], "results": [2, 3]});
     assert_eq!(cluster.result(request), expected);
     cluster.check_empty();
 }
@@ -73,5 +73,25 @@ fn an_unknown_element_raises_an_incident() {
     cluster.resolve(incident);
     let (job, _) = cluster.take(1, "c");
     cluster.complete(job, json!({}));
+    cluster.check_empty();
+}
+
+#[test]
+fn an_output_is_collected_once_and_visible_to_the_completion_condition() {
+    let mut cluster = Cluster::new(1);
+    let condition = "<bpmn:completionCondition>=if ready then count(results) = 2 else null</bpmn:completionCondition>";
+    cluster.deploy(&model(
+        r#"outputCollection="results" outputElement="=result""#,
+        condition,
+        true,
+    ));
+    let request = cluster.start(1, "p", json!({"begin": ["c", "c", "c"]}));
+    let jobs = cluster.activate(1, "c", 9);
+    cluster.complete(jobs[0].0, json!({"result": 1}));
+    let (incident, ..) = cluster.incidents(1).remove(0);
+    cluster.set_variables(cluster.key_of(1, "p"), json!({"ready": true}), false);
+    cluster.resolve(incident);
+    cluster.complete(jobs[1].0, json!({"result": 2}));
+    assert_eq!(cluster.result(request)["results"], json!([1, 2]));
     cluster.check_empty();
 }

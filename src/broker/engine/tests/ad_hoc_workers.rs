@@ -2,12 +2,15 @@
 
 use serde_json::json;
 
-use super::harness::{Cluster, document, json as to_json, rejected};
+use super::harness::{Cluster, creation, document, json as to_json, rejected};
 use super::models::{
     element, end, event_sub_process, flows, on_signal, process, signal, start, task,
 };
 use beegate_model::{CommandKind, Key, RejectionType};
-use beegate_wire::record::{ActivateElement, AdHocInstructionRecord, JobResult, SignalRecord};
+use beegate_wire::record::{
+    ActivateElement, AdHocInstructionRecord, JobResult, ProcessInstanceCreationRecord,
+    SignalRecord, StartInstruction,
+};
 
 /// `a` is followed by `b`, `c` stands alone.
 fn model(extensions: &str, beside: &str) -> String {
@@ -57,9 +60,8 @@ fn a_worker_activates_elements_and_completes_the_sub_process() {
     let c = json!({"elementId": "c", "properties": {"p": "v"}, "parameters": city});
     assert_eq!(*known, json!([{"elementId": "a"}, c]));
 
-    for wrong in
-        [begin(&[("e", json!({}))]), JobResult { ..begin(&[("a", json!({})), ("a", json!({}))]) }]
-    {
+    // Neither an element outside nor one with an incoming flow can be activated.
+    for wrong in [begin(&[("e", json!({}))]), begin(&[("b", json!({}))])] {
         let response = cluster.complete_with(job, json!({}), &wrong);
         assert_eq!(rejected(&response).0, RejectionType::InvalidArgument);
     }
@@ -79,7 +81,7 @@ fn a_worker_activates_elements_and_completes_the_sub_process() {
     let (job, record) = cluster.take(1, "agent");
     assert_eq!(to_json(&record.variables)["memory"], json!(1));
     cluster.complete_with(job, json!({}), &done(true));
-    assert_eq!(cluster.result(request), json!({"results": [3, "b"], "result": "b"}));
+    assert_eq!(cluster.result(request), json!({"results": [3, "b"]}));
     cluster.check_empty();
 }
 
@@ -150,5 +152,52 @@ fn clients_activate_elements() {
     let (c, record) = cluster.take(1, "c");
     assert_eq!(to_json(&record.variables)["x"], json!(1));
     cluster.complete(c, json!({}));
+    cluster.check_empty();
+}
+
+#[test]
+fn each_call_of_a_tool_and_each_event_adds_its_own_result() {
+    let mut cluster = Cluster::new(1);
+    let body = [task("h", "h"), flows("esp-start>h")].concat();
+    let watcher = event_sub_process("esp", false, &on_signal("news"), &body);
+    cluster.deploy(
+        &model(DRIVEN, &watcher)
+            .replace("<bpmn:process", &[&signal("news"), "<bpmn:process"].concat()),
+    );
+    cluster.create(1, "p", json!({}));
+    let (job, _) = cluster.take(1, "agent");
+    cluster.complete_with(
+        job,
+        json!({}),
+        &begin(&[("a", json!({"n": 1})), ("a", json!({"n": 2}))]),
+    );
+    for (job, record) in cluster.activate(1, "a", 9) {
+        cluster.complete(job, json!({"result": to_json(&record.variables)["n"]}));
+    }
+    for (job, _) in cluster.activate(1, "b", 9) {
+        cluster.complete(job, json!({}));
+    }
+    let news = SignalRecord { signal_name: "news".to_owned(), ..SignalRecord::default() };
+    cluster.call(1, CommandKind::BroadcastSignal, Key::NONE, &news);
+    let (job, _) = cluster.take(1, "h");
+    cluster.complete(job, json!({"result": "news"}));
+    let (_, record) = cluster.take(1, "agent");
+    assert_eq!(to_json(&record.variables)["results"], json!([1, 2, "news"]));
+}
+
+#[test]
+fn an_instance_can_start_inside() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&model(DRIVEN, ""));
+    let record = ProcessInstanceCreationRecord {
+        start_instructions: vec![StartInstruction { element_id: "c".to_owned() }],
+        ..creation("p", json!({}))
+    };
+    cluster.call(1, CommandKind::CreateProcessInstance, Key::NONE, &record);
+    let (job, _) = cluster.take(1, "c");
+    cluster.complete(job, json!({"result": 1}));
+    let (job, record) = cluster.take(1, "agent");
+    assert_eq!(to_json(&record.variables)["results"], json!([1]));
+    cluster.complete_with(job, json!({}), &done(false));
     cluster.check_empty();
 }

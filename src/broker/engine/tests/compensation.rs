@@ -4,11 +4,11 @@ use serde_json::json;
 
 use super::harness::Cluster;
 use super::models::{
-    associations_last, definitions, end, event_sub_process, flows, gateway, on_timer, start,
-    sub_process, task, throw, throwing_end, when,
+    ad_hoc, associations_last, definitions, end, event_sub_process, flows, for_each, gateway,
+    on_timer, repeated, start, sub_process, task, throw, throwing_end, when,
 };
 
-const ALL: &str = "<bpmn:compensateEventDefinition/>";
+pub const ALL: &str = "<bpmn:compensateEventDefinition/>";
 
 fn model(body: &[String]) -> String {
     let body = associations_last(&body.concat());
@@ -16,7 +16,7 @@ fn model(body: &[String]) -> String {
 }
 
 /// A service task with a compensation handler.
-fn undoable(id: &str) -> String {
+pub fn undoable(id: &str) -> String {
     format!(
         r#"{}<bpmn:boundaryEvent id="{id}-b" attachedToRef="{id}">{ALL}</bpmn:boundaryEvent>
 <bpmn:serviceTask id="{id}-handler" isForCompensation="true"><bpmn:extensionElements>
@@ -103,4 +103,45 @@ fn an_event_sub_process_compensates_its_enclosing_scope() {
     assert!(cluster.activate(1, "work", 1).is_empty());
     work(&mut cluster, "undo-a");
     cluster.check_empty();
+}
+
+/// Completes jobs of a type until there are none, and returns their number.
+fn work_all(cluster: &mut Cluster, job_type: &str) -> usize {
+    let mut count = 0;
+    while let Some((job, _)) = cluster.activate(1, job_type, 1).pop() {
+        cluster.complete(job, json!({}));
+        count += 1;
+    }
+    count
+}
+
+#[test]
+fn handlers_inside_a_container_run_once_per_completion() {
+    let inner = [start("is"), undoable("a"), flows("is>a")].concat();
+    let each =
+        |id, sequential, body: &str| sub_process(id, &(for_each("[1, 2]", sequential) + body));
+    let nested = [start("os"), each("in", true, &inner), flows("os>in")].concat();
+    let twice = r#"<zeebe:adHoc activeElementsCollection='=["a", "a"]'/>"#;
+    let only_a = undoable("a").replace(&task("a", "a"), "");
+    let task_per_item = repeated(&task("a", "a"), &for_each("[1, 2]", false)) + &only_a;
+    for (container, id, runs, undone) in [
+        (each("sub", false, &inner), "sub", 2, 2),
+        (each("sub", true, &inner), "sub", 2, 2),
+        (each("sub", false, &nested), "sub", 4, 4),
+        (ad_hoc("sub", twice, &undoable("a")), "sub", 2, 2),
+        // The handler of a multi-instance activity itself runs once for all items.
+        (task_per_item, "a", 2, 1),
+    ] {
+        let mut cluster = Cluster::new(1);
+        cluster.deploy(&model(&[
+            start("s"),
+            container,
+            throw("undo", ALL),
+            flows(&format!("s>{id}>undo")),
+        ]));
+        cluster.create(1, "p", json!({}));
+        assert_eq!(work_all(&mut cluster, "a"), runs);
+        assert_eq!(work_all(&mut cluster, "undo-a"), undone);
+        cluster.check_empty();
+    }
 }

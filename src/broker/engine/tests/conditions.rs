@@ -4,7 +4,8 @@ use serde_json::json;
 
 use super::harness::{Cluster, document, done, json as to_json, rejected};
 use super::models::{
-    boundary, catch, end, event_sub_process, flows, process, start, sub_process, task,
+    boundary, catch, end, event_sub_process, flows, for_each, process, repeated, start,
+    sub_process, task,
 };
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
@@ -101,4 +102,47 @@ fn conditional_start_events_are_evaluated_on_request() {
     let jobs = cluster.activate(2, "t", 10);
     assert_eq!(jobs.len(), 4);
     assert_eq!(to_json(&jobs[0].1.variables), json!({"x": 3}));
+}
+
+#[test]
+fn only_a_changed_value_triggers_and_once_per_command() {
+    let mut cluster = Cluster::new(1);
+    let inner = [start("is"), task("t", "work"), flows("is>t")].concat();
+    let watcher = boundary("b", "sub", false, &on("=x &gt; 1 or y &gt; 1", ""));
+    let body =
+        [start("s"), sub_process("sub", &inner), watcher, task("h", "high"), flows("s>sub, b>h")];
+    cluster.deploy(&process("p", &body.concat()));
+    cluster.create(1, "p", json!({"x": 0}));
+    let sub = cluster.key_of(1, "sub");
+    cluster.set_variables(sub, json!({"y": 0}), true);
+    for (variables, fired) in [
+        (json!({"x": 2}), 1),
+        (json!({"x": 2, "other": 1}), 0),
+        // `x` belongs to the process and `y` to the sub-process.
+        (json!({"x": 3, "y": 3}), 1),
+        (json!({"x": 3, "y": 3}), 0),
+    ] {
+        cluster.set_variables(sub, variables, false);
+        assert_eq!(cluster.activate(1, "high", 10).len(), fired);
+    }
+}
+
+#[test]
+fn a_condition_sees_the_output_collection_grow() {
+    let mut cluster = Cluster::new(1);
+    let marker = for_each("[1, 2]", true)
+        .replace("inputElement", r#"outputCollection="all" outputElement="=item" inputElement"#);
+    let watcher = boundary("b", "t", true, &on("=all[1] = 1", ""));
+    let body = [
+        start("s"),
+        repeated(&task("t", "work"), &marker),
+        watcher,
+        task("h", "h"),
+        flows("s>t, b>h"),
+    ];
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    let (job, _) = cluster.take(1, "work");
+    cluster.complete(job, json!({}));
+    assert_eq!(cluster.active(instance), ["h"]);
 }

@@ -221,3 +221,13 @@ fn inclusive_joins_that_wait_for_each_other_do_not_deadlock() {
     cluster.create(1, "p", json!({}));
     cluster.check_empty();
 }
+
+#[test]
+fn a_gateway_without_outgoing_flows_ends_its_path() {
+    for kind in ["exclusive", "inclusive", "parallel"] {
+        let mut cluster = Cluster::new(1);
+        cluster.deploy(&process("p", &[start("s"), gateway(kind, "g"), flows("s>g")].concat()));
+        cluster.create(1, "p", json!({}));
+        cluster.check_empty();
+    }
+}

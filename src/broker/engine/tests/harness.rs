@@ -323,6 +323,17 @@ impl Cluster {
         found.next().expect("an instance of the element")
     }
 
+    /// The sorted ids of the element instances in a process instance.
+    pub fn active(&self, instance: Key) -> Vec<String> {
+        let elements = &self.engines[usize::from(partition_of(instance) - 1)].state.elements;
+        let inside =
+            elements.iter().filter(|it| it.process_instance == instance && it.key != instance);
+        let mut ids: Vec<String> =
+            inside.map(|it| it.definition.process.element(it.element).id.clone()).collect();
+        ids.sort();
+        ids
+    }
+
     /// The keys of all open incidents, oldest first, of a partition.
     pub fn incidents(&self, partition: u16) -> Vec<(Key, &'static str, String)> {
         let incidents = &self.engines[usize::from(partition - 1)].state.incidents;

@@ -2,12 +2,16 @@
 
 use serde_json::json;
 
+use super::compensation::{ALL, undoable};
 use super::harness::{Cluster, done, rejected};
-use super::models::{boundary, end, flows, gateway, on_timer, process, start, sub_process, task};
+use super::models::{
+    associations_last, boundary, element, end, event_sub_process, flows, for_each, gateway,
+    message, on_message, on_timer, process_with, repeated, start, sub_process, task, throw,
+};
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::record::{
-    MappingInstruction, ProcessInstanceMigrationRecord, ProcessInstanceRecord,
+    MappingInstruction, ProcessInstanceMigrationRecord, ProcessInstanceRecord, UserTaskRecord,
 };
 
 fn migrate(cluster: &mut Cluster, instance: Key, target: i64, plan: &[(&str, &str)]) -> Response {
@@ -24,7 +28,10 @@ fn migrate(cluster: &mut Cluster, instance: Key, target: i64, plan: &[(&str, &st
 }
 
 fn deploy(cluster: &mut Cluster, id: &str, body: &str) -> i64 {
-    let deployed = cluster.deploy_as(&format!("{id}.bpmn"), &process(id, body));
+    let deployed = cluster.deploy_as(
+        &format!("{id}.bpmn"),
+        &process_with(id, &associations_last(body), &message("m", "=key")),
+    );
     deployed.processes_metadata[0].process_definition_key
 }
 
@@ -47,13 +54,11 @@ fn active_elements_continue_as_their_targets() {
     };
     deploy(&mut cluster, "old", &body("a", "b", "late", "after"));
     let new = deploy(&mut cluster, "new", &body("x", "y", "never", "other"));
-    for (plan, timer_mapped) in [
-        (vec![("a", "x"), ("b", "y")], false),
-        (vec![("a", "x"), ("b", "y"), ("late", "never")], true),
-    ] {
+    for timer_mapped in [false, true] {
+        let mut plan = vec![("a", "x"), ("b", "y"), ("join", "join"), ("fork-join", "fork-join")];
+        plan.extend(timer_mapped.then_some(("late", "never")));
         let instance = cluster.create(1, "old", json!({}));
         cluster.advance(1_800_000);
-        // The token at the join is on a flow of the same id, 'fork-join'.
         let migrated: ProcessInstanceMigrationRecord =
             done(&migrate(&mut cluster, instance, new, &plan)).1;
         assert_eq!(migrated.target_process_definition_key, new);
@@ -113,5 +118,162 @@ fn invalid_plans_are_rejected() {
     done::<ProcessInstanceMigrationRecord>(&migrate(&mut cluster, instance, new, &[("t", "t2")]));
     let (job, _) = cluster.take(1, "work");
     cluster.complete(job, json!({}));
+    cluster.check_empty();
+}
+
+/// An instance of `source`, and the key of `target`. Both bodies follow the start event `s`.
+fn before_migration(source: &str, target: &str) -> (Cluster, Key, i64) {
+    let mut cluster = Cluster::new(1);
+    deploy(&mut cluster, "old", &(start("s") + source));
+    let target = deploy(&mut cluster, "new", &(start("s") + target));
+    let instance = cluster.create(1, "old", json!({"key": "k", "group": "hr"}));
+    (cluster, instance, target)
+}
+
+/// Parses a plan such as `"a, b>c"`, in which `a` keeps its id.
+fn plan(text: &str) -> Vec<(&str, &str)> {
+    text.split(", ").map(|step| step.split_once('>').unwrap_or((step, step))).collect()
+}
+
+fn joined(join: &str, branches: &[&str]) -> String {
+    let branch = |id: &&str| task(id, id) + &flows(&format!("fork>{id}>{join}"));
+    let branches: String = branches.iter().map(branch).collect();
+    let rest = flows(&format!("s>fork>{join}>z"));
+    [gateway("parallel", "fork"), gateway("parallel", join), task("z", "z"), branches, rest]
+        .concat()
+}
+
+#[test]
+fn the_documented_limitations_are_enforced() {
+    let a = [task("a", "a"), end("e"), flows("s>a")].concat();
+    let on = |id: &str, activity, trigger: &str| {
+        boundary(id, activity, true, trigger) + &flows(&format!("{id}>e"))
+    };
+    let with = |more: &[&String]| more.iter().fold(a.clone(), |all, part| all + part);
+    let hour = on_timer("timeDuration", "PT1H");
+    let (timer, second) = (on("b", "a", &hour), on("d", "a", &hour));
+    let letter = on("b", "a", &on_message("m"));
+    let elsewhere = task("x", "x") + &on("b", "x", &hour) + &flows("a>x");
+    let watcher = |trigger: &str| event_sub_process("esp", true, trigger, "");
+    let each = |sequential| repeated(&task("a", "a"), &for_each("[1]", sequential)) + &flows("s>a");
+    let user = |extensions| element("userTask", "a", extensions) + &flows("s>a");
+    let join = joined("j", &["a"]);
+    for (source, target, steps, expected) in [
+        (with(&[&timer]), with(&[&letter]), "a, b", "different event types"),
+        (
+            with(&[&watcher(&hour)]),
+            with(&[&watcher(&on_message("m"))]),
+            "a, esp-start",
+            "different event types",
+        ),
+        (with(&[&timer]), with(&[&elsewhere]), "a, b", "detach the catch event"),
+        (with(&[&timer, &second]), with(&[&timer]), "a, b, d>b", "cannot be merged"),
+        (with(&[&letter]), with(&[&letter]), "a", "already subscribed to with name 'm'"),
+        (each(false), each(true), "a", "different loop characteristics"),
+        (each(true), each(false), "a", "different loop characteristics"),
+        (a.clone(), each(false), "a", "different type 'MULTI_INSTANCE_BODY'"),
+        (user("<zeebe:userTask/>"), user(""), "a", "different implementation"),
+        (join.clone(), join.clone(), "a, fork-j", "Joining gateways"),
+        (join.clone(), join.clone(), "a, j", "taken sequence flow with id 'fork-j'"),
+        (
+            join.clone(),
+            join.clone(),
+            "a, j, fork-j>s-fork",
+            "must connect to the mapped target gateway",
+        ),
+        (
+            joined("j", &["a", "b"]),
+            join.clone(),
+            "a, b>a, j, fork-j",
+            "less incoming sequence flows",
+        ),
+    ] {
+        let (mut cluster, instance, target) = before_migration(&source, &target);
+        let before = cluster.engines[0].state.elements.clone();
+        let response = migrate(&mut cluster, instance, target, &plan(steps));
+        let (_, reason) = rejected(&response);
+        assert!(reason.contains(expected), "{reason}");
+        assert!(cluster.engines[0].state.elements == before);
+    }
+}
+
+#[test]
+fn a_token_at_a_join_follows_the_mapping_of_its_flow() {
+    let (mut cluster, instance, target) =
+        before_migration(&joined("j", &["a"]), &joined("k", &["b"]));
+    migrate(&mut cluster, instance, target, &plan("a>b, j>k, fork-j>fork-k"));
+    let (job, _) = cluster.take(1, "a");
+    cluster.complete(job, json!({}));
+    assert_eq!(cluster.active(instance), ["z"]);
+}
+
+#[test]
+fn a_compensation_follows_its_boundary_event_or_is_dropped() {
+    let flat = |id: &str| undoable(id) + &flows(&format!("s>{id}>w"));
+    let nested = |id: &str| {
+        let inner = [start("is"), undoable(id), flows(&format!("is>{id}"))].concat();
+        sub_process(&format!("in-{id}"), &inner) + &flows(&format!("s>in-{id}>w"))
+    };
+    let rest = [task("w", "w"), throw("undo", ALL), flows("w>undo")].concat();
+    for (source, target, steps, expected) in [
+        (flat("a"), flat("n"), "w, a-b>n-b", vec!["n-handler", "undo"]),
+        (nested("a"), nested("n"), "w, a-b>n-b", vec!["n-handler", "undo"]),
+        (flat("a"), flat("a"), "w", vec![]),
+    ] {
+        let (mut cluster, instance, target) =
+            before_migration(&(source + &rest), &(target + &rest));
+        let (job, _) = cluster.take(1, "a");
+        cluster.complete(job, json!({}));
+        done::<ProcessInstanceMigrationRecord>(&migrate(
+            &mut cluster,
+            instance,
+            target,
+            &plan(steps),
+        ));
+        let (job, _) = cluster.take(1, "w");
+        cluster.complete(job, json!({}));
+        assert_eq!(cluster.active(instance), expected);
+    }
+}
+
+#[test]
+fn a_message_subscription_takes_the_process_and_interrupting_flag_of_its_target() {
+    let model = |interrupting| {
+        let letter = boundary("b", "a", interrupting, &on_message("m"));
+        [task("a", "a"), letter, task("h", "h"), flows("s>a, b>h")].concat()
+    };
+    for (interrupting, expected) in [(false, vec!["a", "h", "h"]), (true, vec!["h"])] {
+        let (mut cluster, instance, target) =
+            before_migration(&model(!interrupting), &model(interrupting));
+        migrate(&mut cluster, instance, target, &plan("a, b"));
+        // A message reaches one instance of each process.
+        let other = cluster.create(1, "old", json!({"key": "k"}));
+        cluster.publish(1, "m", "k", 0, json!({}));
+        assert!(cluster.active(other).contains(&"h".to_owned()));
+        cluster.publish(1, "m", "k", 0, json!({}));
+        assert_eq!(cluster.active(instance), expected);
+    }
+}
+
+#[test]
+fn a_job_based_user_task_becomes_a_native_one() {
+    let user = |extensions| element("userTask", "u", extensions) + &flows("s>u");
+    let source = user(r#"<zeebe:assignmentDefinition assignee="ann" candidateGroups="=[group]"/>"#);
+    let target = user(
+        r#"<zeebe:userTask/><zeebe:assignmentDefinition assignee="bob" candidateGroups="it"/>"#,
+    );
+    let (mut cluster, instance, target) = before_migration(&source, &target);
+    for _ in 0..2 {
+        done::<ProcessInstanceMigrationRecord>(&migrate(
+            &mut cluster,
+            instance,
+            target,
+            &plan("u"),
+        ));
+    }
+    let task = cluster.engines[0].state.user_tasks.iter().next().expect("a task").clone();
+    assert_eq!((task.assignee.as_str(), task.priority), ("bob", 50));
+    assert_eq!(task.candidate_groups, ["hr"]);
+    cluster.call(1, CommandKind::CompleteUserTask, task.key, &UserTaskRecord::default());
     cluster.check_empty();
 }

@@ -201,3 +201,28 @@ pub fn associations_last(body: &str) -> String {
     }
     elements + rest + &associations
 }
+
+/// Multi-instance loop characteristics over `items`, with the input element `item`.
+pub fn for_each(items: &str, sequential: bool) -> String {
+    format!(
+        r#"<bpmn:multiInstanceLoopCharacteristics isSequential="{sequential}"><bpmn:extensionElements>
+<zeebe:loopCharacteristics inputCollection="={items}" inputElement="item"/></bpmn:extensionElements>
+</bpmn:multiInstanceLoopCharacteristics>"#
+    )
+}
+
+/// An element with loop characteristics. It must have no children but extension elements.
+pub fn repeated(element: &str, characteristics: &str) -> String {
+    element.replacen(
+        "</bpmn:extensionElements>",
+        &format!("</bpmn:extensionElements>{characteristics}"),
+        1,
+    )
+}
+
+/// An ad-hoc sub-process.
+pub fn ad_hoc(id: &str, extensions: &str, body: &str) -> String {
+    format!(
+        r#"<bpmn:adHocSubProcess id="{id}"><bpmn:extensionElements>{extensions}</bpmn:extensionElements>{body}</bpmn:adHocSubProcess>"#
+    )
+}

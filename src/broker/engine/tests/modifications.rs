@@ -3,7 +3,10 @@
 use serde_json::json;
 
 use super::harness::{Cluster, creation, document, done, json as to_json, rejected, with_property};
-use super::models::{boundary, end, flows, gateway, on_timer, process, start, sub_process, task};
+use super::models::{
+    ad_hoc, boundary, element, end, event_sub_process, flows, for_each, gateway, message,
+    on_message, on_timer, process, process_with, repeated, start, sub_process, task,
+};
 use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::record::{
@@ -186,4 +189,147 @@ fn elements_are_moved_and_terminated_by_id() {
     let ended = TerminateByElement { element_id: "b".to_owned(), ..TerminateByElement::default() };
     cluster.send(1, kind, instance, with_property(&record, "terminateInstructions", &vec![ended]));
     cluster.check_empty();
+}
+
+fn move_tokens(cluster: &mut Cluster, instance: Key, instruction: MoveInstruction) -> Response {
+    let record = ProcessInstanceModificationRecord {
+        process_instance_key: instance.0,
+        terminate_instructions: Vec::new(),
+        activate_instructions: Vec::new(),
+        activated_element_instance_keys: Vec::new(),
+    };
+    let value = with_property(&record, "moveInstructions", &vec![instruction]);
+    let request = cluster.send(1, CommandKind::ModifyProcessInstance, instance, value);
+    cluster.replies.remove(&request).expect("a response")
+}
+
+fn by_id(source: &str, target: &str) -> MoveInstruction {
+    MoveInstruction {
+        source_element_id: source.to_owned(),
+        target_element_id: target.to_owned(),
+        ..MoveInstruction::default()
+    }
+}
+
+/// An instance of `activity`, which has the id `sub` and is followed by the task `z`.
+fn running(activity: &str) -> (Cluster, Key) {
+    let mut cluster = Cluster::new(1);
+    let body = [start("s"), activity.to_owned(), task("z", "z"), flows("s>sub>z")].concat();
+    cluster.deploy(&process_with("p", &body, &message("m", "=key")));
+    let instance = cluster.create(1, "p", json!({}));
+    (cluster, instance)
+}
+
+fn two_iterations() -> String {
+    let inner =
+        [for_each("[1, 2]", false), start("is"), task("a", "a"), task("b", "b"), flows("is>a>b")];
+    sub_process("sub", &inner.concat())
+}
+
+#[test]
+fn tokens_moved_out_of_a_multi_instance_activity_become_one() {
+    let repeated_task = repeated(&task("sub", "a"), &for_each("[1, 2, 3]", false));
+    for (activity, source) in
+        [(repeated_task, "sub"), (two_iterations(), "sub"), (two_iterations(), "a")]
+    {
+        for infer_ancestor_scope in [false, true] {
+            let (mut cluster, instance) = running(&activity);
+            move_tokens(
+                &mut cluster,
+                instance,
+                MoveInstruction { infer_ancestor_scope, ..by_id(source, "z") },
+            );
+            assert_eq!(cluster.active(instance), ["z"]);
+        }
+    }
+}
+
+#[test]
+fn tokens_move_within_their_inner_instance() {
+    let (mut cluster, instance) = running(&two_iterations());
+    let ambiguous = modify(&mut cluster, instance, vec![begin("b")], &[]);
+    assert!(rejected(&ambiguous).1.contains("more than one active instance"));
+    let one = MoveInstruction {
+        source_element_instance_key: cluster.key_of(1, "a").0,
+        use_source_parent: true,
+        ..by_id("", "b")
+    };
+    move_tokens(&mut cluster, instance, one);
+    assert_eq!(cluster.active(instance), ["a", "b", "sub", "sub", "sub"]);
+    move_tokens(
+        &mut cluster,
+        instance,
+        MoveInstruction { infer_ancestor_scope: true, ..by_id("a", "b") },
+    );
+    for (item, (job, record)) in (1..).zip(cluster.activate(1, "b", 9)) {
+        assert_eq!(to_json(&record.variables)["item"], json!(item));
+        cluster.complete(job, json!({}));
+    }
+    assert_eq!(cluster.active(instance), ["z"]);
+    let new_iteration = modify(&mut cluster, instance, vec![begin("b")], &[]);
+    assert!(rejected(&new_iteration).1.contains("inside a multi-instance subprocess"));
+}
+
+#[test]
+fn tokens_move_into_and_within_an_ad_hoc_sub_process() {
+    let (mut cluster, instance) = running(&ad_hoc("sub", "", &(task("a", "a") + &task("b", "b"))));
+    modify(&mut cluster, instance, vec![begin("a")], &[]);
+    move_tokens(&mut cluster, instance, by_id("a", "b"));
+    assert_eq!(cluster.active(instance), ["b", "sub", "sub"]);
+    let (job, _) = cluster.take(1, "b");
+    cluster.complete(job, json!({}));
+    assert_eq!(cluster.active(instance), ["z"]);
+}
+
+#[test]
+fn an_activated_event_sub_process_starts_without_interrupting() {
+    let handler = [task("h", "h"), flows("esp-start>h")].concat();
+    let watcher = event_sub_process("esp", true, &on_timer("timeDuration", "PT1H"), &handler);
+    let (mut cluster, instance) = running(&(task("sub", "a") + &watcher));
+    modify(&mut cluster, instance, vec![begin("esp")], &[]);
+    assert_eq!(cluster.active(instance), ["esp", "h", "sub"]);
+}
+
+#[test]
+fn variables_are_set_before_a_new_scope_subscribes() {
+    let inner = sub_process("other", &[start("is"), task("a", "a"), flows("is>a")].concat());
+    let watcher = boundary("b", "other", true, &on_message("m"));
+    let (mut cluster, instance) =
+        running(&[task("sub", "t"), inner, watcher, end("e"), flows("z>other, b>e")].concat());
+    let key =
+        VariableInstruction { element_id: String::new(), variables: document(json!({"key": "k"})) };
+    modify(
+        &mut cluster,
+        instance,
+        vec![ActivateInstruction { variable_instructions: vec![key], ..begin("a") }],
+        &[],
+    );
+    assert_eq!(cluster.active(instance), ["a", "other", "sub"]);
+    cluster.publish(1, "m", "k", 0, json!({}));
+    assert_eq!(cluster.active(instance), ["sub"]);
+}
+
+#[test]
+fn an_ancestor_gets_a_new_sub_process_and_a_required_scope_is_not_terminated() {
+    let (mut cluster, instance) =
+        running(&sub_process("sub", &[start("is"), task("a", "a"), flows("is>a")].concat()));
+    let sub = cluster.key_of(1, "sub").0;
+    let response = modify(&mut cluster, instance, vec![begin("a")], &[sub]);
+    assert!(rejected(&response).1.contains("is also being terminated"));
+    let in_process = ActivateInstruction { ancestor_scope_key: instance.0, ..begin("a") };
+    modify(&mut cluster, instance, vec![in_process], &[]);
+    assert_eq!(cluster.active(instance), ["a", "a", "sub", "sub"]);
+}
+
+#[test]
+fn a_terminated_user_task_calls_no_canceling_listener() {
+    let listener = r#"<zeebe:userTask/><zeebe:taskListeners>
+        <zeebe:taskListener eventType="canceling" type="listener"/></zeebe:taskListeners>"#;
+    let inner = [start("is"), element("userTask", "u", listener), flows("is>u")].concat();
+    for source in ["u", "sub"] {
+        let (mut cluster, instance) = running(&sub_process("sub", &inner));
+        move_tokens(&mut cluster, instance, by_id(source, "z"));
+        assert_eq!(cluster.active(instance), ["z"]);
+        assert_eq!(cluster.engines[0].observe().user_tasks, 0);
+    }
 }

@@ -232,3 +232,77 @@ fn items_beyond_the_element_limit_wait_for_earlier_ones() {
     }
     cluster.check_empty();
 }
+
+#[test]
+fn each_inner_instance_of_a_receive_task_waits_for_its_own_message() {
+    for sequential in [false, true] {
+        for (key, messages) in [("=item", ["a", "b"]), ("=key", ["k", "k"])] {
+            let mut cluster = Cluster::new(1);
+            let marker = marker(sequential, COLLECT, "");
+            let task = format!(
+                r#"<bpmn:receiveTask id="t" messageRef="m-id">{marker}</bpmn:receiveTask>"#
+            );
+            let body = [start("s"), task, flows("s>t")].concat();
+            cluster.deploy(&process_with("p", &body, &message("m", key)));
+            let request = cluster.start(1, "p", json!({"items": ["a", "b"], "key": "k"}));
+            for (number, key) in messages.into_iter().enumerate() {
+                assert_eq!(cluster.running(), 1);
+                cluster.publish(1, "m", key, 0, json!({ "result": number }));
+            }
+            assert_eq!(cluster.result(request)["results"], json!([0, 1]));
+            cluster.check_empty();
+        }
+    }
+}
+
+#[test]
+fn the_output_collection_is_recorded_as_a_variable_of_the_body() {
+    let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
+    cluster.deploy(&process(&service(""), &marker(true, COLLECT, ""), ""));
+    cluster.create(1, "p", json!({"items": ["a", "b"]}));
+    let (job, _) = cluster.take(1, "work");
+    cluster.complete(job, json!({"result": 7}));
+    let of_body = |record: crate::Record| match record.change {
+        crate::Change::VariablesSet { scope, entries, are_new } if scope.is_body => {
+            let document =
+                crate::state::document(entries.iter().map(|(name, value)| (name, value)));
+            Some((to_json(&document), are_new[0]))
+        }
+        _ => None,
+    };
+    let set: Vec<_> = cluster.engines[0].take_records().into_iter().filter_map(of_body).collect();
+    assert_eq!(
+        set,
+        [(json!({"results": [null, null]}), true), (json!({"results": [7, null]}), false)]
+    );
+}
+
+#[test]
+fn a_stored_subscription_of_the_body_passes_its_message_to_an_inner_instance() {
+    use crate::state::{Event, MessageWait, Subscription, SubscriptionId};
+    let mut cluster = Cluster::new(1);
+    let marker = marker(false, "", "");
+    let task = format!(r#"<bpmn:receiveTask id="t" messageRef="m-id">{marker}</bpmn:receiveTask>"#);
+    cluster.deploy(&process_with(
+        "p",
+        &[start("s"), task, flows("s>t")].concat(),
+        &message("m", "=key"),
+    ));
+    let instance = cluster.create(1, "p", json!({"items": [1, 2], "key": "k"}));
+    // Earlier releases opened this subscription before those of the inner instances.
+    let key = cluster.key_of(1, "t");
+    let state = &mut cluster.engines[0].state;
+    let id = SubscriptionId { element_instance: key, name: "m".into() };
+    let wait = MessageWait { id: id.clone(), ..state.waits.iter().next().expect("a wait").clone() };
+    let inner = state.messages.subscriptions().next().expect("a subscription").clone();
+    state.apply(Event::MessageAwaited { wait });
+    state.apply(Event::SubscriptionOpened {
+        subscription: Box::new(Subscription { key, id, ..inner }),
+    });
+    cluster.publish(1, "m", "k", 0, json!({}));
+    assert_eq!(cluster.active(instance), ["t", "t"]);
+    cluster.publish(1, "m", "k", 0, json!({}));
+    cluster.check_empty();
+    // The log lacks the two events, so it cannot be replayed.
+    std::mem::forget(cluster);
+}

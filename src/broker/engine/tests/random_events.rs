@@ -7,13 +7,16 @@ use serde_json::json;
 
 use super::harness::{Cluster, document, json as shown};
 use super::models::{
-    associations_last, boundary, catch, definitions, element, end, error, escalation,
-    event_sub_process, flows, gateway, message, on_error, on_escalation, on_message, on_signal,
-    on_timer, signal, start, sub_process, task, throw, throwing_end, when,
+    ad_hoc, associations_last, boundary, catch, definitions, element, end, error, escalation,
+    event_sub_process, flows, for_each, gateway, message, on_error, on_escalation, on_message,
+    on_signal, on_timer, signal, start, sub_process, task, throw, throwing_end, when,
 };
 use crate::state::{ElementInstance, State};
 use beegate_model::{CommandKind, Key};
-use beegate_wire::record::{ActivateElement, JobRecord, JobResult, Record, SignalRecord};
+use beegate_wire::record::{
+    ActivateElement, JobRecord, JobResult, ProcessInstanceModificationRecord, Record, SignalRecord,
+    TerminateInstruction,
+};
 
 #[derive(Clone, Copy, Debug)]
 enum Leaf {
@@ -30,6 +33,7 @@ enum Leaf {
     /// A sub-process that fails and whose boundary event catches it.
     Failing,
     Receive,
+    RepeatedReceive,
     ThrowMessage,
     /// An event-based gateway: whatever comes first.
     Race,
@@ -47,6 +51,10 @@ enum Block {
     Sequence(Vec<Block>),
     /// The kind of the gateways; each branch with whether its condition holds.
     Branches(&'static str, Vec<(Block, bool)>),
+    /// A multi-instance sub-process, with whether it is sequential.
+    Repeated(Box<Block>, bool),
+    /// An ad-hoc sub-process that activates a sub-process twice.
+    AdHoc(Box<Block>),
     /// A sub-process with a boundary event, and an event sub-process in it.
     Scope {
         inner: Box<Block>,
@@ -70,6 +78,7 @@ fn block() -> impl Strategy<Value = Block> {
         Just(Link),
         Just(Failing),
         Just(Receive),
+        Just(RepeatedReceive),
         Just(ThrowMessage),
         Just(Race),
         Just(Terminated),
@@ -82,6 +91,9 @@ fn block() -> impl Strategy<Value = Block> {
             vec(inner.clone(), 1..4).prop_map(Block::Sequence),
             (kind, vec((inner.clone(), any::<bool>()), 2..4))
                 .prop_map(|(kind, branches)| Block::Branches(kind, branches)),
+            (inner.clone(), any::<bool>())
+                .prop_map(|(inner, sequential)| Block::Repeated(Box::new(inner), sequential)),
+            inner.clone().prop_map(|inner| Block::AdHoc(Box::new(inner))),
             (inner, any::<bool>(), any::<bool>()).prop_map(
                 |(inner, interrupting, event_interrupts)| Block::Scope {
                     inner: Box::new(inner),
@@ -137,6 +149,18 @@ impl Writer {
                 }
                 (split, join)
             }
+            Block::Repeated(inner, sequential) => {
+                let id = self.wrap(inner, &for_each("[1, 2]", *sequential), out);
+                (id.clone(), id)
+            }
+            Block::AdHoc(inner) => {
+                let (id, mut body) = (self.id(), String::new());
+                let tool = self.wrap(inner, "", &mut body);
+                let twice =
+                    format!(r#"<zeebe:adHoc activeElementsCollection='=["{tool}", "{tool}"]'/>"#);
+                out.push_str(&ad_hoc(&id, &twice, &body));
+                (id.clone(), id)
+            }
             Block::Scope { inner, interrupting, event_interrupts } => {
                 let (sub, watch, merge) = (self.id(), self.id(), self.id());
                 let (begin, finish, other, event) = (self.id(), self.id(), self.id(), self.id());
@@ -163,6 +187,15 @@ impl Writer {
         }
     }
 
+    /// Appends a sub-process around a block and returns its id.
+    fn wrap(&mut self, block: &Block, characteristics: &str, out: &mut String) -> String {
+        let (id, begin) = (self.id(), self.id());
+        let mut body = characteristics.to_owned() + &start(&begin);
+        let (first, _) = self.write(block, &mut body);
+        out.push_str(&sub_process(&id, &(body + &flows(&format!("{begin}>{first}")))));
+        id
+    }
+
     fn leaf(&mut self, leaf: Leaf, out: &mut String) -> (String, String) {
         const COMPENSATE: &str = "<bpmn:compensateEventDefinition/>";
         let id = self.id();
@@ -183,6 +216,7 @@ impl Writer {
                 [task(&id, "work"), boundary(&watch, &id, true, COMPENSATE), handler, link].concat()
             }
             Leaf::Receive => format!(r#"<bpmn:receiveTask id="{id}" messageRef="paid-id"/>"#),
+            Leaf::RepeatedReceive => format!(r#"<bpmn:receiveTask id="{id}" messageRef="paid-id">{}</bpmn:receiveTask>"#, for_each("[1, 2]", false)),
             Leaf::ThrowMessage => element(
                 "intermediateThrowEvent",
                 &id,
@@ -289,28 +323,48 @@ fn decision(job: &JobRecord) -> JobResult {
     JobResult { activate_elements: vec![first], ..JobResult::default() }
 }
 
+/// Terminates the newest element instance by a modification.
+fn terminate_newest(cluster: &mut Cluster, instance: Key) {
+    let all = cluster.engines[0].state.elements.of_process_instance(instance);
+    let Some(newest) = all.into_iter().skip(1).max() else { return };
+    let record = ProcessInstanceModificationRecord {
+        process_instance_key: instance.0,
+        terminate_instructions: vec![TerminateInstruction { element_instance_key: newest.0 }],
+        activate_instructions: Vec::new(),
+        activated_element_instance_keys: Vec::new(),
+    };
+    cluster.call(1, CommandKind::ModifyProcessInstance, instance, &record);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_model_of_blocks_runs_to_its_end(block in block(), suspended in any::<u64>()) {
+    fn any_model_of_blocks_runs_to_its_end(block in block(), suspended in any::<u64>(), canceled in proptest::option::of(1..6_u64)) {
         let mut cluster = Cluster::new(1);
         cluster.deploy(&model(&block));
         let instance = cluster.create(1, "p", json!({"key": "1", "rounds": 0}));
-        for round in 1..60 {
+        for round in 1..1_000_u64 {
             let state = &cluster.engines[0].state;
             check_waits(state, instance);
             if state.elements.get(instance).is_none() {
                 break;
             }
             // A suspension in between does not change the outcome.
-            if suspended >> round & 1 == 1 {
+            if suspended >> (round % 64) & 1 == 1 {
                 cluster.suspend(instance);
                 prop_assert!(cluster.activate(1, "work", 100).is_empty());
                 cluster.set_variables(instance, json!({"rounds": round}), false);
                 cluster.advance(1_000);
                 cluster.resume(instance);
                 check_waits(&cluster.engines[0].state, instance);
+            }
+            // Nothing is left either if the instance is canceled halfway, with or without a
+            // modification before. A join may wait forever for the terminated element.
+            if canceled == Some(round + 1) && suspended & 1 == 1 {
+                terminate_newest(&mut cluster, instance);
+            } else if canceled == Some(round) {
+                cluster.cancel(instance);
             }
             for (job, _) in cluster.activate(1, "work", 100) {
                 cluster.complete(job, json!({}));
