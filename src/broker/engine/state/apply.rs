@@ -114,6 +114,10 @@ impl State {
             }
             Event::LoopBegun { key, items, output } => self.loops.insert(key, items, output),
             Event::AdHocBegun { key, output, ends_when_empty } => {
+                // The collection replaces a variable of its name, such as an input mapping's.
+                if let Some(name) = &output {
+                    self.variables.remove(key, name);
+                }
                 self.loops.insert_ad_hoc(key, output, ends_when_empty);
             }
             Event::LoopCollected { key, index, value } => self.loops.collect(key, index, value),

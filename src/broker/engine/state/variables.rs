@@ -106,6 +106,15 @@ impl Variables {
         }
     }
 
+    /// Removes a local variable of a scope.
+    pub fn remove(&mut self, scope: Key, name: &Name) {
+        let Some(variables) = self.by_scope.get_mut(&scope) else { return };
+        self.count -= usize::from(variables.remove(name).is_some());
+        if variables.is_empty() {
+            self.by_scope.remove(&scope);
+        }
+    }
+
     /// Removes the variables of a scope.
     pub fn remove_scope(&mut self, scope: Key) {
         self.count -= self.by_scope.remove(&scope).map_or(0, |variables| variables.len());

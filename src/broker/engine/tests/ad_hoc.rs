@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::harness::Cluster;
-use super::models::{boundary, end, flows, on_timer, process, start, task};
+use super::models::{ad_hoc, boundary, end, flows, for_each, on_timer, process, start, task};
 
 /// A process with one such sub-process: `a` is followed by `b`, `c` stands alone.
 fn model(attributes: &str, condition: &str, cancel: bool) -> String {
@@ -93,5 +93,21 @@ fn an_output_is_collected_once_and_visible_to_the_completion_condition() {
     cluster.resolve(incident);
     cluster.complete(jobs[1].0, json!({"result": 2}));
     assert_eq!(cluster.result(request)["results"], json!([1, 2]));
+    cluster.check_empty();
+}
+
+#[test]
+fn each_inner_instance_of_a_multi_instance_sub_process_has_its_own_collection() {
+    let mut cluster = Cluster::new(1);
+    let settings = r#"<zeebe:adHoc activeElementsCollection='=["a"]' outputCollection="results" outputElement="=item + 0"/>"#;
+    let marker = for_each("[1, 2]", false)
+        .replace("inputElement", r#"outputCollection="all" outputElement="=results" inputElement"#);
+    let sub = ad_hoc("sub", settings, &(marker + &task("a", "a")));
+    cluster.deploy(&process("p", &[start("s"), sub, flows("s>sub")].concat()));
+    let request = cluster.start(1, "p", json!({}));
+    for (job, _) in cluster.activate(1, "a", 9) {
+        cluster.complete(job, json!({}));
+    }
+    assert_eq!(cluster.result(request)["all"], json!([[1], [2]]));
     cluster.check_empty();
 }
