@@ -21,7 +21,7 @@ use beegate_wire::record::{
 /// The name of the manifest in a seed directory.
 const MANIFEST: &str = "seed.json";
 /// The extensions of the files that are deployed from a directory.
-const EXTENSIONS: [&str; 3] = ["bpmn", "dmn", "form"];
+const EXTENSIONS: [&str; 4] = ["bpmn", "dmn", "form", "rpa"];
 /// How long to wait for the broker's partitions.
 const TIMEOUT: Duration = Duration::from_secs(10);
 

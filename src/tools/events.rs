@@ -187,8 +187,8 @@ fn describe_event(kind: &str, intent: &str, key: &Value, value: &Value) -> Optio
         }
         ("USER_TASK", intent) => {
             let step = match (intent, of("assignee")) {
-                ("CREATED", "") => "waits for an assignee".to_owned(),
-                ("CREATED", who) => format!("waits for {who}"),
+                ("CREATED" | "ASSIGNED", "") => "waits for an assignee".to_owned(),
+                ("CREATED" | "ASSIGNED", who) => format!("waits for {who}"),
                 ("COMPLETED", _) => "is completed".to_owned(),
                 ("CANCELED", _) => "is canceled".to_owned(),
                 _ => return None,

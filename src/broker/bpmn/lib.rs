@@ -11,7 +11,7 @@ mod xml;
 
 pub use error::{BpmnError, Findings};
 pub use model::*;
-pub use parse::parse;
+pub use parse::{load, parse};
 
 #[cfg(test)]
 mod tests;

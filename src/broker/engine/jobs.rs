@@ -1,14 +1,15 @@
 //! Job activation: pushes to streams and notifications for polling workers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::api::JobStream;
 use super::incident;
 use super::scope;
-use super::state::{Event, IncidentKind, Job, JobState};
+use super::state::{Event, IncidentKind, Job, JobState, Name, State, document, entries};
 use super::transaction::Transaction;
 use beegate_model::{Key, Millis};
-use beegate_wire::record::{JobRecord, Property};
+use beegate_wire::record::{Document, JobRecord, Property};
 
 /// Pushes a job that just became activatable to a matching stream, or announces it.
 pub fn offer(tx: &mut Transaction<'_>, key: Key) {
@@ -52,14 +53,34 @@ pub fn activated_record(
     fetch: &[String],
     with_lease: bool,
 ) -> JobRecord {
-    let variables = scope::collect(tx.state, job.element_instance, fetch);
+    let variables = variables(tx.state, job, fetch);
     let mut record = job.to_record(variables);
     worker.clone_into(&mut record.worker);
     record.deadline = deadline.0;
+    record.root_process_instance_key = tx.state.root_of(job.process_instance).0;
+    if let Some(labels) = tx.state.labels(job.process_instance) {
+        record.tags.clone_from(&labels.tags);
+        record.business_id.clone_from(&labels.business_id);
+    }
     if with_lease {
         record.job_lease_token = format!("{:016x}", tx.random());
     }
     record
+}
+
+/// The variables of a job. For a task listener, those submitted with the pending change shadow the
+/// stored ones.
+fn variables(state: &State, job: &Job, fetch: &[String]) -> Document {
+    let stored = scope::collect(state, job.element_instance, fetch);
+    let task = state.user_tasks.at(job.element_instance);
+    let Some(change) = task.and_then(|task| task.change.as_deref()) else { return stored };
+    // Both documents were read before.
+    let mut all = entries(&change.variables).unwrap_or_default();
+    all.retain(|(name, _)| fetch.is_empty() || fetch.iter().any(|fetched| **fetched == *name.0));
+    let submitted: BTreeSet<Name> = all.iter().map(|(name, _)| name.clone()).collect();
+    let stored = entries(&stored).unwrap_or_default().into_iter();
+    all.extend(stored.filter(|(name, _)| !submitted.contains(name)));
+    document(all.iter().map(|(name, value)| (name, value)))
 }
 
 /// Raises an incident for a job that exceeds the message size, so that it is not activated

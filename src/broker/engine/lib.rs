@@ -38,6 +38,7 @@ mod start_event;
 mod state;
 mod streams;
 mod suspension;
+mod task_records;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -59,3 +60,4 @@ pub use state::{
     Definition, Entries, Event, EventBatch, Incident, Job, JobState, ListenerEvent, MessageWait,
     Name, PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription, UserTask,
 };
+pub use task_records::TaskStep;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use super::state::{
     ConditionWait, Definition, ElementInstance, Entity, Entries, Event, Incident, Job, JobState,
     Labels, MessageWait, Part, Phase, Repetition, Resource, SignalWait, State, Subscription, Timer,
-    UserTask,
 };
+use super::task_records::TaskStep;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Trigger};
 use beegate_model::{Key, Millis};
 use beegate_wire::record::DecisionEvaluationRecord;
@@ -157,12 +157,7 @@ pub enum Change {
         step: JobStep,
     },
     /// A user task changed.
-    UserTask {
-        /// The task.
-        task: Box<UserTask>,
-        /// The name of its state.
-        state: &'static str,
-    },
+    UserTask(Box<TaskStep>),
     /// An incident was raised or resolved.
     Incident {
         /// The incident.
@@ -248,7 +243,8 @@ impl State {
         Some(Change::Job { job, step })
     }
 
-    fn is_ending(&self, element_instance: Key) -> bool {
+    /// Whether an element instance is being terminated.
+    pub(crate) fn is_ending(&self, element_instance: Key) -> bool {
         let instance = self.elements.get(element_instance);
         instance.is_none_or(|instance| instance.phase == Phase::Terminating)
     }
@@ -358,15 +354,10 @@ fn change(state: &State, event: &Event) -> Option<Change> {
                 are_new: entries.iter().map(is_new).collect(),
             }
         }
-        Event::UserTaskCreated { task } | Event::UserTaskChanged { task } => {
-            Change::UserTask { task: task.clone(), state: "CREATED" }
-        }
-        Event::UserTaskRemoved { key } => {
-            let task = state.user_tasks.get(*key)?;
-            let ends = state.is_ending(task.element_instance);
-            let state = if ends { "CANCELED" } else { "COMPLETED" };
-            Change::UserTask { task: Box::new(task.clone()), state }
-        }
+        Event::UserTaskCreated { .. }
+        | Event::UserTaskChanged { .. }
+        | Event::UserTaskChangeDenied { .. }
+        | Event::UserTaskRemoved { .. } => Change::UserTask(Box::new(TaskStep::of(state, event)?)),
         Event::IncidentCreated { incident } => Change::Incident {
             element_ref: state.element_ref_of(incident.element_instance)?,
             incident: incident.clone(),
@@ -502,7 +493,9 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
             }
             Entity::Loop(key, _) => collection_set(state, key, true)?,
             Entity::Job(job) => Change::Job { job, step: JobStep::Created },
-            Entity::UserTask(task) => Change::UserTask { task, state: "CREATED" },
+            Entity::UserTask(task) => {
+                Change::UserTask(Box::new(TaskStep::new(state, &task, "CREATED")))
+            }
             Entity::Incident(incident) => Change::Incident {
                 element_ref: state.element_ref_of(incident.element_instance)?,
                 incident,

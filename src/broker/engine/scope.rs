@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::condition;
-use super::state::{ConditionWait, Entries, Event, Name, State, document};
+use super::state::{ConditionWait, Entries, Event, Name, State, VariableUpdate, document};
 use super::transaction::Transaction;
 use beegate_model::Key;
 use beegate_wire::record::Document;
@@ -46,6 +46,14 @@ pub fn collect(state: &State, scope: Key, fetch: &[String]) -> Document {
         }
     }
     document(entries.iter().map(|(name, value)| (*name, value)))
+}
+
+/// Sets the variables of a client's command.
+pub fn update(tx: &mut Transaction<'_>, scope: Key, update: VariableUpdate, entries: Entries) {
+    match update {
+        VariableUpdate::Local => set_local(tx, scope, entries),
+        VariableUpdate::Propagate => propagate(tx, scope, entries),
+    }
 }
 
 /// Sets local variables of a scope.

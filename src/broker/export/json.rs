@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use crate::version::VERSION;
 use beegate_engine::{
-    Change, ElementRef, Incident, Job, JobStep, Name, Record, Resource, Subscription, UserTask,
+    Change, ElementRef, Incident, Job, JobStep, Name, Record, Resource, ResourceKind, Subscription,
+    TaskStep,
 };
 use beegate_model::{Key, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
@@ -102,7 +103,7 @@ fn content(partition: PartitionId, change: &Change) -> Vec<Content> {
             return entries.iter().zip(are_new).map(variable).collect();
         }
         Change::Job { job, step } => job_record(job, *step),
-        Change::UserTask { task, state } => user_task(task, state),
+        Change::UserTask(step) => user_task(step),
         Change::Incident { incident, element_ref, resolved } => {
             incident_record(incident, element_ref, *resolved)
         }
@@ -208,8 +209,8 @@ fn job_record(job: &Job, step: JobStep) -> Content {
     ("JOB", intent, job.key, value)
 }
 
-fn user_task(task: &UserTask, state: &'static str) -> Content {
-    let it = task.to_record();
+fn user_task(step: &TaskStep) -> Content {
+    let it = &step.record;
     let value = json!({
         "userTaskKey": it.user_task_key,
         "assignee": it.assignee,
@@ -219,8 +220,9 @@ fn user_task(task: &UserTask, state: &'static str) -> Content {
         "followUpDate": it.follow_up_date,
         "formKey": it.form_key,
         "externalFormReference": it.external_form_reference,
-        "changedAttributes": [],
-        "action": "",
+        "changedAttributes": it.changed_attributes,
+        "action": it.action,
+        "tags": step.tags,
         "customHeaders": object(&it.custom_headers.0),
         "creationTimestamp": it.creation_timestamp,
         "elementId": it.element_id,
@@ -230,10 +232,10 @@ fn user_task(task: &UserTask, state: &'static str) -> Content {
         "processDefinitionKey": it.process_definition_key,
         "processInstanceKey": it.process_instance_key,
         "priority": it.priority,
-        "variables": {},
+        "variables": object(it.variables.as_msgpack()),
         "tenantId": it.tenant_id,
     });
-    ("USER_TASK", state, task.key, value)
+    ("USER_TASK", step.intent, step.task.key, value)
 }
 
 fn incident_record(incident: &Incident, element_ref: &ElementRef, resolved: bool) -> Content {
@@ -271,6 +273,21 @@ fn subscription_record(it: &Subscription, state: &'static str, message: Option<K
 }
 
 fn resource(it: &Resource) -> Vec<Content> {
+    if it.kind == ResourceKind::Rpa {
+        let value = json!({
+            "resourceId": it.id,
+            "version": it.version,
+            "versionTag": it.version_tag.as_deref().unwrap_or_default(),
+            "resourceKey": it.key.0,
+            "resourceName": it.resource_name,
+            "resourceProp": String::from_utf8_lossy(&it.content),
+            "checksum": base64(&it.checksum),
+            "duplicate": false,
+            "deploymentKey": it.deployment_key.0,
+            "tenantId": &*it.tenant,
+        });
+        return vec![("RESOURCE", "CREATED", it.key, value)];
+    }
     let Some(graph) = it.graph() else {
         let value = json!({
             "formId": it.id,

@@ -131,7 +131,15 @@ impl UnaryTests {
     /// # Errors
     /// If the text is not valid, or exceeds the limits on length and nesting.
     pub fn parse(text: &str) -> Result<UnaryTests, FeelError> {
-        Ok(UnaryTests(Arc::new(unary_tests::parse(text, &Builtins)?)))
+        Ok(UnaryTests(Arc::new(unary_tests::parse(text, &Builtins, false)?)))
+    }
+
+    /// Like [`UnaryTests::parse`], but rejects `= 1`, `!= 1` and `> 1 and < 5`, as Camunda does.
+    ///
+    /// # Errors
+    /// As [`UnaryTests::parse`].
+    pub fn parse_strict(text: &str) -> Result<UnaryTests, FeelError> {
+        Ok(UnaryTests(Arc::new(unary_tests::parse(text, &Builtins, true)?)))
     }
 
     /// Tests that hold for any value.

@@ -1,9 +1,10 @@
 //! Translation of filters to SQL, including the properties that are not columns.
 
 use rusqlite::types::Value;
-use serde_json::{Map, Value as Json};
+use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Kind, Table};
+use super::incidents;
 use super::query::{Condition, Invalid, property};
 
 /// The condition for a filter.
@@ -58,7 +59,7 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
             Ok(Condition::new("1", [])) // See `of_one_element`.
         }
         ("process-instances", "errorMessage") => {
-            let message = property("i.errorMessage", Kind::Text, requested)?;
+            let message = error_message(requested)?;
             Ok(exists("incidents i", "i.processInstanceKey = t.processInstanceKey", message))
         }
         ("process-instances", "hasRetriesLeft") => {
@@ -94,12 +95,11 @@ fn of_one_element(table: &Table, filter: &Map<String, Json>) -> Result<Option<Co
     if table.name != "process-instances" {
         return Ok(None);
     }
-    let incident = "EXISTS (SELECT 1 FROM incidents i WHERE i.state = 'ACTIVE' AND \
-        i.elementInstanceKey = e.elementInstanceKey)";
+    let incident = format!("({})", incidents::OF_ELEMENT);
     let names = [
-        ("elementId", "e.elementId", Kind::Text),
-        ("elementInstanceState", "e.state", Kind::Text),
-        ("hasElementInstanceIncident", incident, Kind::Flag),
+        ("elementId", "t.elementId", Kind::Text),
+        ("elementInstanceState", "t.state", Kind::Text),
+        ("hasElementInstanceIncident", &incident, Kind::Flag),
     ];
     let requested = names.into_iter().filter_map(|(name, sql, kind)| {
         Some(
@@ -108,9 +108,15 @@ fn of_one_element(table: &Table, filter: &Map<String, Json>) -> Result<Option<Co
         )
     });
     let requested = requested.collect::<Result<Vec<_>, _>>()?;
-    let joined = "e.processInstanceKey = t.processInstanceKey";
-    let any = !requested.is_empty();
-    Ok(any.then(|| exists("\"element-instances\" e", joined, Condition::and(requested))))
+    if requested.is_empty() {
+        return Ok(None);
+    }
+    // In the inner query, `t` is the element.
+    let Condition { sql, values } = Condition::and(requested);
+    let sql = format!(
+        "t.processInstanceKey IN (SELECT t.processInstanceKey FROM \"element-instances\" t WHERE {sql})"
+    );
+    Ok(Some(Condition::new(sql, values)))
 }
 
 /// The condition that a scope has variables with these JSON values.
@@ -128,10 +134,55 @@ fn variables(scope: &str, requested: &Json) -> Result<Condition, Invalid> {
     Ok(Condition::and(all.iter().map(one).collect::<Result<Vec<_>, Invalid>>()?))
 }
 
-/// The condition that a list contains a matching item.
+/// The condition that a list contains a matching item. The negative operators hold if no item
+/// matches their opposite, and so also for an empty list.
 fn listed(list: &str, requested: &Json) -> Result<Condition, Invalid> {
-    let item = property("l.value", Kind::Text, requested)?;
-    Ok(exists(&format!("json_each({list}) l"), "1", item))
+    let any = |requested: &Json| {
+        let item = property("l.value", Kind::Text, requested)?;
+        Ok::<_, Invalid>(exists(&format!("json_each({list}) l"), "1", item))
+    };
+    let Json::Object(operators) = requested else { return any(requested) };
+    let one = |(name, operand): (&String, &Json)| {
+        let opposite = match (name.as_str(), operand) {
+            ("$exists", Json::Bool(false)) => json!({"$exists": true}),
+            ("$neq", _) => json!({"$eq": operand}),
+            ("$notIn", Json::Array(items)) if !items.is_empty() => json!({"$in": operand}),
+            // The Java client sends empty lists for operators that were not set.
+            ("$in" | "$notIn", Json::Array(items)) if items.is_empty() => {
+                return Ok(Condition::new("1", []));
+            }
+            _ => return any(&json!({name: operand})),
+        };
+        any(&opposite).map(|found| Condition::new(format!("NOT {}", found.sql), found.values))
+    };
+    Ok(Condition::and(operators.iter().map(one).collect::<Result<Vec<_>, _>>()?))
+}
+
+/// The condition on the message of incident `i`. As with Elasticsearch, a value matches a message
+/// that contains its words in sequence.
+fn error_message(requested: &Json) -> Result<Condition, Invalid> {
+    let phrase = |text: &Json| {
+        let text = text.as_str().ok_or_else(|| format!("the value {text} has the wrong type"))?;
+        Ok(Condition::new("has_phrase(i.errorMessage, ?)", [Value::Text(text.to_owned())]))
+    };
+    let one = |(name, operand): (&String, &Json)| {
+        let found = match (name.as_str(), operand) {
+            ("$eq" | "$neq", _) => phrase(operand)?,
+            ("$in" | "$notIn", Json::Array(items)) if !items.is_empty() => {
+                Condition::or(items.iter().map(phrase).collect::<Result<Vec<_>, Invalid>>()?)
+            }
+            _ => return property("i.errorMessage", Kind::Text, &json!({name: operand})),
+        };
+        let not = if matches!(name.as_str(), "$neq" | "$notIn") { "NOT " } else { "" };
+        Ok(Condition::new(format!("{not}({})", found.sql), found.values))
+    };
+    match requested {
+        Json::Object(all) => {
+            Ok(Condition::and(all.iter().map(one).collect::<Result<Vec<_>, _>>()?))
+        }
+        Json::Null => property("i.errorMessage", Kind::Text, requested),
+        text => phrase(text),
+    }
 }
 
 fn latest(table: &Table, id: &str, requested: &Json) -> Result<Condition, Invalid> {

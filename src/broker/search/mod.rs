@@ -19,6 +19,7 @@ mod directory;
 mod filter;
 mod handle;
 mod http;
+mod incidents;
 mod job_statistics;
 mod keys;
 mod paging;

@@ -64,8 +64,9 @@ pub fn search(
     let total: i64 = count.query_row(params_from_iter(values), |row| row.get(0))?;
     let mut rows = page(database, &Rows { table, from, within: requested }, &order, false)?;
     let has_values = [VARIABLES.name, CLUSTER_VARIABLES.name].contains(&table.name);
-    if has_values && !full_values {
-        rows.iter_mut().for_each(|(item, _)| shorten(item));
+    if has_values {
+        rows.iter_mut()
+            .for_each(|(item, _)| if full_values { mark_whole(item) } else { shorten(item) });
     }
     let end = |row: Option<&Item>| row.map(|(_, by)| cursor(by));
     Ok(json!({
@@ -99,6 +100,7 @@ pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Opti
     let own = Condition::new(format!("t.\"{}\" = ?", table.key), [key]);
     let order = SearchRequest::default().order(table)?;
     let mut found = page(database, &Rows::of(table, own), &order, true)?;
+    found.iter_mut().for_each(|(item, _)| mark_whole(item));
     Ok(found.pop().map(|(item, _)| item.into()))
 }
 
@@ -110,6 +112,13 @@ pub fn items(database: &Connection, table: &Table, within: Condition) -> QueryRe
     let order = SearchRequest::default().order(table)?.unlimited();
     let found = page(database, &Rows::of(table, within), &order, false)?;
     Ok(found.into_iter().map(|(item, _)| item.into()).collect())
+}
+
+/// `isTruncated` describes the value in the response, not the stored one.
+fn mark_whole(item: &mut Map<String, Json>) {
+    if let Some(flag) = item.get_mut("isTruncated") {
+        *flag = false.into();
+    }
 }
 
 fn shorten(item: &mut Map<String, Json>) {

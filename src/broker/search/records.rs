@@ -15,8 +15,9 @@ use super::tables::{
 use super::waits;
 use beegate_engine::{
     Change, Definition, ElementRef, Entries, Incident, Job, JobState, JobStep, MessageWait, Record,
-    Resource, ResourceKind, Subscription, UserTask,
+    Resource, ResourceKind, Subscription, TaskStep,
 };
+use beegate_feel::{Value, parse_due_date};
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
@@ -40,8 +41,9 @@ fn list(items: &[String]) -> String {
 }
 
 fn date(text: &str) -> Option<Millis> {
-    let at: jiff::Timestamp = text.parse().ok()?;
-    Some(Millis(at.as_millisecond()))
+    let at = text.parse().map(|at: jiff::Timestamp| Millis(at.as_millisecond()));
+    // Models can also use FEEL's formats, such as a time without an offset.
+    at.ok().or_else(|| parse_due_date(&Value::string(text)).ok())
 }
 
 /// Whether the record ends a process instance.
@@ -134,7 +136,7 @@ fn write_one(
         }
         Change::VariablesSet { scope, entries, .. } => variables(database, &scope, &entries),
         Change::Job { job, step } => job_changed(database, at, &job, step),
-        Change::UserTask { task, state } => user_task(database, at, &task, state),
+        Change::UserTask(step) => user_task(database, at, &step),
         Change::Incident { incident, element_ref, resolved } => {
             incident_changed(database, at, &incident, &element_ref, resolved)
         }
@@ -398,13 +400,20 @@ fn job_failed(database: &Connection, at: Millis, job: &Job, it: &JobRecord) -> W
     database.prepare_cached(sql)?.execute(values).map(drop)
 }
 
-fn user_task(database: &Connection, at: Millis, task: &UserTask, state: &'static str) -> Written {
+fn user_task(database: &Connection, at: Millis, step: &TaskStep) -> Written {
+    let TaskStep { task, state, tags, denial, .. } = step;
+    if let Some((job, reason)) = denial {
+        Row::new(&JOBS, *job)
+            .set("isDenied", true)
+            .set("deniedReason", some(reason))
+            .change(database)?;
+    }
     let process = &task.definition.process;
     let element = process.find(&task.element_id).map(|index| process.element(index));
     Row::new(&USER_TASKS, task.key)
         .of(&task.definition)
         .set("name", element.and_then(|element| element.name.as_deref()))
-        .set("state", state)
+        .set("state", *state)
         .set("assignee", some(&task.assignee))
         .set("elementId", &*task.element_id)
         .set("elementInstanceKey", task.element_instance)
@@ -414,14 +423,14 @@ fn user_task(database: &Connection, at: Millis, task: &UserTask, state: &'static
         .set("processDefinitionVersion", task.definition.version)
         .set("processInstanceKey", task.process_instance)
         .set("creationDate", task.created)
-        .set("completionDate", (state != "CREATED").then_some(at))
+        .set("completionDate", matches!(*state, "COMPLETED" | "CANCELED").then_some(at))
         .set("followUpDate", date(&task.follow_up_date))
         .set("dueDate", date(&task.due_date))
         .set("externalFormReference", some(&task.external_form))
         .set("formKey", task.form)
         .set("customHeaders", json(&task.headers))
         .set("priority", task.priority)
-        .set("tags", "[]")
+        .set("tags", list(tags))
         .put(database)
 }
 

@@ -8,7 +8,7 @@ use super::paging::{self, Rows};
 use super::query::{Condition, Failure, QueryResult};
 use super::request::{ApiRequest, ApiResponse};
 use super::tables::{ALL, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
-use super::{batches, cluster_variables, directory, statistics, tenants, waits};
+use super::{batches, cluster_variables, directory, incidents, statistics, tenants, waits};
 
 /// Collections that the embedded broker does not have. Searches on them are empty.
 const EMPTY: [&str; 4] = ["agent-definitions", "agent-instances", "audit-logs", "resources"];
@@ -69,12 +69,12 @@ fn search(database: &Connection, request: &ApiRequest, path: &[&str]) -> QueryRe
         },
         ["element-instances", "wait-states", "search"] => waits::rows(),
         ["process-instances", instance, "incidents", "search"] => {
-            let both = [Value::Integer(key(instance)?), Value::Integer(key(instance)?)];
-            Rows::of(&INCIDENTS, Condition::new("t.processInstanceKey = ? OR t.root = ?", both))
+            let instance = [Value::Integer(key(instance)?)];
+            Rows::of(&INCIDENTS, Condition::new(incidents::IN_PROCESS, instance))
         }
         ["element-instances", element, "incidents", "search"] => {
-            let element = [Value::Integer(key(element)?)];
-            Rows::of(&INCIDENTS, Condition::new("t.elementInstanceKey = ?", element))
+            let element = vec![Value::Integer(key(element)?); 2];
+            Rows::of(&INCIDENTS, Condition::new(incidents::IN_ELEMENT, element))
         }
         ["user-tasks", task, "variables" | "effective-variables", "search"] => {
             Rows::of(&VARIABLES, visible_to(key(task)?))

@@ -21,6 +21,15 @@ fn error_hash(message: &str) -> i32 {
         .fold(0, |hash: i32, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
 }
 
+/// Whether a text contains the words of a phrase in sequence, ignoring case and punctuation.
+fn has_phrase(text: &str, phrase: &str) -> bool {
+    let words = |text: &str| {
+        let words = text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
+        format!(" {} ", words.collect::<Vec<_>>().join(" ").to_lowercase())
+    };
+    words(text).contains(&words(phrase))
+}
+
 /// Creates missing tables. Returns the last indexed position of each partition, or the format
 /// version if it is unsupported.
 pub fn prepare(database: &Connection) -> rusqlite::Result<Result<BTreeMap<PartitionId, u64>, u32>> {
@@ -51,6 +60,10 @@ pub fn prepare(database: &Connection) -> rusqlite::Result<Result<BTreeMap<Partit
     change.commit()?;
     database.create_scalar_function("error_hash", 1, PURE, |arguments| {
         Ok(arguments.get_raw(0).as_str().map_or(0, error_hash))
+    })?;
+    database.create_scalar_function("has_phrase", 2, PURE, |arguments| {
+        let text = |index| arguments.get_raw(index).as_str().unwrap_or_default();
+        Ok(has_phrase(text(0), text(1)))
     })?;
     let position_sql =
         "SELECT partition, coalesce(position, 0) FROM partitions LEFT JOIN told USING (partition)";

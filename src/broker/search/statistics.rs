@@ -6,6 +6,7 @@ use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Column, Table, derived, flag, key, number, text};
 use super::filter::{condition, required};
+use super::incidents::OF_ELEMENT;
 use super::job_statistics as jobs;
 use super::paging::{self, Rows};
 use super::query::{Condition, Invalid, QueryResult};
@@ -221,19 +222,13 @@ fn elements_of(
 pub fn elements(database: &Connection, within: &Condition) -> QueryResult<Json> {
     let Condition { sql, values } = within;
     let sql = format!(
-        "SELECT e.elementId, e.active - coalesce(i.troubled, 0), e.canceled, coalesce(i.troubled, 0), \
-         e.completed FROM (SELECT elementId, sum(state = 'ACTIVE') AS active, \
-         sum(state = 'TERMINATED') AS canceled, sum(state = 'COMPLETED') AS completed \
-         FROM \"element-instances\" WHERE type <> 'MULTI_INSTANCE_BODY' AND {sql} \
-         GROUP BY elementId) e \
-         LEFT JOIN (SELECT elementId, count(DISTINCT elementInstanceKey) AS troubled FROM incidents \
-         WHERE state = 'ACTIVE' AND {sql} AND NOT EXISTS (SELECT 1 FROM \"element-instances\" b \
-         WHERE b.elementInstanceKey = incidents.elementInstanceKey \
-         AND b.type = 'MULTI_INSTANCE_BODY') GROUP BY elementId) i ON i.elementId = e.elementId \
-         ORDER BY e.elementId"
+        "SELECT elementId, sum(state = 'ACTIVE') - sum(blocked), sum(state = 'TERMINATED'), \
+         sum(blocked), sum(state = 'COMPLETED') FROM (SELECT elementId, state, ({OF_ELEMENT}) AS \
+         blocked FROM \"element-instances\" t WHERE type <> 'MULTI_INSTANCE_BODY' AND {sql}) \
+         GROUP BY elementId ORDER BY elementId"
     );
     let mut select = database.prepare_cached(&sql)?;
-    let rows = select.query_map(params_from_iter(values.iter().chain(values)), |row| {
+    let rows = select.query_map(params_from_iter(values), |row| {
         Ok(json!({
             "elementId": row.get::<_, String>(0)?,
             "active": row.get::<_, i64>(1)?,

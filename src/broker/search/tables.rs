@@ -1,6 +1,7 @@
 //! The search tables: one per collection of the REST API, with the API's names.
 
 use super::columns::{Column, Table, Visibility, date, flag, json, key, number, text};
+use super::incidents;
 
 /// The root instance of a row's process instance.
 pub const ROOT: Column = key("rootProcessInstanceKey").computed(
@@ -58,10 +59,7 @@ pub static PROCESS_INSTANCES: Table = Table {
         date("startDate"),
         date("endDate"),
         text("state"),
-        flag("hasIncident").computed(
-            "EXISTS (SELECT 1 FROM incidents i WHERE i.state = 'ACTIVE' AND \
-             (i.processInstanceKey = t.processInstanceKey OR i.root = t.processInstanceKey))",
-        ),
+        flag("hasIncident").computed(incidents::OF_PROCESS),
         text("tenantId"),
         key("parentProcessInstanceKey"),
         key("parentElementInstanceKey"),
@@ -94,10 +92,7 @@ pub static ELEMENT_INSTANCES: Table = Table {
         text("elementName"),
         text("type"),
         text("state"),
-        flag("hasIncident").computed(
-            "EXISTS (SELECT 1 FROM incidents i WHERE i.state = 'ACTIVE' AND \
-             i.elementInstanceKey = t.elementInstanceKey)",
-        ),
+        flag("hasIncident").computed(incidents::OF_ELEMENT),
         key("incidentKey").computed(
             "SELECT i.incidentKey FROM incidents i WHERE i.state = 'ACTIVE' AND \
              i.elementInstanceKey = t.elementInstanceKey LIMIT 1",

@@ -41,7 +41,7 @@ const ALL: &str = "\
       u.elementId, 'USER_TASK', u.tenantId, u.processDefinitionId, json_object('waitStateType', 'USER_TASK', \
       'taskKey', CAST(u.userTaskKey AS TEXT), \
       'dueDate', strftime('%Y-%m-%dT%H:%M:%fZ', u.dueDate / 1000.0, 'unixepoch')) \
-    FROM \"user-tasks\" u WHERE u.state = 'CREATED' \
+    FROM \"user-tasks\" u WHERE u.completionDate IS NULL \
     UNION ALL SELECT 'message-' || m.messageSubscriptionKey, 'MESSAGE', m.processInstanceKey, \
       m.elementInstanceKey, e.elementId, e.type, m.tenantId, m.processDefinitionId, \
       json_object('waitStateType', 'MESSAGE', 'messageName', m.messageName, 'correlationKey', m.correlationKey) \

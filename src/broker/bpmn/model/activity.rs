@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::job::JobTask;
+use super::job::{Binding, JobTask};
 use beegate_feel::{Expression, Value};
 
 /// A user task.
@@ -75,17 +75,6 @@ pub enum Form {
     External(Expression),
 }
 
-/// Selects the version of a linked resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Binding {
-    /// The latest version at the time of use.
-    Latest,
-    /// The version that was deployed together with the process.
-    Deployment,
-    /// The latest version with this version tag.
-    VersionTag(String),
-}
-
 /// A script task that the engine evaluates itself.
 #[derive(Clone, Debug)]
 pub struct Script {
@@ -102,9 +91,14 @@ pub struct CalledDecision {
     pub decision_id: Expression,
     /// The version to evaluate.
     pub binding: Binding,
+    /// The version tag, if it is an expression. Only decisions accept one.
+    pub dynamic_tag: Option<Expression>,
     /// The variable that receives the result.
     pub result_variable: String,
 }
+
+/// Maximum number of characters of a business id.
+pub const BUSINESS_ID_CHARS_MAX: usize = 256;
 
 /// A call activity.
 #[derive(Clone, Debug)]
@@ -113,6 +107,8 @@ pub struct CallActivity {
     pub process_id: Expression,
     /// The version to call.
     pub binding: Binding,
+    /// The child's business id: a string or null. Without it, the child inherits the caller's.
+    pub business_id: Option<Expression>,
     /// Whether the child gets all variables visible to the activity, or only the local ones.
     pub propagate_all_parent_variables: bool,
     /// Whether all of the child's variables are propagated back when there is no output mapping.

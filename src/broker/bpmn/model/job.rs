@@ -16,6 +16,32 @@ pub struct JobTask {
     pub priority: Option<Expression>,
     /// `zeebe:taskHeaders`, in document order.
     pub headers: Vec<(String, String)>,
+    /// `zeebe:linkedResources`, in document order.
+    pub linked_resources: Vec<LinkedResource>,
+}
+
+/// A deployed resource, such as an RPA script, whose key the job's worker receives.
+#[derive(Clone, Debug)]
+pub struct LinkedResource {
+    /// The resource's id: a string.
+    pub id: Expression,
+    /// The version to use.
+    pub binding: Binding,
+    /// The resource's type, for the worker.
+    pub resource_type: String,
+    /// The name by which the worker finds the link.
+    pub link_name: Option<String>,
+}
+
+/// Selects the version of a linked resource.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Binding {
+    /// The latest version at the time of use.
+    Latest,
+    /// The version that was deployed together with the process.
+    Deployment,
+    /// The latest version with this version tag.
+    VersionTag(String),
 }
 
 /// The BPMN element type of a job task.

@@ -16,11 +16,11 @@ mod job;
 mod process;
 
 pub use activity::{
-    AdHoc, Binding, CallActivity, CalledDecision, Form, Listener, Listeners, LoopOutput,
-    MultiInstance, Script, TaskEvent, UserTask,
+    AdHoc, BUSINESS_ID_CHARS_MAX, CallActivity, CalledDecision, Form, Listener, Listeners,
+    LoopOutput, MultiInstance, Script, TaskEvent, UserTask,
 };
 pub use element::{Branching, Element, ElementKind, IoMapping, Mapping, PassTask};
 pub use event::{Boundary, Condition, Message, Start, Throw, Timer, Trigger};
 pub use index::{ElementIndex, FlowIndex};
-pub use job::{JobTask, JobTaskKind};
+pub use job::{Binding, JobTask, JobTaskKind, LinkedResource};
 pub use process::{Process, SequenceFlow};

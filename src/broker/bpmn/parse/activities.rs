@@ -3,7 +3,7 @@
 use beegate_feel::Expression;
 use roxmltree::Node;
 
-use super::attributes::{attribute, extension, flag, required};
+use super::attributes::{attribute, extension, flag, required, unchecked};
 use super::extensions;
 use super::listeners::task_listeners;
 use super::reader::Reader;
@@ -119,6 +119,7 @@ pub(super) fn called_decision(
         Some(ElementKind::DecisionTask(CalledDecision {
             decision_id: reader.expression(node.label(), decision_id?)?,
             binding: binding?,
+            dynamic_tag: called.filled("versionTag").map(unchecked).filter(|tag| !tag.is_static()),
             result_variable: result_variable?.to_owned(),
         }))
     };
@@ -139,6 +140,7 @@ pub(super) fn call_activity(
     Some(ElementKind::CallActivity(CallActivity {
         process_id: reader.expression(node.label(), process_id)?,
         binding: binding(reader, node, called)?,
+        business_id: called.attribute("businessId").map(unchecked),
         propagate_all_parent_variables: flag(called, "propagateAllParentVariables"),
         propagate_all_child_variables: flag(called, "propagateAllChildVariables"),
     }))

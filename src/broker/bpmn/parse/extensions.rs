@@ -3,9 +3,10 @@
 use beegate_feel::Expression;
 use roxmltree::Node;
 
+use super::attributes::{extension, unchecked};
 use super::reader::Reader;
 use crate::error::Findings;
-use crate::model::{IoMapping, JobTask, JobTaskKind, Mapping};
+use crate::model::{Binding, IoMapping, JobTask, JobTaskKind, LinkedResource, Mapping};
 use crate::xml::NodeExt;
 
 /// Default number of job retries.
@@ -58,7 +59,27 @@ pub(super) fn job_task(
         reader.findings.add(&path, message);
     }
     let priority = priority(reader, node);
-    Some(JobTask { task, job_type: job_type?, retries, priority, headers: headers(node) })
+    let (headers, linked_resources) = (headers(node), linked_resources(node));
+    Some(JobTask { task, job_type: job_type?, retries, priority, headers, linked_resources })
+}
+
+/// `zeebe:linkedResources`. Incomplete links are rejected at deployment.
+fn linked_resources(node: Node<'_, '_>) -> Vec<LinkedResource> {
+    let holder = extension(node, "linkedResources");
+    let links = holder.iter().flat_map(|holder| holder.zeebe_children("linkedResource"));
+    let link = |link: Node<'_, '_>| {
+        Some(LinkedResource {
+            id: unchecked(link.filled("resourceId")?),
+            binding: match link.attribute("bindingType") {
+                Some("deployment") => Binding::Deployment,
+                Some("versionTag") => Binding::VersionTag(link.filled("versionTag")?.to_owned()),
+                _ => Binding::Latest,
+            },
+            resource_type: link.filled("resourceType")?.to_owned(),
+            link_name: link.attribute("linkName").map(str::to_owned),
+        })
+    };
+    links.filter_map(link).collect()
 }
 
 /// Parses `zeebe:jobPriorityDefinition` of an element, falling back to that of its process.

@@ -23,6 +23,19 @@ use reader::{Definitions, Reader};
 /// If the resource is not XML, the model is invalid, or it uses an unsupported feature. The
 /// deployment rejection contains the error's message after `'<resource>': `.
 pub fn parse(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
+    read(xml, true)
+}
+
+/// Parses a resource that was deployed earlier, without the rules that apply only to new
+/// deployments.
+///
+/// # Errors
+/// If the engine cannot run the model.
+pub fn load(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
+    read(xml, false)
+}
+
+fn read(xml: &[u8], is_new: bool) -> Result<Vec<Process>, BpmnError> {
     let text = beegate_xml::decode(xml)?;
     let document = beegate_xml::parse(&text)?;
     validate::document(&document)?;
@@ -47,7 +60,13 @@ pub fn parse(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
         let reader = Reader { definitions: &definitions, findings: &mut findings };
         let process = reader.process(node);
         validate::process(&process, &mut findings);
+        if is_new {
+            validate::new_process(node, &process, &mut findings);
+        }
         processes.push(process);
+    }
+    if is_new {
+        validate::start_messages(root, &mut findings);
     }
     if ids.is_empty() {
         findings.add("definitions", "Must contain at least one executable process");

@@ -88,7 +88,7 @@ fn scope(process: &Process, scope: &Element, findings: &mut Findings) {
 }
 
 /// Returns the triggers of these events.
-fn triggers<'a>(
+pub(super) fn triggers<'a>(
     process: &'a Process,
     events: &'a [ElementIndex],
 ) -> impl Iterator<Item = &'a Trigger> {
@@ -100,7 +100,7 @@ fn triggers<'a>(
     })
 }
 
-fn message_name(trigger: &Trigger) -> Option<&str> {
+pub(super) fn message_name(trigger: &Trigger) -> Option<&str> {
     match trigger {
         Trigger::Message(message) => Some(message.name.text()),
         _ => None,
@@ -115,7 +115,7 @@ fn signal_name(trigger: &Trigger) -> Option<&str> {
 }
 
 /// Returns each name that occurs more than once.
-fn duplicates<T: Ord + Copy>(mut names: Vec<T>) -> Vec<T> {
+pub(super) fn duplicates<T: Ord + Copy>(mut names: Vec<T>) -> Vec<T> {
     names.sort_unstable();
     let mut found: Vec<T> =
         names.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]).collect();
@@ -123,7 +123,7 @@ fn duplicates<T: Ord + Copy>(mut names: Vec<T>) -> Vec<T> {
     found
 }
 
-fn unique_names(names: Vec<&str>, what: &str, id: &str, findings: &mut Findings) {
+pub(super) fn unique_names(names: Vec<&str>, what: &str, id: &str, findings: &mut Findings) {
     for name in duplicates(names) {
         let text = format!(
             "Multiple {what} event definitions with the same name '{name}' are not allowed."
@@ -273,10 +273,13 @@ fn event_gateway(process: &Process, gateway: &Element, findings: &mut Findings) 
     let target = |flow| process.flow(flow).target;
     let events: Vec<ElementIndex> = gateway.outgoing.iter().copied().map(target).collect();
     let awaited = triggers(process, &events).filter(|trigger| {
-        matches!(trigger, Trigger::Message(_) | Trigger::Timer(_) | Trigger::Signal(_))
+        matches!(
+            trigger,
+            Trigger::Message(_) | Trigger::Timer(_) | Trigger::Signal(_) | Trigger::Condition(_)
+        )
     });
     if awaited.count() < events.len() {
-        let text = "Event-based gateway must not have an outgoing sequence flow to other elements than message/timer/signal intermediate catch events.";
+        let text = "Event-based gateway must not have an outgoing sequence flow to other elements than message/timer/signal/conditional intermediate catch events.";
         findings.add(&gateway.id, text);
     }
     if events.iter().any(|event| process.element(*event).incoming.len() > 1) {

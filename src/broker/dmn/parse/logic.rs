@@ -240,7 +240,8 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         for entry in children(node, "inputEntry") {
             self.language(entry);
             let text = text(entry).unwrap_or_default();
-            tests.push(self.parsed("FEEL unary-tests", &text, UnaryTests::parse, UnaryTests::any));
+            let parse = if self.is_new { UnaryTests::parse_strict } else { UnaryTests::parse };
+            tests.push(self.parsed("FEEL unary-tests", &text, parse, UnaryTests::any));
         }
         let outputs = children(node, "outputEntry").map(|entry| self.literal(entry)).collect();
         Rule { id: attribute(node, "id"), tests, outputs }

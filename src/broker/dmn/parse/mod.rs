@@ -26,6 +26,19 @@ impl DecisionRequirements {
     /// If a file is not XML or the model is invalid. The deployment rejection contains the error's
     /// message after `'<resource>': `.
     pub fn parse(file: &[u8], library: &[&[u8]]) -> Result<DecisionRequirements, DmnError> {
+        Self::read(file, library, true)
+    }
+
+    /// Parses a file that was deployed earlier, without the rules that apply only to new
+    /// deployments.
+    ///
+    /// # Errors
+    /// If its decisions cannot be evaluated.
+    pub fn load(file: &[u8], library: &[&[u8]]) -> Result<DecisionRequirements, DmnError> {
+        Self::read(file, library, false)
+    }
+
+    fn read(file: &[u8], library: &[&[u8]], is_new: bool) -> Result<Self, DmnError> {
         let texts = std::iter::once(&file).chain(library).map(|file| beegate_xml::decode(file));
         let texts = texts.collect::<Result<Vec<_>, _>>()?;
         let documents = texts.iter().map(|text| beegate_xml::parse(text));
@@ -40,7 +53,7 @@ impl DecisionRequirements {
             let message = format!("The model has more than {MAX_ELEMENTS} decisions.");
             return Err(DmnError::Invalid(message));
         }
-        let mut reader = Reader::new(&files, &elements);
+        let mut reader = Reader::new(&files, &elements, is_new);
         let decisions = reader.decisions();
         if !reader.errors.is_empty() {
             return Err(DmnError::Invalid(reader.errors.join("\n")));

@@ -25,12 +25,18 @@ pub(super) struct Reader<'a, 'input> {
     pub parsed: Vec<Option<Parsed>>,
     pub errors: Vec<String>,
     pub nesting: usize,
+    /// Whether the file is being deployed, and not loaded from stored state.
+    pub is_new: bool,
 }
 
 impl<'a, 'input: 'a> Reader<'a, 'input> {
-    pub fn new(files: &'a [File<'a, 'input>], elements: &'a Elements<'a, 'input>) -> Self {
+    pub fn new(
+        files: &'a [File<'a, 'input>],
+        elements: &'a Elements<'a, 'input>,
+        is_new: bool,
+    ) -> Self {
         let parsed = vec![None; elements.all.len()];
-        Reader { files, elements, file: 0, parsed, errors: Vec::new(), nesting: 0 }
+        Reader { files, elements, file: 0, parsed, errors: Vec::new(), nesting: 0, is_new }
     }
 
     pub fn error(&mut self, message: impl Into<String>) {

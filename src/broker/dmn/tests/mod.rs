@@ -331,6 +331,19 @@ fn results_have_the_declared_type() {
 }
 
 #[test]
+fn input_entries_that_camunda_rejects_are_only_loaded() {
+    let file = |entry| definitions(&table("", TWO, &[&[entry, "1", "1"]]));
+    for entry in ["= 1", "!= 1", "1, = 2", "not(= 1)", "> 0 and < 5", "< 0 or > 5"] {
+        let error = DecisionRequirements::parse(file(entry).as_bytes(), &[]).expect_err(entry);
+        assert!(error.to_string().contains("FEEL unary-tests"), "{entry}: {error}");
+        DecisionRequirements::load(file(entry).as_bytes(), &[]).expect(entry);
+    }
+    for entry in ["1", "not(1)", "? != 1", "< 0, > 5", "? > 0 and ? < 5"] {
+        DecisionRequirements::parse(file(entry).as_bytes(), &[]).expect(entry);
+    }
+}
+
+#[test]
 fn model_errors_are_reported() {
     let rejection =
         |inner: &str| match DecisionRequirements::parse(definitions(inner).as_bytes(), &[]) {

@@ -26,7 +26,7 @@ pub fn cancel(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(RejectionType::NotFound, reason);
     };
     if instance.caller.is_some() {
-        let root = element::outermost_process(tx.state, key);
+        let root = tx.state.root_of(key);
         let reason = format!(
             "Expected to cancel a process instance with key '{key}', but it is created by a parent \
              process instance. Cancel the root process instance '{root}' instead."

@@ -13,9 +13,10 @@ use super::outcome::{Processed, Refusal, event, reject};
 use super::resource_files::{self, Candidate as OtherCandidate};
 use crate::api::CommandInput;
 use crate::start_event;
-use crate::state::{Definition, Event, RemoteCommand};
+use crate::state::{Definition, Event, RemoteCommand, ResourceKind};
 use crate::transaction::Transaction;
-use beegate_bpmn::Process;
+use beegate_bpmn::{Binding, Element, ElementIndex, ElementKind, Form, Process, UserTask};
+use beegate_feel::Expression;
 use beegate_model::intent::deployment;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, ProcessMetadata, Record};
@@ -102,6 +103,9 @@ fn read(
         }
     }
     if problems.is_empty() {
+        check_bindings(&candidates, &others, &mut problems);
+    }
+    if problems.is_empty() {
         return Ok((candidates, others));
     }
     let reason = format!(
@@ -138,6 +142,57 @@ fn check_starts(
         })?;
     }
     Ok(processes)
+}
+
+/// A link to a version: the kind of its target (`None` for a process), its id and its binding.
+type Link<'a> = (Option<ResourceKind>, &'a Expression, &'a Binding);
+
+fn links(element: &Element) -> Vec<Link<'_>> {
+    match &element.kind {
+        ElementKind::CallActivity(call) => vec![(None, &call.process_id, &call.binding)],
+        ElementKind::DecisionTask(task) => {
+            vec![(Some(ResourceKind::Decisions), &task.decision_id, &task.binding)]
+        }
+        ElementKind::UserTask(UserTask { form: Some(Form::Linked { id, binding }), .. }) => {
+            vec![(Some(ResourceKind::Form), id, binding)]
+        }
+        ElementKind::JobTask(task) => {
+            let linked = task.linked_resources.iter();
+            linked.map(|link| (Some(ResourceKind::Rpa), &link.id, &link.binding)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Checks that the targets of `deployment` bindings are part of the deployment. Like Camunda, it
+/// skips ids that are expressions and elements inside sub-processes, which fail at run time.
+fn check_bindings(processes: &[Candidate], others: &[OtherCandidate], problems: &mut String) {
+    for Candidate { process, resource_name, .. } in processes {
+        let is_top_level = |element: &&Element| element.flow_scope == Some(ElementIndex::PROCESS);
+        for element in process.elements.iter().filter(is_top_level) {
+            for (kind, id, binding) in links(element) {
+                let (Some(id), Binding::Deployment) = (id.static_text(), binding) else { continue };
+                let (what, found) = match kind {
+                    None => ("process", processes.iter().any(|other| other.process.id == id)),
+                    Some(kind) => {
+                        let what = match kind {
+                            ResourceKind::Decisions => "decision",
+                            ResourceKind::Form => "form",
+                            ResourceKind::Rpa => "resource",
+                        };
+                        (what, others.iter().any(|other| other.provides(kind, id)))
+                    }
+                };
+                if !found {
+                    problems.push_str(&format!(
+                        "\n'{resource_name}': - Element: {}\n    - ERROR: Expected to find {what} \
+                         with id '{id}' in current deployment, but not found.\n",
+                        element.id
+                    ));
+                }
+            }
+        }
+    }
 }
 
 fn check_unique(

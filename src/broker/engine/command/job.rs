@@ -88,10 +88,10 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             );
             return reject(RejectionType::InvalidArgument, reason);
         }
-        element::check_task_result(event, &result)
+        element::check_task_result(tx, job.element_instance, event, &result)
             .or_else(|problem| result_refused(&job, &problem))?;
         removed(tx, &job, named);
-        element::task_listener_completed(tx, job.element_instance, result);
+        element::task_listener_completed(tx, &job, result);
         return job_event(&job, record.variables, intents::COMPLETED);
     }
     if job.for_ad_hoc {
@@ -175,7 +175,13 @@ fn no_retries(tx: &mut Transaction<'_>, key: Key) {
         "" => "No more retries left.".to_owned(),
         message => message.to_owned(),
     };
-    incident::raise(tx, element_instance, IncidentKind::JobNoRetries, message, Some(key));
+    let kind = match job.listener {
+        Some(ListenerEvent::Task(_)) => IncidentKind::TaskListenerNoRetries,
+        Some(_) => IncidentKind::ExecutionListenerNoRetries,
+        None if job.for_ad_hoc => IncidentKind::AdHocSubProcessNoRetries,
+        None => IncidentKind::JobNoRetries,
+    };
+    incident::raise(tx, element_instance, kind, message, Some(key));
 }
 
 /// JOB THROW_ERROR.

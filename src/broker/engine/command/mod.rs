@@ -109,6 +109,7 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     }
     match kind {
         CommandKind::Deploy => deployment::create(tx, command),
+        CommandKind::FetchResource => resource::fetch(tx, command),
         CommandKind::DeleteResource => resource::delete(tx, command),
         CommandKind::CreateProcessInstance => creation::create(tx, command),
         CommandKind::CreateProcessInstanceWithResult => creation::create_with_result(tx, command),

@@ -1,13 +1,42 @@
-//! Deleting deployed resources.
+//! Fetching and deleting deployed resources.
 
 use super::outcome::{Outcome, Processed, event, reject};
-use crate::api::CommandInput;
+use crate::api::{CommandInput, Response};
 use crate::deletion;
-use crate::state::{Event, RemoteCommand, Resource};
+use crate::state::{Event, RemoteCommand, Resource, ResourceKind};
 use crate::transaction::Transaction;
 use beegate_model::intent::resource_deletion;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
-use beegate_wire::record::{Record, ResourceDeletionRecord};
+use beegate_wire::record::{
+    Binary, Record, ResourceDeletionRecord, from_properties, property_bytes,
+};
+
+/// The intent of the response to RESOURCE FETCH.
+const FETCHED: u8 = 3;
+
+/// RESOURCE FETCH: an RPA script with its metadata.
+pub fn fetch(tx: &Transaction<'_>, command: &CommandInput) -> Processed {
+    let key = command.key;
+    let found = tx.state.resources.get(key).filter(|resource| {
+        resource.kind == ResourceKind::Rpa && command.tenants.contains(&resource.tenant)
+    });
+    let Some(resource) = found else {
+        let reason = format!("Expected to fetch resource but no resource found with key `{key}`");
+        return reject(RejectionType::NotFound, reason);
+    };
+    let value = from_properties(&[
+        ("resourceId", property_bytes(&resource.id)),
+        ("resourceName", property_bytes(&resource.resource_name)),
+        ("version", property_bytes(&resource.version)),
+        ("versionTag", property_bytes(&resource.version_tag.clone().unwrap_or_default())),
+        ("deploymentKey", property_bytes(&resource.deployment_key.0)),
+        ("tenantId", property_bytes(&resource.tenant.to_string())),
+        ("resourceKey", property_bytes(&key.0)),
+        ("resource", property_bytes(&Binary(resource.content.clone()))),
+    ]);
+    let value_type = ValueType::Resource;
+    Ok(Outcome::Done(Response::Event { key, value_type, intent: FETCHED, value }))
+}
 
 /// RESOURCE_DELETION DELETE.
 pub fn delete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
@@ -29,7 +58,7 @@ pub fn delete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     Ok(Outcome::Held)
 }
 
-/// Deletes a DMN resource or a form.
+/// Deletes a DMN resource, a form or a script.
 fn delete_other(
     tx: &mut Transaction<'_>,
     resource: &Resource,

@@ -1,4 +1,4 @@
-//! The resources of a deployment other than BPMN: decisions and forms.
+//! The resources of a deployment other than BPMN: decisions, forms and RPA scripts.
 
 use std::sync::Arc;
 
@@ -10,11 +10,11 @@ use beegate_dmn::DecisionRequirements;
 use beegate_model::Key;
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
-    FormMetadata,
+    FormMetadata, ResourceMetadata,
 };
 use bytes::Bytes;
 
-/// A graph or a form found in a deployment.
+/// A graph, a form or a script found in a deployment.
 pub struct Candidate {
     kind: ResourceKind,
     id: String,
@@ -29,7 +29,19 @@ pub struct Candidate {
     pub duplicate_of: Option<Arc<Resource>>,
 }
 
-/// Parses a DMN file or a form; `None` for any other file name. `all` are the deployment's files.
+impl Candidate {
+    /// Whether it is of this kind and has this id, or contains a decision with this id.
+    pub fn provides(&self, kind: ResourceKind, id: &str) -> bool {
+        self.kind == kind
+            && match kind {
+                ResourceKind::Decisions => self.decisions.iter().any(|decision| decision == id),
+                ResourceKind::Form | ResourceKind::Rpa => self.id == id,
+            }
+    }
+}
+
+/// Parses a DMN file, a form or a script; `None` for any other file name. `all` are the
+/// deployment's files.
 pub fn read(
     tx: &Transaction<'_>,
     tenant: &str,
@@ -39,7 +51,9 @@ pub fn read(
     let found = if file.resource_name.ends_with(".dmn") {
         read_decisions(file, library(tx, tenant, file, all))
     } else if file.resource_name.ends_with(".form") {
-        read_form(file)
+        read_json(file, ResourceKind::Form)
+    } else if file.resource_name.ends_with(".rpa") {
+        read_json(file, ResourceKind::Rpa)
     } else {
         return None;
     };
@@ -115,15 +129,26 @@ fn read_decisions(file: &DeploymentResource, library: Vec<Bytes>) -> Result<Cand
     Ok(Candidate { decisions, library, ..candidate(ResourceKind::Decisions, file, &graph.id) })
 }
 
-fn read_form(file: &DeploymentResource) -> Result<Candidate, String> {
-    let form: serde_json::Value = serde_json::from_slice(&file.resource.0)
-        .map_err(|error| format!("Failed to parse form JSON: {error}"))?;
-    let text = |name: &str| form.get(name).and_then(serde_json::Value::as_str);
+/// The name of a kind in rejections.
+fn name(kind: ResourceKind) -> &'static str {
+    match kind {
+        ResourceKind::Decisions => "decision requirements",
+        ResourceKind::Form => "form",
+        ResourceKind::Rpa => "resource",
+    }
+}
+
+/// Reads the id and the version tag of a form or a script.
+fn read_json(file: &DeploymentResource, kind: ResourceKind) -> Result<Candidate, String> {
+    let what = name(kind);
+    let json: serde_json::Value = serde_json::from_slice(&file.resource.0)
+        .map_err(|error| format!("Failed to parse {what} JSON: {error}"))?;
+    let text = |name: &str| json.get(name).and_then(serde_json::Value::as_str);
     let Some(id) = text("id").filter(|id| !id.trim().is_empty()) else {
-        return Err("Expected the form id to be present and not blank".to_owned());
+        return Err(format!("Expected the {what} id to be present and not blank"));
     };
     let version_tag = text("versionTag").map(str::to_owned);
-    Ok(Candidate { version_tag, ..candidate(ResourceKind::Form, file, id) })
+    Ok(Candidate { version_tag, ..candidate(kind, file, id) })
 }
 
 /// Checks that two resources of one deployment share no id.
@@ -131,10 +156,7 @@ pub fn check_unique(earlier: &[Candidate], found: &Candidate, problems: &mut Str
     for other in earlier.iter().filter(|other| other.kind == found.kind) {
         let (first, second) = (&other.file.resource_name, &found.file.resource_name);
         if other.id == found.id {
-            let what = match found.kind {
-                ResourceKind::Decisions => "decision requirements",
-                ResourceKind::Form => "form",
-            };
+            let what = name(found.kind);
             problems
                 .push_str(&format!("\nDuplicated {what} id in resources '{first}' and '{second}'"));
         }
@@ -189,6 +211,15 @@ pub fn describe(
 ) {
     let checksum = Binary(Bytes::copy_from_slice(&resource.checksum));
     let tenant_id = resource.tenant.to_string();
+    if resource.kind == ResourceKind::Rpa {
+        return record.resource_metadata.push(ResourceMetadata {
+            resource_id: resource.id.clone(),
+            version: resource.version,
+            resource_key: resource.key.0,
+            resource_name: resource.resource_name.clone(),
+            tenant_id,
+        });
+    }
     if resource.kind == ResourceKind::Form {
         record.form_metadata.push(FormMetadata {
             form_id: resource.id.clone(),

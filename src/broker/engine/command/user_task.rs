@@ -4,11 +4,11 @@ use super::outcome::{Outcome, Processed, Refusal, check_size, reject};
 use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
-use crate::state::{UserTask, UserTaskChange, entries};
+use crate::state::{UserTask, UserTaskChange, VariableUpdate, entries};
 use crate::transaction::Transaction;
 use beegate_bpmn::TaskEvent;
 use beegate_model::RejectionType;
-use beegate_wire::record::{Record, UserTaskRecord};
+use beegate_wire::record::{Document, Record, UserTaskRecord};
 
 /// The attributes that an update can change, as the command names them.
 const CANDIDATE_GROUPS: &str = "candidateGroupsList";
@@ -46,7 +46,7 @@ fn existing(
     }
 }
 
-/// The action for the response: that of the command, or the default.
+/// The action of the command, or the default.
 fn action(record: &UserTaskRecord, default: &str) -> String {
     match record.action.as_str() {
         "" => default.to_owned(),
@@ -70,7 +70,7 @@ fn change(
 pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = UserTaskRecord::from_bytes(&command.value)?;
     let task = existing(tx, command, "assign")?;
-    assigned(tx, command, task, record.assignee)
+    assigned(tx, command, task, action(&record, "assign"), record.assignee)
 }
 
 /// USER_TASK CLAIM: only if the task has no other assignee.
@@ -84,18 +84,19 @@ pub fn claim(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::InvalidState, reason);
     }
-    assigned(tx, command, task, record.assignee)
+    assigned(tx, command, task, action(&record, "claim"), record.assignee)
 }
 
-/// The reply names no action (recorded: rest/ut-assign).
 fn assigned(
     tx: &mut Transaction<'_>,
     command: &CommandInput,
     task: UserTask,
+    action: String,
     assignee: String,
 ) -> Processed {
     let after = UserTask { assignee, ..task.clone() };
-    change(tx, command, task, UserTaskChange::new(TaskEvent::Assigning, after))
+    let new = UserTaskChange::new(TaskEvent::Assigning, after);
+    change(tx, command, task, UserTaskChange { action, ..new })
 }
 
 /// USER_TASK UPDATE: the attributes that the command names.
@@ -136,4 +137,26 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let new = UserTaskChange::new(TaskEvent::Completing, task.clone());
     let variables = record.variables;
     change(tx, command, task, UserTaskChange { action, variables, ..new })
+}
+
+/// Sets variables on the element instance of a task. This is an update of the task, so its
+/// listeners see the variables first and may deny them.
+pub fn update_variables(
+    tx: &mut Transaction<'_>,
+    command: &CommandInput,
+    task: UserTask,
+    update: VariableUpdate,
+    variables: Document,
+) -> Processed {
+    let what = format!("trigger update transition for user task with key '{}'", task.key);
+    if let Some(pending) = &task.change {
+        let reason = format!("Expected to {what}, but it is in state '{}'", pending.event.name());
+        return reject(RejectionType::InvalidState, reason);
+    }
+    let new = UserTaskChange::new(TaskEvent::Updating, task.clone());
+    // The response would wait for a job that no worker can activate.
+    if element::has_task_listener(tx, &task, &new) {
+        suspension::check(tx, task.element_instance, &what)?;
+    }
+    change(tx, command, task, UserTaskChange { variables, variable_update: Some(update), ..new })
 }

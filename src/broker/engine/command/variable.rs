@@ -1,9 +1,10 @@
 //! The command that sets variables.
 
 use super::outcome::{Processed, check_size, event, reject};
+use super::user_task;
 use crate::api::CommandInput;
 use crate::scope;
-use crate::state::{Event, entries};
+use crate::state::{Event, VariableUpdate, entries};
 use crate::transaction::Transaction;
 use beegate_model::intent::variable_document;
 use beegate_model::{Key, RejectionType, ValueType};
@@ -23,16 +24,20 @@ pub fn update(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(RejectionType::NotFound, reason);
     }
     check_size(tx, &record.variables)?;
-    match record.update_semantics.as_ref() {
-        "LOCAL" => scope::set_local(tx, scope, variables),
-        "PROPAGATE" => scope::propagate(tx, scope, variables),
+    let update = match record.update_semantics.as_ref() {
+        "LOCAL" => VariableUpdate::Local,
+        "PROPAGATE" => VariableUpdate::Propagate,
         other => {
             let reason = format!(
                 "Expected to update variables with semantics LOCAL or PROPAGATE, but got '{other}'"
             );
             return reject(RejectionType::InvalidArgument, reason);
         }
+    };
+    if let Some(task) = tx.state.user_tasks.at(scope).cloned() {
+        return user_task::update_variables(tx, command, task, update, record.variables);
     }
+    scope::update(tx, scope, update, variables);
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     event(key, ValueType::VariableDocument, variable_document::UPDATED, &record)

@@ -7,7 +7,7 @@ use super::{expression, lifecycle, process};
 use crate::scope;
 use crate::state::{Definition, Entries, IncidentKind, Phase, entries};
 use crate::transaction::Transaction;
-use beegate_bpmn::{Binding, CallActivity, ElementIndex, ElementKind};
+use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex, ElementKind};
 use beegate_model::Key;
 
 /// Resolves the called process.
@@ -53,6 +53,28 @@ pub fn called(
     Ok(found.clone())
 }
 
+/// The business id of the called process instance; empty if it gets none.
+pub fn business_id(
+    tx: &Transaction<'_>,
+    context: &Context,
+    call: &CallActivity,
+) -> Result<String, Failure> {
+    let Some(source) = &call.business_id else {
+        let labels = tx.state.labels(context.process_instance);
+        return Ok(labels.map(|labels| labels.business_id.clone()).unwrap_or_default());
+    };
+    let id = expression::string_or_null(tx, context.key, source)?;
+    if id.chars().count() > BUSINESS_ID_CHARS_MAX {
+        let message = format!(
+            "Expected the business id of the called process to have at most \
+             {BUSINESS_ID_CHARS_MAX} characters, but the result of '{}' is longer.",
+            source.text()
+        );
+        return Err(Failure::new(IncidentKind::ExtractValue, message));
+    }
+    Ok(id)
+}
+
 /// The call depth of this process instance.
 fn depth(tx: &Transaction<'_>, context: &Context) -> usize {
     tx.state.elements.get(context.process_instance).map_or(0, |process| process.depth)
@@ -64,6 +86,7 @@ pub fn start(
     context: &Context,
     call: &CallActivity,
     definition: &Arc<Definition>,
+    business_id: String,
 ) {
     let variables = if call.propagate_all_parent_variables {
         // A document built from the state is always readable.
@@ -73,7 +96,7 @@ pub fn start(
         own.map(|(name, value)| (name.clone(), value.clone())).collect()
     };
     let depth = depth(tx, context) + 1;
-    process::start_called(tx, definition, variables, context.key, depth);
+    process::start_called(tx, definition, variables, context.key, depth, business_id);
 }
 
 /// Completes a call activity with the variables of the called process.

@@ -15,7 +15,13 @@ pub fn run(
     task: &CalledDecision,
 ) -> Result<Entries, Failure> {
     let id = expression::string(tx, context.key, &task.decision_id)?;
-    let found = find(tx, context, &id, &task.binding)?;
+    let binding = match (&task.binding, &task.dynamic_tag) {
+        (Binding::VersionTag(_), Some(tag)) => {
+            &Binding::VersionTag(expression::string(tx, context.key, tag)?)
+        }
+        (binding, _) => binding,
+    };
+    let found = find(tx, context, &id, binding)?;
     let record = decision::evaluate(tx, &found, &expression::visible(tx, context.key));
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });

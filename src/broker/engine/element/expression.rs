@@ -7,7 +7,9 @@ use crate::cluster_variables::ClusterVariables;
 use crate::scope;
 use crate::state::{IncidentKind, Name};
 use crate::transaction::Transaction;
-use beegate_feel::{Budget, Evaluation, Expression, FeelError, Scope, Value, Warning};
+use beegate_feel::{
+    Budget, Evaluation, Expression, FeelError, Number, Scope, Value, Warning, WarningKind,
+};
 use beegate_model::{DEFAULT_TENANT, Key};
 use beegate_wire::msgpack::{Reader, Writer};
 
@@ -28,10 +30,12 @@ impl Scope for Visible<'_> {
             return Ok(Some(value.clone()));
         }
         let found = scope::lookup(self.tx.state, self.scope, &Name(name.into()));
-        let found = found.or_else(|| self.of_cluster(name));
-        let Some(bytes) = found else { return Ok(None) };
-        self.tx.spend(bytes.len() / BYTES_PER_STEP);
-        Value::from_msgpack(&mut Reader::new(&bytes)).map(Some)
+        match found {
+            Some(bytes) => self.decode(&bytes).map(Some),
+            // Process variables take precedence over the engine's context.
+            None if name == ClusterVariables::NAME => self.camunda(),
+            None => Ok(None),
+        }
     }
 
     fn random(&self) -> u64 {
@@ -40,14 +44,31 @@ impl Scope for Visible<'_> {
 }
 
 impl Visible<'_> {
-    /// Process variables take precedence over cluster variables.
-    fn of_cluster(&self, name: &str) -> Option<Bytes> {
-        if name != ClusterVariables::NAME {
-            return None;
-        }
+    fn decode(&self, bytes: &Bytes) -> Result<Value, FeelError> {
+        self.tx.spend(bytes.len() / BYTES_PER_STEP);
+        Value::from_msgpack(&mut Reader::new(bytes))
+    }
+
+    /// The `camunda` context: the cluster variables and, inside an instance, `processInstance`.
+    fn camunda(&self) -> Result<Option<Value>, FeelError> {
         let instance = self.tx.state.elements.get(self.scope);
         let tenant = instance.map_or(DEFAULT_TENANT, |instance| &instance.definition.tenant);
-        self.tx.config.cluster_wide.variables.of(tenant).cloned()
+        let cluster = self.tx.config.cluster_wide.variables.of(tenant);
+        let cluster = cluster.map(|bytes| self.decode(bytes)).transpose()?;
+        let Some(key) = instance.map(|instance| instance.process_instance) else {
+            return Ok(cluster);
+        };
+        let business_id = self.tx.state.labels(key).map(|labels| labels.business_id.as_str());
+        let business_id =
+            business_id.filter(|id| !id.is_empty()).map_or(Value::Null, Value::string);
+        let fields = [("key", Value::from(Some(Number::from(key.0)))), ("businessId", business_id)];
+        let fields = fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        let mut context = match &cluster {
+            Some(Value::Context(entries)) => (**entries).clone(),
+            _ => beegate_feel::Context::default(),
+        };
+        context.insert("processInstance".to_owned(), Value::context(fields));
+        Ok(Some(Value::context(context)))
     }
 }
 
@@ -166,6 +187,22 @@ pub fn string(
         return Ok(text.to_owned());
     }
     read(tx, scope, expression, "'STRING'", |value| value.as_str().map(str::to_owned))
+}
+
+/// Evaluates to a string, or to the empty string for null. A null that comes from a missing variable
+/// is an error.
+pub fn string_or_null(
+    tx: &Transaction<'_>,
+    scope: Key,
+    expression: &Expression,
+) -> Result<String, Failure> {
+    let Evaluation { value, warnings } = explained(tx, scope, &[], expression)?;
+    let is_missing = warnings.iter().any(|warning| warning.kind == WarningKind::NoVariableFound);
+    match value {
+        Value::Null if !is_missing => Ok(String::new()),
+        Value::String(text) => Ok(text.to_string()),
+        _ => string(tx, scope, expression),
+    }
 }
 
 /// Evaluates a correlation key: a string, or a number converted to a string.

@@ -1,15 +1,19 @@
 //! Tasks that are implemented by job workers.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::context::{Context, Failure};
-use super::{expression, user_task};
+use super::{expression, linked, user_task};
 use crate::jobs;
 use crate::state::{Event, Job, JobState};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
 use beegate_model::Key;
 use beegate_wire::msgpack::Writer;
+
+/// The header that lists the resources of a job.
+const LINKED_RESOURCES: &str = "linkedResources";
 
 /// Builds the job of a task, without a key.
 pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Result<Job, Failure> {
@@ -19,7 +23,13 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
         Some(priority) => expression::integer(tx, context.key, priority)?,
         None => 0,
     };
-    Ok(Job { priority, ..job(context, &job_type, retries, &task.headers) })
+    let mut headers = Cow::from(&task.headers);
+    if !task.linked_resources.is_empty() {
+        let links = linked::resources(tx, context, &task.linked_resources)?;
+        headers.to_mut().retain(|(name, _)| name != LINKED_RESOURCES);
+        headers.to_mut().push((LINKED_RESOURCES.to_owned(), links));
+    }
+    Ok(Job { priority, ..job(context, &job_type, retries, &headers) })
 }
 
 /// Builds the job of a job-based user task, without a key.

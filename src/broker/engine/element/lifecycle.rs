@@ -146,9 +146,10 @@ fn start_behaviour(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fa
         ElementKind::AdHocSubProcess(model) => ad_hoc::begin(tx, context, model)?,
         ElementKind::CallActivity(call) => {
             let called = call_activity::called(tx, context, call)?;
+            let business_id = call_activity::business_id(tx, context, call)?;
             subscriptions::subscribe(tx, context)?;
             activated(tx, context);
-            call_activity::start(tx, context, call, &called);
+            call_activity::start(tx, context, call, &called, business_id);
         }
         ElementKind::PassTask(_) => {
             subscriptions::subscribe(tx, context)?;
@@ -241,10 +242,10 @@ fn try_finish(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure
         return Ok(());
     }
     compensation::register(tx, context);
+    tx.emit(Event::ElementCompleted { key: context.key });
     for flow in flows {
         take(tx, context, scope, flow);
     }
-    tx.emit(Event::ElementCompleted { key: context.key });
     check_scope(tx, scope);
     Ok(())
 }

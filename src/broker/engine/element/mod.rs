@@ -10,12 +10,12 @@ mod decision_task;
 mod error;
 mod event_sub_process;
 mod expression;
-mod form;
 mod gateway;
 mod inclusive_join;
 mod job_task;
 mod jump;
 mod lifecycle;
+mod linked;
 mod listener;
 mod mapping;
 mod message_start;
@@ -50,11 +50,11 @@ pub use message_start::{
 pub use migration::{catch_events, migrate};
 pub use multi_instance::iterate;
 pub use process::{
-    Launch, labelled as labelled_process, outermost as outermost_process, start as start_process,
+    Launch, labelled as labelled_process, start as start_process,
     start_by_event as start_process_by_event,
 };
 pub use subscriptions::{event_name, stop_waiting, timer_firing};
 pub use task_listener::{
     change as change_user_task, check as check_task_result, completed as task_listener_completed,
-    retry as retry_user_task,
+    has_listener as has_task_listener, retry as retry_user_task,
 };

@@ -7,8 +7,7 @@ use super::{jump, lifecycle, message_start};
 use crate::api::Response;
 use crate::scope;
 use crate::state::{
-    Definition, ElementInstance, Entries, Entry, Event, Labels, Occurrence, Phase, State, Step,
-    entries,
+    Definition, ElementInstance, Entries, Entry, Event, Labels, Occurrence, Phase, Step, entries,
 };
 
 use crate::transaction::Transaction;
@@ -80,22 +79,16 @@ pub fn start_called(
     variables: Entries,
     caller: Key,
     depth: usize,
+    business_id: String,
 ) {
+    let labels = Labels { business_id, tags: Vec::new() };
+    let names = (!labels.business_id.is_empty()).then(|| Box::new(labels));
     let new = ElementInstance::process(Key::NONE, definition.clone());
-    create(tx, ElementInstance { caller: Some(caller), depth, ..new }, variables);
+    create(tx, ElementInstance { caller: Some(caller), depth, names, ..new }, variables);
 }
 
 fn create(tx: &mut Transaction<'_>, instance: ElementInstance, variables: Entries) -> Key {
     lifecycle::begin(tx, Box::new(instance), Vec::new(), variables)
-}
-
-/// The root of a process instance's call hierarchy.
-pub fn outermost(state: &State, process_instance: Key) -> Key {
-    let calling = |key: &Key| {
-        let call = state.elements.get(*key)?.caller?;
-        state.elements.get(call).map(|call| call.process_instance)
-    };
-    std::iter::successors(Some(process_instance), calling).last().unwrap_or(process_instance)
 }
 
 /// Starts the content of a scope.

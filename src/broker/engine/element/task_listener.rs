@@ -6,24 +6,32 @@ use super::listener as execution_listener;
 use super::{expression, job_task, lifecycle, user_task};
 use crate::api::Response;
 use crate::cluster_wide::TaskListener;
-use crate::incident;
-use crate::request::RequestId;
-use crate::state::{Entries, Event, Job, ListenerEvent, UserTask, UserTaskChange, entries};
+use crate::state::{
+    Entries, Event, Job, ListenerEvent, TASK_ATTRIBUTES, UserTask, UserTaskChange, VariableUpdate,
+    entries,
+};
 use crate::transaction::Transaction;
+use crate::{incident, scope};
 use beegate_bpmn::{ElementKind, Listener, TaskEvent};
-use beegate_model::intent::user_task as intents;
+use beegate_model::intent::{user_task as intents, variable_document};
 use beegate_model::{Key, RejectionType, ValueType};
-use beegate_wire::record::{JobResult, Record, UserTaskRecord};
+use beegate_wire::record::{JobResult, Record, UserTaskRecord, VariableDocumentRecord};
 
 /// Changes a task, after its listeners.
 pub fn change(tx: &mut Transaction<'_>, task: UserTask, change: UserTaskChange) {
-    if listener(tx, &task, &change).is_none() {
-        return finish(tx, change);
-    }
     let key = task.key;
+    store(tx, task, change);
+    call_next(tx, key);
+}
+
+fn store(tx: &mut Transaction<'_>, task: UserTask, change: UserTaskChange) {
     let task = UserTask { change: Some(Box::new(change)), ..task };
     tx.emit(Event::UserTaskChanged { task: Box::new(task) });
-    call_next(tx, key);
+}
+
+/// Whether a change has to wait for a listener.
+pub fn has_listener(tx: &Transaction<'_>, task: &UserTask, change: &UserTaskChange) -> bool {
+    listener(tx, task, change).is_some()
 }
 
 /// The next listener to call, with the context of its element.
@@ -45,28 +53,37 @@ fn listener(
     Some((context, listener))
 }
 
-fn call_next(tx: &mut Transaction<'_>, key: Key) {
+/// Creates the job of the next listener of a task's pending change, or applies the change.
+pub fn call_next(tx: &mut Transaction<'_>, key: Key) {
     let Some(task) = tx.state.user_tasks.get(key).cloned() else { return };
     let Some(change) = task.change.as_deref() else { return };
     match listener(tx, &task, change) {
-        None => finish(tx, change.clone()),
+        None => finish(tx, &task, change),
         Some((context, listener)) => {
-            if let Err(Failure { kind, message }) = call(tx, &context, change, &listener) {
+            if let Err(Failure { kind, message }) = call(tx, &context, &task, change, &listener) {
                 incident::raise(tx, context.key, kind, message, None);
             }
         }
     }
 }
 
+/// Creates a listener's job. If its expressions fail, all listeners of the change run again once
+/// the incident is resolved.
 fn call(
     tx: &mut Transaction<'_>,
     context: &Context,
+    task: &UserTask,
     change: &UserTaskChange,
     listener: &Listener,
 ) -> Result<(), Failure> {
-    let job_type = expression::string(tx, context.key, &listener.job_type)?;
-    let retries = expression::integer(tx, context.key, &listener.retries)?;
-    let headers = user_task::listener_headers(context.element(), change);
+    let evaluated = expression::string(tx, context.key, &listener.job_type).and_then(|job_type| {
+        Ok((job_type, expression::integer(tx, context.key, &listener.retries)?))
+    });
+    if evaluated.is_err() {
+        store(tx, task.clone(), UserTaskChange { listeners_done: 0, ..change.clone() });
+    }
+    let (job_type, retries) = evaluated?;
+    let headers = user_task::listener_headers(context.element(), task, change);
     let headers = execution_listener::headers(&headers, listener);
     let job = job_task::job(context, &job_type, retries, &headers);
     job_task::create(tx, Job { listener: Some(ListenerEvent::Task(change.event)), ..job });
@@ -77,7 +94,12 @@ fn call(
 ///
 /// # Errors
 /// The reason, as the end of a rejection sentence.
-pub fn check(event: TaskEvent, result: &JobResult) -> Result<(), String> {
+pub fn check(
+    tx: &Transaction<'_>,
+    element_instance: Key,
+    event: TaskEvent,
+    result: &JobResult,
+) -> Result<(), String> {
     if result.denied && matches!(event, TaskEvent::Creating | TaskEvent::Canceling) {
         return Err(format!(
             "denying is not supported for task listeners of type '{}'",
@@ -87,22 +109,24 @@ pub fn check(event: TaskEvent, result: &JobResult) -> Result<(), String> {
     if result.denied && !result.corrected_attributes.is_empty() {
         return Err("it denies the change and corrects it at once".to_owned());
     }
+    // While a task is being created, its stored assignee is that of the model.
+    let task = tx.state.user_tasks.at(element_instance);
+    if event == TaskEvent::Creating
+        && task.is_some_and(|task| !task.assignee.is_empty())
+        && result.corrected_attributes.iter().any(|name| name == "assignee")
+    {
+        return Err(
+            "a creating listener cannot correct an assignee that the model defines; use an \
+                    assigning listener"
+                .to_owned(),
+        );
+    }
     let mut corrected = result.corrected_attributes.iter();
-    match corrected.find(|name| !ATTRIBUTES.contains(&name.as_str())) {
+    match corrected.find(|name| !TASK_ATTRIBUTES.contains(&name.as_str())) {
         Some(other) => Err(format!("a user task has no attribute '{other}' that can be corrected")),
         None => Ok(()),
     }
 }
-
-/// The attributes that a listener can correct, by their names in records.
-const ATTRIBUTES: [&str; 6] = [
-    "assignee",
-    "candidateGroupsList",
-    "candidateUsersList",
-    "dueDate",
-    "followUpDate",
-    "priority",
-];
 
 /// Applies a worker's corrections.
 fn correct(task: &UserTask, change: &mut UserTaskChange, result: JobResult) {
@@ -126,93 +150,91 @@ fn correct(task: &UserTask, change: &mut UserTaskChange, result: JobResult) {
     if corrected("priority") {
         after.priority = new.priority;
     }
-    // An attribute that was corrected back to its old value no longer counts as changed.
-    let differs = [
-        task.assignee != after.assignee,
-        task.candidate_groups != after.candidate_groups,
-        task.candidate_users != after.candidate_users,
-        task.due_date != after.due_date,
-        task.follow_up_date != after.follow_up_date,
-        task.priority != after.priority,
-    ];
-    let changed = ATTRIBUTES.iter().zip(differs).filter(|(_, differs)| *differs);
-    change.changed_attributes = changed.map(|(name, _)| (*name).to_owned()).collect();
+    change.changed_attributes = change.differences(task);
 }
 
 /// Handles the completion of a task listener's job.
-pub fn completed(tx: &mut Transaction<'_>, element_instance: Key, result: JobResult) {
-    let key = tx.state.user_tasks.of_element_instance(element_instance);
-    let Some(mut task) = key.and_then(|key| tx.state.user_tasks.get(key)).cloned() else {
-        return;
-    };
+pub fn completed(tx: &mut Transaction<'_>, job: &Job, result: JobResult) {
+    let Some(mut task) = tx.state.user_tasks.at(job.element_instance).cloned() else { return };
     let Some(mut change) = task.change.take() else { return };
     if result.denied {
-        return deny(tx, task, &change, &result.denied_reason);
+        return deny(tx, task, &change, job.key, result.denied_reason);
     }
     correct(&task, &mut change, result);
     change.listeners_done += 1;
     let (key, event) = (task.key, change.event);
-    let task = UserTask { change: Some(change), ..task };
-    tx.emit(Event::UserTaskChanged { task: Box::new(task) });
+    store(tx, task, *change);
     match event {
-        TaskEvent::Canceling => lifecycle::terminated(tx, element_instance),
+        TaskEvent::Canceling => lifecycle::terminated(tx, job.element_instance),
         _ => call_next(tx, key),
     }
 }
 
 /// Discards a denied change.
-fn deny(tx: &mut Transaction<'_>, task: UserTask, change: &UserTaskChange, reason: &str) {
-    let mut task = task;
-    let (name, intent) = match change.event {
-        TaskEvent::Completing => ("Completion", intents::COMPLETE),
-        TaskEvent::Updating => ("Update", intents::UPDATE),
-        _ => ("Assignment", intents::ASSIGN),
-    };
-    if change.event == TaskEvent::Assigning && change.request.is_none() {
-        // The assignment came from the model, so the task had no assignee before.
-        task.assignee.clear();
-    }
-    tx.emit(Event::UserTaskChanged { task: Box::new(task.clone()) });
-    let Some(request) = change.request else { return };
-    let mut text =
-        format!("{name} of the User Task with key '{}' was denied by Task Listener", task.key);
-    if !reason.is_empty() {
-        text.push_str(&format!(". Reason to deny: '{reason}'"));
-    }
-    refuse(tx, request, &task, intent, text);
-}
-
-fn refuse(
+fn deny(
     tx: &mut Transaction<'_>,
-    request: RequestId,
-    task: &UserTask,
-    intent: u8,
+    mut task: UserTask,
+    change: &UserTaskChange,
+    job: Key,
     reason: String,
 ) {
-    let response = Response::Rejection {
-        rejection: RejectionType::InvalidState,
-        reason,
-        value: task.to_record().to_bytes(),
-        key: task.key,
-        value_type: ValueType::UserTask,
-        intent,
+    let of_task = |name: &str| format!("{name} of the User Task with key '{}'", task.key);
+    let what = match change.event {
+        _ if change.variable_update.is_some() => {
+            format!("Variable update for user task instance with key '{}'", task.element_instance)
+        }
+        TaskEvent::Completing => of_task("Completion"),
+        TaskEvent::Updating => of_task("Update"),
+        _ => of_task("Assignment"),
     };
-    tx.reply(request, response);
+    if change.event == TaskEvent::Assigning && change.request.is_none() {
+        // Earlier releases stored the model's assignee before its listeners had run.
+        task.assignee.clear();
+    }
+    let message = format!("{what} was denied by Task Listener. Reason to deny: '{reason}'");
+    refuse(tx, &task, change, message);
+    tx.emit(Event::UserTaskChangeDenied { task: Box::new(task), job, reason });
+}
+
+/// The record of the command that began a change, if it sets variables.
+fn variable_record(change: &UserTaskChange) -> Option<VariableDocumentRecord> {
+    let semantics = match change.variable_update? {
+        VariableUpdate::Local => "LOCAL",
+        VariableUpdate::Propagate => "PROPAGATE",
+    };
+    Some(VariableDocumentRecord {
+        scope_key: change.after.element_instance.0,
+        update_semantics: semantics.into(),
+        variables: change.variables.clone(),
+    })
+}
+
+/// Rejects the request that waits for a change, if there is one.
+fn refuse(tx: &mut Transaction<'_>, task: &UserTask, change: &UserTaskChange, reason: String) {
+    let Some(request) = change.request else { return };
+    let of_task = |intent| (ValueType::UserTask, intent, task.to_record().to_bytes());
+    let (value_type, intent, value) = match (variable_record(change), change.event) {
+        (Some(record), _) => {
+            (ValueType::VariableDocument, variable_document::UPDATE, record.to_bytes())
+        }
+        (None, TaskEvent::Completing) => of_task(intents::COMPLETE),
+        (None, TaskEvent::Updating) => of_task(intents::UPDATE),
+        (None, _) => of_task(intents::ASSIGN),
+    };
+    let (rejection, key) = (RejectionType::InvalidState, task.key);
+    tx.reply(request, Response::Rejection { rejection, reason, value, key, value_type, intent });
 }
 
 /// Creates the job of the next canceling listener. If all are done, removes the task and returns
 /// false.
 pub fn cancel(tx: &mut Transaction<'_>, context: &Context) -> Result<bool, Failure> {
-    let key = tx.state.user_tasks.of_element_instance(context.key);
-    let Some(task) = key.and_then(|key| tx.state.user_tasks.get(key)).cloned() else {
-        return Ok(false);
-    };
+    let Some(task) = tx.state.user_tasks.at(context.key).cloned() else { return Ok(false) };
     let next = task.change.as_deref().and_then(|change| {
         let (_, listener) = listener(tx, &task, change)?;
         Some((change, listener))
     });
     match next {
-        Some((change, listener)) => call(tx, context, change, &listener).map(|()| true),
+        Some((change, listener)) => call(tx, context, &task, change, &listener).map(|()| true),
         None => {
             tx.emit(Event::UserTaskRemoved { key: task.key });
             Ok(false)
@@ -220,75 +242,83 @@ pub fn cancel(tx: &mut Transaction<'_>, context: &Context) -> Result<bool, Failu
     }
 }
 
-/// Retries a listener whose expressions could not be evaluated.
+/// Retries a change whose listener's expressions could not be evaluated.
 pub fn retry(tx: &mut Transaction<'_>, element_instance: Key) {
     if let Some(key) = tx.state.user_tasks.of_element_instance(element_instance) {
         call_next(tx, key);
     }
 }
 
-fn finish(tx: &mut Transaction<'_>, change: UserTaskChange) {
-    let UserTaskChange { event, after, variables, .. } = &change;
+/// Applies a change whose listeners are done.
+fn finish(tx: &mut Transaction<'_>, before: &UserTask, change: &UserTaskChange) {
+    let after = (*change.after).clone();
     let element_instance = after.element_instance;
-    match event {
-        TaskEvent::Completing => tx.emit(Event::UserTaskRemoved { key: after.key }),
-        _ => tx.emit(Event::UserTaskChanged { task: after.clone() }),
-    }
-    if let Some(request) = change.request {
-        let record = UserTaskRecord {
-            action: change.action.clone(),
-            changed_attributes: change.changed_attributes.clone(),
-            variables: variables.clone(),
-            ..after.to_record()
-        };
-        let intent = match event {
-            TaskEvent::Completing => intents::COMPLETED,
-            TaskEvent::Updating => intents::UPDATED,
-            TaskEvent::Creating | TaskEvent::Assigning | TaskEvent::Canceling => intents::ASSIGNED,
-        };
-        let value = record.to_bytes();
-        let value_type = ValueType::UserTask;
-        tx.reply(request, Response::Event { key: after.key, value_type, intent, value });
-    }
-    match event {
+    // The command was rejected if its document was unreadable.
+    let variables: Entries = entries(&change.variables).unwrap_or_default();
+    match change.event {
+        // The model's assignee is assigned once the task exists.
+        TaskEvent::Creating if !before.assignee.is_empty() => {
+            let created = UserTask { assignee: String::new(), ..after.clone() };
+            tx.emit(Event::UserTaskChanged { task: Box::new(created.clone()) });
+            self::change(tx, created, UserTaskChange::new(TaskEvent::Assigning, after));
+        }
         TaskEvent::Completing => {
-            // The command was rejected if its document was unreadable.
-            let variables: Entries = entries(variables).unwrap_or_default();
+            tx.emit(Event::UserTaskRemoved { key: after.key });
+            respond(tx, &after, change);
             lifecycle::complete(tx, element_instance, variables);
         }
-        TaskEvent::Creating if !after.assignee.is_empty() => {
-            let task = (**after).clone();
-            self::change(tx, task.clone(), UserTaskChange::new(TaskEvent::Assigning, task));
-        }
         TaskEvent::Creating | TaskEvent::Assigning | TaskEvent::Updating | TaskEvent::Canceling => {
+            if let Some(update) = change.variable_update {
+                scope::update(tx, element_instance, update, variables);
+            }
+            tx.emit(Event::UserTaskChanged { task: Box::new(after.clone()) });
+            respond(tx, &after, change);
         }
     }
 }
 
-/// Removes the task of a terminating element instance, unless canceling listeners must run first.
-pub fn discard(tx: &mut Transaction<'_>, element_instance: Key) {
-    let key = tx.state.user_tasks.of_element_instance(element_instance);
-    let Some(task) = key.and_then(|key| tx.state.user_tasks.get(key)).cloned() else { return };
-    let cancellation = UserTaskChange::new(TaskEvent::Canceling, task.clone());
-    if listener(tx, &task, &cancellation).is_some() {
-        let cancelled = UserTask { change: Some(Box::new(cancellation)), ..task.clone() };
-        tx.emit(Event::UserTaskChanged { task: Box::new(cancelled) });
-    } else {
-        tx.emit(Event::UserTaskRemoved { key: task.key });
-    }
-    let Some(change) = task.change.as_deref() else { return };
+/// Responds to the request that waits for a change, if there is one.
+fn respond(tx: &mut Transaction<'_>, task: &UserTask, change: &UserTaskChange) {
     let Some(request) = change.request else { return };
-    let (action, intent) = match change.event {
-        TaskEvent::Completing => ("complete", intents::COMPLETE),
-        TaskEvent::Updating => ("update", intents::UPDATE),
-        TaskEvent::Creating | TaskEvent::Assigning | TaskEvent::Canceling => {
-            ("assign", intents::ASSIGN)
-        }
+    if let Some(record) = variable_record(change) {
+        let key = tx.new_key();
+        tx.emit(Event::KeyUsed { key });
+        let (value_type, intent) = (ValueType::VariableDocument, variable_document::UPDATED);
+        let value = record.to_bytes();
+        return tx.reply(request, Response::Event { key, value_type, intent, value });
+    }
+    let (intent, action) = match change.event {
+        TaskEvent::Completing => (intents::COMPLETED, change.action.clone()),
+        TaskEvent::Updating => (intents::UPDATED, change.action.clone()),
+        // The response names no action (recorded: rest/ut-assign).
+        _ => (intents::ASSIGNED, String::new()),
     };
-    let reason = format!(
-        "Expected to {action} user task with key '{}', but it was cancelled before its listeners \
-         were done",
-        task.key
-    );
-    refuse(tx, request, &task, intent, reason);
+    let record = UserTaskRecord {
+        action,
+        changed_attributes: change.changed_attributes.clone(),
+        variables: change.variables.clone(),
+        ..task.to_record()
+    };
+    let (value_type, value) = (ValueType::UserTask, record.to_bytes());
+    tx.reply(request, Response::Event { key: task.key, value_type, intent, value });
+}
+
+/// Begins to cancel the task of a terminating element instance, and rejects its pending change.
+pub fn discard(tx: &mut Transaction<'_>, element_instance: Key) {
+    let Some(mut task) = tx.state.user_tasks.at(element_instance).cloned() else { return };
+    if let Some(pending) = task.change.take() {
+        let action = match pending.event {
+            TaskEvent::Completing => "complete",
+            TaskEvent::Updating => "update",
+            TaskEvent::Creating | TaskEvent::Assigning | TaskEvent::Canceling => "assign",
+        };
+        let reason = format!(
+            "Expected to {action} user task with key '{}', but it was cancelled before its \
+             listeners were done",
+            task.key
+        );
+        refuse(tx, &task, &pending, reason);
+    }
+    let cancellation = UserTaskChange::new(TaskEvent::Canceling, task.clone());
+    store(tx, task, cancellation);
 }

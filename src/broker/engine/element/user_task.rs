@@ -2,11 +2,11 @@
 
 use super::context::{Context, Failure};
 use super::job_task::{encode_headers, headers_of};
-use super::{expression, form, task_listener};
+use super::{expression, linked, task_listener};
 use crate::state::{Event, IncidentKind, UserTask as OpenTask, UserTaskChange};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Element, Form, TaskEvent, UserTask};
-use beegate_feel::{Expression, Value, parse_due_date};
+use beegate_feel::{Expression, Value, iso_date_time, parse_due_date};
 use beegate_model::Key;
 
 /// The job type of job-based user tasks.
@@ -50,7 +50,7 @@ pub fn details(
         form_key: match &task.form {
             Some(Form::Key(key)) => optional_string(tx, context, key)?,
             Some(Form::Linked { id, binding }) => {
-                form::linked(tx, context, id, binding)?.to_string()
+                linked::form(tx, context, id, binding)?.to_string()
             }
             _ => String::new(),
         },
@@ -71,7 +71,11 @@ pub fn headers(task: &UserTask, details: &Details) -> Vec<(String, String)> {
 }
 
 /// The headers of a listener's job, which describe the task after the change.
-pub fn listener_headers(element: &Element, change: &UserTaskChange) -> Vec<(String, String)> {
+pub fn listener_headers(
+    element: &Element,
+    before: &OpenTask,
+    change: &UserTaskChange,
+) -> Vec<(String, String)> {
     let task = &change.after;
     let form = if task.form == Key::NONE { String::new() } else { task.form.to_string() };
     let reserved = [
@@ -79,7 +83,7 @@ pub fn listener_headers(element: &Element, change: &UserTaskChange) -> Vec<(Stri
         ("assignee", task.assignee.clone()),
         ("candidateGroups", json_list(&task.candidate_groups)),
         ("candidateUsers", json_list(&task.candidate_users)),
-        ("changedAttributes", json_list(&change.changed_attributes)),
+        ("changedAttributes", json_list(&change.differences(before))),
         ("dueDate", task.due_date.clone()),
         ("followUpDate", task.follow_up_date.clone()),
         ("formKey", form),
@@ -161,10 +165,11 @@ fn date(
     expression::read(tx, context.key, expression, expected, |value| match value {
         Value::Null => Some(String::new()),
         Value::String(text) if text.trim().is_empty() => Some(String::new()),
-        other => parse_due_date(other).ok().map(|_| match other.as_str() {
-            Some(text) => text.to_owned(),
-            None => other.to_string(),
-        }),
+        // FEEL's `@Europe/Berlin` is not ISO 8601, so clients could not read it.
+        Value::String(text) if !text.contains('@') => {
+            parse_due_date(value).ok().map(|_| text.to_string())
+        }
+        other => iso_date_time(other),
     })
 }
 
@@ -180,7 +185,7 @@ pub fn new_task(
         _ => String::new(),
     };
     let form = match &task.form {
-        Some(Form::Linked { id, binding }) => form::linked(tx, context, id, binding)?,
+        Some(Form::Linked { id, binding }) => linked::form(tx, context, id, binding)?,
         _ => Key::NONE,
     };
     Ok(OpenTask {
@@ -207,9 +212,10 @@ pub fn new_task(
 /// Creates the task and runs its creating listeners.
 pub fn create(tx: &mut Transaction<'_>, task: OpenTask) {
     let task = OpenTask { key: tx.new_key(), ..task };
-    tx.emit(Event::UserTaskCreated { task: Box::new(task.clone()) });
     let change = UserTaskChange::new(TaskEvent::Creating, task.clone());
-    task_listener::change(tx, task, change);
+    let (key, change) = (task.key, Some(Box::new(change)));
+    tx.emit(Event::UserTaskCreated { task: Box::new(OpenTask { change, ..task }) });
+    task_listener::call_next(tx, key);
 }
 
 fn priority(tx: &Transaction<'_>, context: &Context, task: &UserTask) -> Result<i32, Failure> {

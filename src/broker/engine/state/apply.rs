@@ -57,7 +57,9 @@ impl State {
                 self.timers.insert(timer, &mut self.schedule);
             }
             Event::TimerRemoved { key } => self.timers.remove(key, &mut self.schedule),
-            Event::UserTaskCreated { task } | Event::UserTaskChanged { task } => {
+            Event::UserTaskCreated { task }
+            | Event::UserTaskChanged { task }
+            | Event::UserTaskChangeDenied { task, .. } => {
                 self.keys.used(task.key);
                 self.user_tasks.insert(*task);
             }

@@ -338,10 +338,19 @@ pub enum Event {
         /// The task.
         task: Box<UserTask>,
     },
-    /// A user task was assigned or updated.
+    /// A change to a user task began, passed a listener or was applied.
     UserTaskChanged {
         /// The updated task.
         task: Box<UserTask>,
+    },
+    /// A listener denied the change to a user task.
+    UserTaskChangeDenied {
+        /// The task without the change.
+        task: Box<UserTask>,
+        /// The listener's job.
+        job: Key,
+        /// The worker's reason; may be empty.
+        reason: String,
     },
     /// A user task was completed or canceled.
     UserTaskRemoved {

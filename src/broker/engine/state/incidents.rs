@@ -31,6 +31,14 @@ pub enum IncidentKind {
     CalledElement,
     /// The engine's own limits were reached.
     Unknown,
+    /// The job of an execution listener has no retries left.
+    ExecutionListenerNoRetries,
+    /// The job of a task listener has no retries left.
+    TaskListenerNoRetries,
+    /// The job of an ad-hoc sub-process has no retries left.
+    AdHocSubProcessNoRetries,
+    /// A task links to a resource that does not exist.
+    ResourceNotFound,
 }
 
 impl IncidentKind {
@@ -49,6 +57,10 @@ impl IncidentKind {
             Self::MessageSizeExceeded => "MESSAGE_SIZE_EXCEEDED",
             Self::CalledElement => "CALLED_ELEMENT_ERROR",
             Self::Unknown => "UNKNOWN",
+            Self::ExecutionListenerNoRetries => "EXECUTION_LISTENER_NO_RETRIES",
+            Self::TaskListenerNoRetries => "TASK_LISTENER_NO_RETRIES",
+            Self::AdHocSubProcessNoRetries => "AD_HOC_SUB_PROCESS_NO_RETRIES",
+            Self::ResourceNotFound => "RESOURCE_NOT_FOUND",
         }
     }
 }

@@ -54,6 +54,6 @@ pub use starts::{StartLock, StartSubscription};
 pub use step::Step;
 pub use stored_definition::{KnownDefinitions, with_definitions};
 pub use timers::{Every, Repetition, Timer};
-pub use user_tasks::{UserTask, UserTaskChange};
+pub use user_tasks::{TASK_ATTRIBUTES, UserTask, UserTaskChange, VariableUpdate};
 pub use variables::{Entries, Name, document, entries};
 pub use waits::MessageWait;

@@ -7,7 +7,7 @@ use super::compensations::Compensations;
 use super::conditions::Conditions;
 use super::definitions::Definitions;
 use super::deletion::Deletion;
-use super::elements::Elements;
+use super::elements::{Elements, Labels};
 use super::incidents::Incidents;
 use super::jobs::Jobs;
 use super::keys::Keys;
@@ -116,5 +116,23 @@ impl State {
             schedule: Schedule::default(),
             postponed: VecDeque::new(),
         }
+    }
+}
+
+impl State {
+    /// The tags and business id of a process instance.
+    #[must_use]
+    pub fn labels(&self, process_instance: Key) -> Option<&Labels> {
+        self.elements.get(process_instance)?.names.as_deref()
+    }
+
+    /// The root of a process instance's call hierarchy.
+    #[must_use]
+    pub fn root_of(&self, process_instance: Key) -> Key {
+        let calling = |key: &Key| {
+            let call = self.elements.get(*key)?.caller?;
+            self.elements.get(call).map(|call| call.process_instance)
+        };
+        std::iter::successors(Some(process_instance), calling).last().unwrap_or(process_instance)
     }
 }

@@ -1,4 +1,4 @@
-//! Deployed resources other than processes: decisions and forms.
+//! Deployed resources other than processes: decisions, forms and RPA scripts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,21 +6,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::definitions::Definition;
+use beegate_bpmn::Binding;
 use beegate_dmn::{Decision, DecisionRequirements};
 use beegate_model::Key;
 
-/// A deployed decision requirements graph or form.
+/// A deployed decision requirements graph, form or RPA script.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resource {
     /// Its key.
     pub key: Key,
     /// Its kind.
     pub kind: ResourceKind,
-    /// Its id: that of the graph or the form.
+    /// Its id: that of the graph, the form or the script.
     pub id: String,
     /// Counted from 1 per id and tenant.
     pub version: i32,
-    /// The version tag of a form.
+    /// The version tag of a form or a script.
     pub version_tag: Option<String>,
     /// The tenant it belongs to.
     pub tenant: Arc<str>,
@@ -45,11 +47,11 @@ impl Resource {
         self.library.iter().map(|file| &file[..]).collect()
     }
 
-    /// Parses the decision graph; `None` for a form or an unparsable file.
+    /// Parses the decision graph; `None` for another kind or an unparsable file.
     #[must_use]
     pub fn graph(&self) -> Option<DecisionRequirements> {
         let graph = (self.kind == ResourceKind::Decisions)
-            .then(|| DecisionRequirements::parse(&self.content, &self.library()));
+            .then(|| DecisionRequirements::load(&self.content, &self.library()));
         graph?.ok()
     }
 }
@@ -61,6 +63,8 @@ pub enum ResourceKind {
     Decisions,
     /// A form (`.form`).
     Form,
+    /// An RPA script (`.rpa`).
+    Rpa,
 }
 
 /// A deployed decision with the graph that it is part of.
@@ -96,6 +100,7 @@ pub struct Resources {
     by_key: BTreeMap<Key, Arc<Resource>>,
     graphs: Versions<Key>,
     forms: Versions<Key>,
+    scripts: Versions<Key>,
     decisions: BTreeMap<Key, DeployedDecision>,
     decision_versions: Versions<Key>,
 }
@@ -123,6 +128,7 @@ impl Resources {
         match kind {
             ResourceKind::Decisions => &self.graphs,
             ResourceKind::Form => &self.forms,
+            ResourceKind::Rpa => &self.scripts,
         }
     }
 
@@ -157,11 +163,22 @@ impl Resources {
         latest(&self.decision_versions, tenant, id).map_or(0, |(version, _)| version) + 1
     }
 
-    /// All versions of a form, the newest first.
-    pub fn forms(&self, tenant: &str, id: &str) -> impl Iterator<Item = &Arc<Resource>> {
-        let versions = self.forms.get(&(Arc::from(tenant), id.to_owned()));
-        let keys = versions.into_iter().flat_map(|versions| versions.values().rev());
-        keys.filter_map(|key| self.by_key.get(key))
+    /// The version of a form or a script that an element of `process` is bound to.
+    #[must_use]
+    pub fn bound(
+        &self,
+        kind: ResourceKind,
+        id: &str,
+        binding: &Binding,
+        process: &Definition,
+    ) -> Option<&Arc<Resource>> {
+        let versions = self.versions(kind).get(&(process.tenant.clone(), id.to_owned()))?;
+        let mut newest_first = versions.values().rev().filter_map(|key| self.by_key.get(key));
+        newest_first.find(|resource| match binding {
+            Binding::Latest => true,
+            Binding::Deployment => resource.deployment_key == process.deployment_key,
+            Binding::VersionTag(tag) => resource.version_tag.as_ref() == Some(tag),
+        })
     }
 
     /// The decision with this key.
@@ -188,6 +205,7 @@ impl Resources {
         let versions = match resource.kind {
             ResourceKind::Decisions => &mut self.graphs,
             ResourceKind::Form => &mut self.forms,
+            ResourceKind::Rpa => &mut self.scripts,
         };
         versions.entry(name).or_default().insert(resource.version, resource.key);
         if let Some(graph) = resource.graph() {
@@ -209,6 +227,7 @@ impl Resources {
         let versions = match resource.kind {
             ResourceKind::Decisions => &mut self.graphs,
             ResourceKind::Form => &mut self.forms,
+            ResourceKind::Rpa => &mut self.scripts,
         };
         remove(versions, &resource.tenant, &resource.id, resource.version);
         for (key, version) in &resource.decisions {

@@ -141,7 +141,7 @@ impl<'de> Deserialize<'de> for Definition {
         let invalid = |why: String| {
             serde::de::Error::custom(format!("'{}', deployed earlier, {why}", stored.resource_name))
         };
-        let processes = beegate_bpmn::parse(&stored.resource)
+        let processes = beegate_bpmn::load(&stored.resource)
             .map_err(|error| invalid(format!("cannot be read: {error}")))?;
         let process = processes.into_iter().find(|process| process.id == stored.process_id);
         let process = process.ok_or_else(|| invalid(format!("has no '{}'", stored.process_id)))?;

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::definitions::Definition;
+use super::variables::entries;
 use crate::cluster_wide::TaskListener;
 use crate::request::RequestId;
 use beegate_bpmn::TaskEvent;
@@ -61,9 +62,9 @@ pub struct UserTaskChange {
     pub event: TaskEvent,
     /// The task after the change.
     pub after: Box<UserTask>,
-    /// The variables of a completion.
+    /// The variables of a completion or of a variable update.
     pub variables: Document,
-    /// The attributes that an update changes.
+    /// The changed attributes that the response names.
     pub changed_attributes: Vec<String>,
     /// The action named in the command.
     pub action: String,
@@ -71,7 +72,29 @@ pub struct UserTaskChange {
     pub request: Option<RequestId>,
     /// The number of completed listeners.
     pub listeners_done: usize,
+    /// Set if the change is a command that sets variables on the task's element instance.
+    #[serde(default)]
+    pub variable_update: Option<VariableUpdate>,
 }
+
+/// Where a command sets its variables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum VariableUpdate {
+    /// In the scope itself.
+    Local,
+    /// In the innermost scope that has the variable, or else in the process instance.
+    Propagate,
+}
+
+/// The attributes that a listener can correct, by their names in records.
+pub const TASK_ATTRIBUTES: [&str; 6] = [
+    "assignee",
+    "candidateGroupsList",
+    "candidateUsersList",
+    "dueDate",
+    "followUpDate",
+    "priority",
+];
 
 impl UserTaskChange {
     /// A change without a client request.
@@ -85,7 +108,26 @@ impl UserTaskChange {
             action: String::new(),
             request: None,
             listeners_done: 0,
+            variable_update: None,
         }
+    }
+
+    /// The attributes whose values differ from those of `before`, corrections included.
+    #[must_use]
+    pub fn differences(&self, before: &UserTask) -> Vec<String> {
+        let after = &self.after;
+        let differs = [
+            before.assignee != after.assignee,
+            before.candidate_groups != after.candidate_groups,
+            before.candidate_users != after.candidate_users,
+            before.due_date != after.due_date,
+            before.follow_up_date != after.follow_up_date,
+            before.priority != after.priority,
+        ];
+        let sets_variables = self.variable_update.is_some()
+            && entries(&self.variables).is_ok_and(|all| !all.is_empty());
+        let all = TASK_ATTRIBUTES.into_iter().zip(differs).chain([("variables", sets_variables)]);
+        all.filter(|(_, differs)| *differs).map(|(name, _)| name.to_owned()).collect()
     }
 }
 
@@ -137,6 +179,12 @@ impl UserTasks {
     #[must_use]
     pub fn of_element_instance(&self, element_instance: Key) -> Option<Key> {
         self.by_element_instance.get(&element_instance).copied()
+    }
+
+    /// The task of an element instance.
+    #[must_use]
+    pub fn at(&self, element_instance: Key) -> Option<&UserTask> {
+        self.get(self.of_element_instance(element_instance)?)
     }
 
     /// All tasks, oldest first.

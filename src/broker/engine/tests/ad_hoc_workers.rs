@@ -201,3 +201,13 @@ fn an_instance_can_start_inside() {
     cluster.complete_with(job, json!({}), &done(false));
     cluster.check_empty();
 }
+
+#[test]
+fn a_job_without_retries_raises_the_incident_type_of_ad_hoc_sub_processes() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&model(DRIVEN, ""));
+    cluster.create(1, "p", json!({}));
+    let (job, _) = cluster.take(1, "agent");
+    cluster.fail(job, 0, 0);
+    assert_eq!(cluster.incidents(1)[0].1, "AD_HOC_SUB_PROCESS_NO_RETRIES");
+}

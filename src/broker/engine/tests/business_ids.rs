@@ -1,9 +1,15 @@
 //! Tags and business ids of process instances.
 
-use super::harness::{Cluster, creation, done, rejected, with_property};
-use super::models::{catch, end, flows, message, on_message, process, process_with, start, task};
+use super::harness::{Cluster, creation, done, json as to_json, rejected, with_property};
+use super::models::{
+    catch, element, end, flows, io, mapped_task, message, on_message, process, process_with, start,
+    task,
+};
 use beegate_model::{CommandKind, Key, RejectionType};
-use beegate_wire::record::{BusinessIdRecord, CreationLabels, JobRecord, MessageRecord};
+use beegate_wire::record::{
+    BusinessIdRecord, CreationLabels, JobRecord, MessageRecord, ProcessInstanceCreationRecord,
+    Record, property_bytes, with_properties,
+};
 use serde_json::json;
 
 #[test]
@@ -63,4 +69,67 @@ fn a_running_instance_gets_one_business_id() {
     let value = with_property(&JobRecord::default(), "businessId", &"b-4".to_owned());
     cluster.send(1, CommandKind::CompleteJob, job, value);
     assert_eq!(name_of(&cluster, instance).as_deref(), Some("b-4"));
+}
+
+/// Starts `p`, which has the tag `vip` and the business id `order-1`.
+fn labelled(cluster: &mut Cluster) -> Key {
+    let labels = [
+        ("tags", property_bytes(&vec!["vip".to_owned()])),
+        ("businessId", property_bytes(&"order-1".to_owned())),
+    ];
+    let value = with_properties(&creation("p", json!({"n": 7})).to_bytes(), &labels);
+    let kind = CommandKind::CreateProcessInstance;
+    let request = cluster.send(1, kind, Key::NONE, value.expect("a record"));
+    Key(done::<ProcessInstanceCreationRecord>(&cluster.replies[&request]).1.process_instance_key)
+}
+
+/// A process with a job of type `work`, which has the instance's properties as variable `own`.
+fn with_job(id: &str) -> String {
+    let task = mapped_task("t", "work", &io(&[("=camunda.processInstance", "own")], &[]));
+    process(id, &[start("s"), task, flows("s>t")].concat())
+}
+
+#[test]
+fn jobs_and_expressions_see_the_labels_of_their_instance() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&with_job("p"));
+    let instance = labelled(&mut cluster);
+    let (_, job) = cluster.take(1, "work");
+    assert_eq!((&job.tags[..], &*job.business_id), (&["vip".to_owned()][..], "order-1"));
+    assert_eq!(job.root_process_instance_key, instance.0);
+    assert_eq!(to_json(&job.variables)["own"], json!({"key": instance.0, "businessId": "order-1"}));
+}
+
+#[test]
+fn a_called_process_inherits_the_business_id_unless_the_call_sets_one() {
+    for (attribute, expected) in [
+        ("", Some("order-1")),
+        (r#"businessId="fixed""#, Some("fixed")),
+        (
+            r#"businessId='=camunda.processInstance.businessId + "-" + string(n)'"#,
+            Some("order-1-7"),
+        ),
+        (r#"businessId="""#, Some("")),
+        (r#"businessId="=null""#, Some("")),
+        (r#"businessId="=missing""#, None),
+        (r#"businessId="=n""#, None),
+        (r#"businessId='=string join(for i in 1..257 return "x")'"#, None),
+    ] {
+        let mut cluster = Cluster::new(1);
+        cluster.deploy_as("child.bpmn", &with_job("child"));
+        let called = format!(r#"<zeebe:calledElement processId="child" {attribute}/>"#);
+        let body = [start("s"), element("callActivity", "c", &called), flows("s>c")];
+        cluster.deploy(&process("p", &body.concat()));
+        let root = labelled(&mut cluster);
+        let Some(expected) = expected else {
+            assert_eq!(cluster.incidents(1)[0].1, "EXTRACT_VALUE_ERROR", "{attribute}");
+            assert_eq!(cluster.running(), 1, "{attribute}");
+            continue;
+        };
+        let (_, job) = cluster.take(1, "work");
+        assert_eq!((&*job.business_id, job.root_process_instance_key), (expected, root.0));
+        let id = Some(expected).filter(|id| !id.is_empty());
+        let own = json!({"key": job.process_instance_key, "businessId": id});
+        assert_eq!(to_json(&job.variables)["own"], own, "{attribute}");
+    }
 }

@@ -127,7 +127,7 @@ fn broken_resources_are_refused_all_at_once() {
         "\n'a.dmn': Failed to parse DMN: ",
         "\n'b.form': Expected the form id to be present and not blank",
         "\nDuplicated form id in resources 'c.form' and 'd.form'",
-        "'e.rpa': unknown resource type",
+        "'e.rpa': Expected the resource id to be present and not blank",
     ] {
         assert!(reason.contains(part), "{reason}");
     }
@@ -156,6 +156,9 @@ fn a_business_rule_task_puts_the_result_into_its_variable() {
     deploy(&mut cluster, &[("l.dmn", &levels(50))]);
     assert_eq!(run(&mut cluster, 20)["found"], json!("high"));
     cluster.deploy(&calling("bindingType=\"versionTag\" versionTag=\"tag0\""));
+    assert_eq!(run(&mut cluster, 20)["found"], json!("high"));
+    cluster
+        .deploy(&calling(r#"bindingType="versionTag" versionTag='="tag" + string(amount - 20)'"#));
     assert_eq!(run(&mut cluster, 20)["found"], json!("high"));
     // The newest version has two rules for this amount.
     cluster.deploy(&calling(""));

@@ -38,7 +38,8 @@ fn listeners_run_in_order_around_the_task() {
     cluster.complete(job, json!({"made": "work"}));
     let (job, _) = cluster.take(1, "second");
     cluster.fail(job, 0, 0);
-    let (incident, ..) = cluster.incidents(1).remove(0);
+    let (incident, kind, _) = cluster.incidents(1).remove(0);
+    assert_eq!(kind, "EXECUTION_LISTENER_NO_RETRIES");
     cluster.resolve(incident);
     let (job, _) = cluster.take(1, "second");
     cluster.complete(job, json!({}));

@@ -123,7 +123,7 @@ fn a_native_user_task_stays_open_until_it_is_completed() {
 #[test]
 fn a_priority_out_of_range_is_an_incident() {
     let mut cluster = Cluster::new(1);
-    cluster.deploy(&one(r#"<zeebe:userTask/><zeebe:priorityDefinition priority="101"/>"#));
+    cluster.deploy(&one(r#"<zeebe:userTask/><zeebe:priorityDefinition priority="=101"/>"#));
     cluster.create(1, "p", json!({}));
     let (_, kind, message) = cluster.incidents(1).remove(0);
     assert_eq!(kind, "EXTRACT_VALUE_ERROR");

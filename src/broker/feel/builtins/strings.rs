@@ -84,7 +84,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("to json", &[&["value"]], |this, args| {
         let [value] = args else { return Ok(None) };
         let mut writer = Writer::default();
-        value.to_msgpack(&mut writer);
+        value.write(&mut writer, |value| value.iso_text().or_else(|| value.variable_text()));
         this.spend(writer.len())?;
         Ok(msgpack_to_json(&writer.finish()).ok().map(Value::from))
     }),

@@ -23,6 +23,11 @@ impl Value {
 
     /// Writes the value.
     pub fn to_msgpack(&self, writer: &mut Writer) {
+        self.write(writer, Value::variable_text);
+    }
+
+    /// Writes the value, with `temporal` as the format of dates, times and durations.
+    pub(crate) fn write(&self, writer: &mut Writer, temporal: fn(&Value) -> Option<String>) {
         match self {
             Value::Null | Value::Range(_) | Value::Function(_) => writer.nil(),
             Value::Bool(value) => writer.bool(*value),
@@ -34,7 +39,7 @@ impl Value {
             Value::String(text) => writer.str(text),
             Value::List(items) => {
                 writer.array(items.len());
-                items.iter().for_each(|item| item.to_msgpack(writer));
+                items.iter().for_each(|item| item.write(writer, temporal));
             }
             Value::Context(entries) => {
                 // Entries that are functions are omitted.
@@ -42,10 +47,10 @@ impl Value {
                 writer.map(entries.values().filter(data).count());
                 for (key, value) in entries.iter().filter(|(_, value)| data(value)) {
                     writer.str(key);
-                    value.to_msgpack(writer);
+                    value.write(writer, temporal);
                 }
             }
-            temporal => writer.str(&temporal.variable_text().unwrap_or_default()),
+            other => writer.str(&temporal(other).unwrap_or_default()),
         }
     }
 }

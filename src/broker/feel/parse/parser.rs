@@ -72,6 +72,8 @@ pub(crate) struct Parser<'a> {
     nesting: usize,
     /// Positions of the `if` tokens that have a `then`. Any other `if` is a name.
     conditions: HashSet<usize>,
+    /// The position of the first unary test whose syntax Camunda rejects.
+    pub extended_test: Option<usize>,
 }
 
 /// Returns the positions of the `if` tokens that have a matching `then`.
@@ -101,7 +103,7 @@ impl<'a> Parser<'a> {
         }
         let tokens = tokens(text)?;
         let conditions = conditions(&tokens);
-        Ok(Parser { text, builtins, tokens, pos: 0, nesting: 0, conditions })
+        Ok(Parser { text, builtins, tokens, pos: 0, nesting: 0, conditions, extended_test: None })
     }
 
     /// The source text of the tokens `from..to`.

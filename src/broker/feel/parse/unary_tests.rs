@@ -3,12 +3,24 @@
 use super::lexer::Token;
 use super::parser::{Parser, Signatures};
 use crate::error::FeelError;
-use crate::model::ast::{Expr, Range, Test, Tests};
+use crate::model::ast::{BinaryOp, Expr, Range, Test, Tests};
 use crate::model::value::Value;
 
-/// Parses an input entry.
-pub(crate) fn parse(text: &str, builtins: &dyn Signatures) -> Result<Tests, FeelError> {
+/// Parses an input entry. With `strict`, tests that Camunda rejects are errors: `= 1`, `!= 1` and
+/// `> 1 and < 5`.
+pub(crate) fn parse(
+    text: &str,
+    builtins: &dyn Signatures,
+    strict: bool,
+) -> Result<Tests, FeelError> {
     let mut parser = Parser::new(text, builtins)?;
+    let tests = entry(&mut parser)?;
+    let Some(position) = parser.extended_test.filter(|_| strict) else { return Ok(tests) };
+    parser.pos = position;
+    parser.unexpected("a test such as `1`, `not(1)`, `< 5`, `(1..5)` or `? > 1 and ? < 5`")
+}
+
+fn entry(parser: &mut Parser<'_>) -> Result<Tests, FeelError> {
     let all = parser.is_sign("-") && *parser.at(1) == Token::End;
     if all || *parser.peek() == Token::End {
         return Ok(Tests::Any);
@@ -55,7 +67,11 @@ impl Parser<'_> {
         let start = self.pos;
         if let Some(op) = self.comparison_op() {
             let test = Test::Compare(op, self.sum()?);
-            if matches!(self.peek(), Token::End | Token::Sign(_)) {
+            let is_complete = matches!(self.peek(), Token::End | Token::Sign(_));
+            if !is_complete || matches!(op, BinaryOp::Equal | BinaryOp::NotEqual) {
+                self.extended_test.get_or_insert(start);
+            }
+            if is_complete {
                 return Ok(test);
             }
             // `< 5 or > 10`.

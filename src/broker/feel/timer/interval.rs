@@ -127,6 +127,17 @@ fn instant(at: civil::DateTime, zone: Option<&Zone>) -> Option<Millis> {
     Some(Millis(timestamp.as_millisecond()))
 }
 
+/// Formats a date and time, or a string that contains one, in ISO 8601 with an offset.
+#[must_use]
+pub fn iso_date_time(value: &Value) -> Option<String> {
+    let (at, zone) = match value {
+        Value::String(text) => temporal::parse_date_time(text)?,
+        Value::DateTime(at, zone) => (*at, zone.clone()),
+        _ => return None,
+    };
+    Value::DateTime(at, Some(zone.unwrap_or_else(|| Zone::fixed(Offset::UTC)))).iso_text()
+}
+
 /// Converts a string or a date and time to the due date of a timer.
 ///
 /// # Errors

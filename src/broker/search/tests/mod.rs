@@ -1,6 +1,7 @@
 //! Searches over the records of a real engine.
 
 mod batches;
+mod combinations;
 mod statistics;
 mod tenants;
 mod waits;

@@ -1,0 +1,64 @@
+//! Resolution of the forms that user tasks link to, and of the resources that jobs link to.
+
+use super::context::{Context, Failure};
+use super::expression;
+use crate::state::{IncidentKind, ResourceKind};
+use crate::transaction::Transaction;
+use beegate_bpmn::{Binding, LinkedResource};
+use beegate_feel::Expression;
+use beegate_model::Key;
+
+/// The key of the form that a task links to.
+pub fn form(
+    tx: &Transaction<'_>,
+    context: &Context,
+    id: &Expression,
+    binding: &Binding,
+) -> Result<Key, Failure> {
+    resolve(tx, context, ResourceKind::Form, id, binding)
+}
+
+/// The value of a job's `linkedResources` header: a JSON array with the key of each resource.
+pub fn resources(
+    tx: &Transaction<'_>,
+    context: &Context,
+    links: &[LinkedResource],
+) -> Result<String, Failure> {
+    let entry = |link: &LinkedResource| {
+        let key = resolve(tx, context, ResourceKind::Rpa, &link.id, &link.binding)?;
+        Ok(serde_json::json!({
+            "resourceKey": key.to_string(),
+            "resourceType": link.resource_type,
+            "linkName": link.link_name,
+        }))
+    };
+    let entries: Result<serde_json::Value, Failure> = links.iter().map(entry).collect();
+    Ok(entries?.to_string())
+}
+
+fn resolve(
+    tx: &Transaction<'_>,
+    context: &Context,
+    kind: ResourceKind,
+    id: &Expression,
+    binding: &Binding,
+) -> Result<Key, Failure> {
+    let id = expression::string(tx, context.key, id)?;
+    let found = tx.state.resources.bound(kind, &id, binding, &context.definition);
+    found.map(|resource| resource.key).ok_or_else(|| {
+        let which = match binding {
+            Binding::Latest => String::new(),
+            Binding::Deployment => " in the deployment of the process".to_owned(),
+            Binding::VersionTag(tag) => format!(" and version tag '{tag}'"),
+        };
+        let (incident, what) = match kind {
+            ResourceKind::Form => (IncidentKind::FormNotFound, "form"),
+            _ => (IncidentKind::ResourceNotFound, "resource"),
+        };
+        let message = format!(
+            "Expected to find a {what} with id '{id}'{which}, but there is none. To resolve the \
+             incident, deploy such a {what}."
+        );
+        Failure::new(incident, message)
+    })
+}
