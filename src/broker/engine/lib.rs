@@ -44,6 +44,7 @@ mod tests;
 mod timers;
 mod transaction;
 mod trigger;
+mod trigger_records;
 
 pub use api::{
     CommandInput, EngineConfig, EngineStats, IncidentView, Input, JobStream, Output, Response,
@@ -61,3 +62,4 @@ pub use state::{
     Name, PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription, UserTask,
 };
 pub use task_records::TaskStep;
+pub use trigger_records::TriggerStep;

@@ -10,6 +10,7 @@ use super::state::{
     Labels, MessageWait, Part, Phase, Repetition, Resource, SignalWait, State, Subscription, Timer,
 };
 use super::task_records::TaskStep;
+use super::trigger_records::TriggerStep;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Trigger};
 use beegate_model::{Key, Millis};
 use beegate_wire::record::DecisionEvaluationRecord;
@@ -155,9 +156,13 @@ pub enum Change {
         job: Box<Job>,
         /// The kind of change.
         step: JobStep,
+        /// The tags of its process instance.
+        tags: Vec<String>,
     },
     /// A user task changed.
     UserTask(Box<TaskStep>),
+    /// A timer or a message changed.
+    Trigger(Box<TriggerStep>),
     /// An incident was raised or resolved.
     Incident {
         /// The incident.
@@ -240,7 +245,12 @@ impl State {
     fn job(&self, key: Key, step: JobStep, change: impl FnOnce(&mut Job)) -> Option<Change> {
         let mut job = Box::new(self.jobs.get(key)?.clone());
         change(&mut job);
-        Some(Change::Job { job, step })
+        Some(self.job_step(job, step))
+    }
+
+    fn job_step(&self, job: Box<Job>, step: JobStep) -> Change {
+        let tags = self.labels(job.process_instance).map(|it| it.tags.clone()).unwrap_or_default();
+        Change::Job { job, step, tags }
     }
 
     /// Whether an element instance is being terminated.
@@ -266,7 +276,8 @@ pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Reco
             None
         }
         other => {
-            change(state, other).into_iter().for_each(&mut push);
+            let trigger = TriggerStep::of(state, other).map(|step| Change::Trigger(Box::new(step)));
+            change(state, other).into_iter().chain(trigger).for_each(&mut push);
             None
         }
     };
@@ -439,7 +450,7 @@ fn awaits_condition(state: &State, wait: &ConditionWait) -> Option<Change> {
 
 fn job_change(state: &State, event: &Event) -> Option<Change> {
     match event {
-        Event::JobCreated { job } => Some(Change::Job { job: job.clone(), step: JobStep::Created }),
+        Event::JobCreated { job } => Some(state.job_step(job.clone(), JobStep::Created)),
         Event::JobActivatable { key } => state.job(*key, JobStep::Activatable, |_| {}),
         Event::JobFailed { key, retries, message, .. } => state.job(*key, JobStep::Failed, |job| {
             job.retries = *retries;
@@ -492,7 +503,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
                 Change::VariablesSet { scope: state.element_ref_of(scope)?, entries, are_new }
             }
             Entity::Loop(key, _) => collection_set(state, key, true)?,
-            Entity::Job(job) => Change::Job { job, step: JobStep::Created },
+            Entity::Job(job) => state.job_step(job, JobStep::Created),
             Entity::UserTask(task) => {
                 Change::UserTask(Box::new(TaskStep::new(state, &task, "CREATED")))
             }

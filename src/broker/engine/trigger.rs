@@ -11,7 +11,7 @@ use beegate_model::Key;
 /// Fires a timer.
 pub fn timer(tx: &mut Transaction<'_>, key: Key) {
     let Some(timer) = tx.state.timers.get(key).cloned() else { return };
-    tx.emit(Event::TimerRemoved { key });
+    tx.emit(Event::TimerFired { key });
     if overload::pauses(tx, &timer) {
         return;
     }

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use crate::version::VERSION;
 use beegate_engine::{
     Change, ElementRef, Incident, Job, JobStep, Name, Record, Resource, ResourceKind, Subscription,
-    TaskStep,
+    TaskStep, TriggerStep,
 };
-use beegate_model::{Key, PartitionId};
+use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{DecisionEvaluationRecord, Document, EvaluatedDecision};
 
@@ -35,10 +35,10 @@ pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
             "value": value,
         })
     };
-    content(partition, &record.change).into_iter().map(envelope).collect()
+    content(partition, record.at, &record.change).into_iter().map(envelope).collect()
 }
 
-fn content(partition: PartitionId, change: &Change) -> Vec<Content> {
+fn content(partition: PartitionId, at: Millis, change: &Change) -> Vec<Content> {
     vec![match change {
         Change::ProcessDeployed(it) => {
             let value = json!({
@@ -102,7 +102,8 @@ fn content(partition: PartitionId, change: &Change) -> Vec<Content> {
             };
             return entries.iter().zip(are_new).map(variable).collect();
         }
-        Change::Job { job, step } => job_record(job, *step),
+        Change::Job { job, step, tags } => job_record(job, *step, tags),
+        Change::Trigger(step) => trigger(at, step),
         Change::UserTask(step) => user_task(step),
         Change::Incident { incident, element_ref, resolved } => {
             incident_record(incident, element_ref, *resolved)
@@ -170,7 +171,7 @@ fn element(element_ref: &ElementRef, intent: &'static str) -> Content {
     ("PROCESS_INSTANCE", intent, element_ref.key, value)
 }
 
-fn job_record(job: &Job, step: JobStep) -> Content {
+fn job_record(job: &Job, step: JobStep, tags: &[String]) -> Content {
     let it = job.to_record(Document::empty());
     let intent = match step {
         JobStep::Created => "CREATED",
@@ -203,7 +204,7 @@ fn job_record(job: &Job, step: JobStep) -> Content {
         "jobKind": &*it.job_kind,
         "jobListenerEventType": &*it.job_listener_event_type,
         "changedAttributes": [],
-        "tags": [],
+        "tags": tags,
         "tenantId": it.tenant_id,
     });
     ("JOB", intent, job.key, value)
@@ -236,6 +237,54 @@ fn user_task(step: &TaskStep) -> Content {
         "tenantId": it.tenant_id,
     });
     ("USER_TASK", step.intent, step.task.key, value)
+}
+
+fn trigger(at: Millis, step: &TriggerStep) -> Content {
+    match step {
+        TriggerStep::Timer { intent, timer, definition, process_instance } => {
+            // The count includes this firing; -1 means unlimited.
+            let repetitions =
+                timer.repetition.map_or(1, |it| it.left.map_or(-1, |left| i64::from(left) + 1));
+            let value = json!({
+                "processDefinitionKey": definition.key.0,
+                "processInstanceKey": process_instance.map_or(-1, |key| key.0),
+                "elementInstanceKey": process_instance.map_or(-1, |_| timer.owner.0),
+                "bpmnProcessId": definition.process_id(),
+                "targetElementId": definition.process.element(timer.event).id,
+                "dueDate": timer.due.0,
+                "repetitions": repetitions,
+                "tenantId": &*definition.tenant,
+            });
+            ("TIMER", intent, timer.key, value)
+        }
+        TriggerStep::Message { intent, message } => {
+            let deadline = message.expires.unwrap_or(at).0;
+            let value = json!({
+                "name": &*message.address.name,
+                "correlationKey": &*message.address.correlation_key,
+                "messageId": message.message_id,
+                "timeToLive": deadline.saturating_sub(at.0).max(0),
+                "deadline": deadline,
+                "variables": object(message.variables.as_msgpack()),
+                "tenantId": &*message.address.tenant,
+            });
+            ("MESSAGE", intent, message.key, value)
+        }
+        TriggerStep::Start { message, definition, process_instance, event } => {
+            let value = json!({
+                "processDefinitionKey": definition.key.0,
+                "bpmnProcessId": definition.process_id(),
+                "startEventId": definition.process.element(*event).id,
+                "processInstanceKey": process_instance.0,
+                "messageName": &*message.address.name,
+                "correlationKey": &*message.address.correlation_key,
+                "messageKey": message.key.0,
+                "variables": object(message.variables.as_msgpack()),
+                "tenantId": &*definition.tenant,
+            });
+            ("MESSAGE_START_EVENT_SUBSCRIPTION", "CORRELATED", definition.key, value)
+        }
+    }
 }
 
 fn incident_record(incident: &Incident, element_ref: &ElementRef, resolved: bool) -> Content {

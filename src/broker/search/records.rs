@@ -15,7 +15,7 @@ use super::tables::{
 use super::waits;
 use beegate_engine::{
     Change, Definition, ElementRef, Entries, Incident, Job, JobState, JobStep, MessageWait, Record,
-    Resource, ResourceKind, Subscription, TaskStep,
+    Resource, ResourceKind, Subscription, TaskStep, TriggerStep,
 };
 use beegate_feel::{Value, parse_due_date};
 use beegate_model::{Key, Millis, PartitionId};
@@ -135,7 +135,8 @@ fn write_one(
                 .put(database)
         }
         Change::VariablesSet { scope, entries, .. } => variables(database, &scope, &entries),
-        Change::Job { job, step } => job_changed(database, at, &job, step),
+        Change::Job { job, step, .. } => job_changed(database, at, &job, step),
+        Change::Trigger(step) => started_by_message(database, partition, at, &step),
         Change::UserTask(step) => user_task(database, at, &step),
         Change::Incident { incident, element_ref, resolved } => {
             incident_changed(database, at, &incident, &element_ref, resolved)
@@ -510,6 +511,34 @@ fn correlated(
         .set("processInstanceKey", it.process_instance)
         .set("subscriptionKey", it.key)
         .set("tenantId", &*it.address.tenant)
+        .put(database)
+}
+
+/// Indexes the correlation to a start event. Its subscription has no key, so the definition's stands
+/// in. It has no element instance either, so `waits` lists it under the negated instance key.
+fn started_by_message(
+    database: &Connection,
+    partition: PartitionId,
+    at: Millis,
+    step: &TriggerStep,
+) -> Written {
+    let TriggerStep::Start { message, definition, process_instance, event } = step else {
+        return Ok(());
+    };
+    let (address, event) = (&message.address, &definition.process.element(*event).id);
+    let sql = "INSERT INTO waits VALUES (-?1, ?2, ?3, ?4, ?1) ON CONFLICT DO NOTHING";
+    let values = params![process_instance.0, &*address.name, event, definition.key.0];
+    database.prepare_cached(sql)?.execute(values)?;
+    Row::new(&CORRELATED_MESSAGES, format!("{}-{}", definition.key, message.key))
+        .set("correlationKey", &*address.correlation_key)
+        .set("correlationTime", at)
+        .set("messageKey", message.key)
+        .set("messageName", &*address.name)
+        .set("partitionId", i32::from(partition.0))
+        .set("processDefinitionId", definition.process_id())
+        .set("processInstanceKey", *process_instance)
+        .set("subscriptionKey", definition.key)
+        .set("tenantId", &*address.tenant)
         .put(database)
 }
 

@@ -15,14 +15,14 @@ const BUSINESS_ID: Column = text("businessId").computed(
 );
 
 /// The catch event of a subscription and its definition. They come from another partition than the
-/// rest of the row.
+/// rest of the row. A start event is listed under the negated key of the instance that it started.
 const AWAITED_BY: Column = text("elementId").computed(
-    "SELECT w.elementId FROM waits w WHERE w.elementInstanceKey = t.elementInstanceKey AND \
-     w.messageName = t.messageName",
+    "SELECT w.elementId FROM waits w WHERE w.messageName = t.messageName AND \
+     w.elementInstanceKey = coalesce(t.elementInstanceKey, -t.processInstanceKey)",
 );
 const AWAITED_IN: Column = key("processDefinitionKey").computed(
-    "SELECT w.processDefinitionKey FROM waits w WHERE w.elementInstanceKey = t.elementInstanceKey \
-     AND w.messageName = t.messageName",
+    "SELECT w.processDefinitionKey FROM waits w WHERE w.messageName = t.messageName AND \
+     w.elementInstanceKey = coalesce(t.elementInstanceKey, -t.processInstanceKey)",
 );
 
 /// Processes.

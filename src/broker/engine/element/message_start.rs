@@ -44,6 +44,8 @@ fn begin(tx: &mut Transaction<'_>, message: &Message, start: &StartSubscription)
     let process_id = start.process_id.clone();
     tx.emit(Event::MessageTaken { message: message.key, process_id: process_id.clone() });
     let instance = process::start_by_event(tx, &definition, start.event, variables);
+    let (process_instance, event) = (instance, start.event);
+    tx.emit(Event::MessageStartedInstance { message: message.key, process_instance, event });
     if !message.business_id.is_empty() {
         let business_id = message.business_id.clone();
         tx.emit(Event::BusinessIdAssigned { process_instance: instance, business_id });

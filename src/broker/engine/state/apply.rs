@@ -56,7 +56,9 @@ impl State {
                 self.keys.used(timer.key);
                 self.timers.insert(timer, &mut self.schedule);
             }
-            Event::TimerRemoved { key } => self.timers.remove(key, &mut self.schedule),
+            Event::TimerFired { key } | Event::TimerRemoved { key } => {
+                self.timers.remove(key, &mut self.schedule)
+            }
             Event::UserTaskCreated { task }
             | Event::UserTaskChanged { task }
             | Event::UserTaskChangeDenied { task, .. } => {
@@ -282,6 +284,7 @@ impl State {
             Event::MessageTaken { message, process_id } => {
                 self.messages.correlated(message, process_id);
             }
+            Event::MessageStartedInstance { .. } => {}
             Event::StartSubscriptionOpened { subscription } => self.starts.open(subscription),
             Event::StartSubscriptionsClosed { definition } => self.starts.close(definition),
             Event::StartLocked { process_instance, lock } => {

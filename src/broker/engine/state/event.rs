@@ -363,7 +363,12 @@ pub enum Event {
         /// The timer.
         timer: Timer,
     },
-    /// A timer fired or was canceled.
+    /// A timer fired.
+    TimerFired {
+        /// Its key.
+        key: Key,
+    },
+    /// A timer was canceled. Earlier releases also logged this when it fired.
     TimerRemoved {
         /// Its key.
         key: Key,
@@ -444,6 +449,15 @@ pub enum Event {
         message: Key,
         /// The process.
         process_id: Arc<str>,
+    },
+    /// A message started a process instance. The event changes no state and exists for its record.
+    MessageStartedInstance {
+        /// The message.
+        message: Key,
+        /// The new instance.
+        process_instance: Key,
+        /// Its start event.
+        event: ElementIndex,
     },
     /// A message start event was subscribed.
     StartSubscriptionOpened {

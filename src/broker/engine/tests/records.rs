@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::harness::Cluster;
-use super::models::{end, flows, process, start, task};
-use crate::{Change, Engine, JobStep, Restoration};
+use super::models::{boundary, end, flows, on_timer, process, start, task};
+use crate::{Change, Engine, JobStep, Restoration, TriggerStep};
 use beegate_model::{CommandKind, Millis};
 
 fn reported(engine: &mut Engine) -> Vec<String> {
@@ -24,7 +24,7 @@ fn reported(engine: &mut Engine) -> Vec<String> {
             let names = entries.iter().map(|(name, _)| &*name.0).collect::<Vec<_>>();
             format!("set {}", names.join(" "))
         }
-        Change::Job { job, step } => format!("job {step:?} {}", job.retries),
+        Change::Job { job, step, .. } => format!("job {step:?} {}", job.retries),
         Change::Incident { resolved, element_ref, .. } => {
             let id = &element_ref.definition.process.element(element_ref.element).id;
             format!("incident at {id}, resolved: {resolved}")
@@ -83,4 +83,27 @@ fn a_variable_is_new_once() {
     }
     let expected = [("a", true), ("a", false), ("b", true)];
     assert_eq!(reported, expected.map(|(name, is_new)| (name.to_owned(), is_new)));
+}
+
+#[test]
+fn timers_and_messages_are_recorded() {
+    let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
+    let remind = boundary("b", "t", false, &on_timer("timeCycle", "R/PT1M"));
+    let body = [start("s"), task("t", "work"), remind, end("e"), flows("s>t, b>e")];
+    cluster.deploy(&process("p", &body.concat()));
+    let instance = cluster.create(1, "p", json!({}));
+    cluster.publish(1, "m", "k", 70_000, json!({}));
+    cluster.advance(90_000);
+    cluster.cancel(instance);
+    let steps = cluster.engines[0].take_records().into_iter().filter_map(|record| {
+        let Change::Trigger(step) = record.change else { return None };
+        match *step {
+            TriggerStep::Timer { intent, .. } => Some(format!("timer {intent}")),
+            TriggerStep::Message { intent, .. } => Some(format!("message {intent}")),
+            TriggerStep::Start { .. } => None,
+        }
+    });
+    let expected = "timer CREATED, message PUBLISHED, timer TRIGGERED, timer CREATED, \
+                    message EXPIRED, timer CANCELED";
+    assert_eq!(steps.collect::<Vec<_>>().join(", "), expected);
 }

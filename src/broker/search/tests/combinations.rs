@@ -7,8 +7,8 @@ use crate::search::ApiResponse;
 use crate::tests::process::document;
 use beegate_model::{CommandKind, Key};
 use beegate_wire::record::{
-    JobRecord, JobResult, ProcessInstanceCreationRecord, Record as _, UserTaskRecord,
-    property_bytes, with_properties,
+    JobRecord, JobResult, MessageRecord, ProcessInstanceCreationRecord, Record as _,
+    UserTaskRecord, property_bytes, with_properties,
 };
 
 /// A process whose start event is followed by `element`, which has the id `<id>-step`.
@@ -150,4 +150,25 @@ async fn only_a_shortened_value_is_marked_as_truncated() {
             (length, &json!(flag))
         );
     }
+}
+
+#[tokio::test]
+async fn a_message_that_starts_an_instance_is_a_correlation() {
+    let mut fixture = Fixture::new(10);
+    let start = r#"<startEvent id="s"><messageEventDefinition messageRef="m"/></startEvent>"#;
+    let process = model("mail", r#"<endEvent id="mail-step"/>"#)
+        .replace(r#"<startEvent id="s"/>"#, start)
+        .replace("<process ", r#"<message id="m" name="letter"/><process "#);
+    fixture.deploy(&process);
+    let (name, correlation_key) = ("letter".to_owned(), "k".to_owned());
+    let message = MessageRecord { name, correlation_key, ..MessageRecord::default() };
+    fixture.command(CommandKind::PublishMessage, Key::NONE, message.to_bytes());
+    let instance = fixture.matching("process-instances", json!({})).await.remove(0);
+    let filter = json!({
+        "processInstanceKey": instance["processInstanceKey"],
+        "processDefinitionKey": instance["processDefinitionKey"],
+        "elementId": "s",
+        "correlationKey": "k",
+    });
+    assert_eq!(fixture.matching("correlated-message-subscriptions", filter).await.len(), 1);
 }

@@ -1,0 +1,77 @@
+//! The records of timers and messages.
+
+use std::sync::Arc;
+
+use super::state::{Definition, Event, Message, State, Timer};
+use beegate_bpmn::ElementIndex;
+use beegate_model::Key;
+
+/// A step in the lifecycle of a timer or a message.
+#[derive(Clone, Debug)]
+pub enum TriggerStep {
+    /// A timer was created, fired or was canceled.
+    Timer {
+        /// The name of the intent.
+        intent: &'static str,
+        /// The timer.
+        timer: Timer,
+        /// Its process.
+        definition: Arc<Definition>,
+        /// Its process instance; `None` for the start event of a process.
+        process_instance: Option<Key>,
+    },
+    /// A message was published or has expired.
+    Message {
+        /// The name of the intent.
+        intent: &'static str,
+        /// The message.
+        message: Message,
+    },
+    /// A message started a process instance.
+    Start {
+        /// The message.
+        message: Message,
+        /// The process.
+        definition: Arc<Definition>,
+        /// The new instance.
+        process_instance: Key,
+        /// Its start event.
+        event: ElementIndex,
+    },
+}
+
+impl TriggerStep {
+    /// The step that an event stands for. `state` is the state before the event.
+    pub(crate) fn of(state: &State, event: &Event) -> Option<Self> {
+        match event {
+            Event::TimerCreated { timer } => Self::timer(state, timer, "CREATED"),
+            Event::TimerFired { key } => Self::timer(state, state.timers.get(*key)?, "TRIGGERED"),
+            Event::TimerRemoved { key } => Self::timer(state, state.timers.get(*key)?, "CANCELED"),
+            Event::MessagePublished { message } => {
+                Some(Self::Message { intent: "PUBLISHED", message: (**message).clone() })
+            }
+            Event::MessageExpired { key } => Some(Self::Message {
+                intent: "EXPIRED",
+                message: state.messages.get(*key)?.clone(),
+            }),
+            Event::MessageStartedInstance { message, process_instance, event } => {
+                Some(Self::Start {
+                    message: state.messages.get(*message)?.clone(),
+                    definition: state.elements.get(*process_instance)?.definition.clone(),
+                    process_instance: *process_instance,
+                    event: *event,
+                })
+            }
+            _ => None,
+        }
+    }
+
+    fn timer(state: &State, timer: &Timer, intent: &'static str) -> Option<Self> {
+        let (definition, process_instance) = match state.elements.get(timer.owner) {
+            Some(owner) => (&owner.definition, Some(owner.process_instance)),
+            None => (state.definitions.of_any_tenant(timer.owner)?, None),
+        };
+        let (timer, definition) = (timer.clone(), definition.clone());
+        Some(Self::Timer { intent, timer, definition, process_instance })
+    }
+}
