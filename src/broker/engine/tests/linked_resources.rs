@@ -73,3 +73,13 @@ fn a_missing_script_is_an_incident_until_it_is_deployed() {
     cluster.resolve(incident);
     assert_eq!(links(&mut cluster, 1), json!([link(key)]));
 }
+
+#[test]
+fn a_definition_whose_deployment_lacks_the_script_still_runs() {
+    let mut cluster = Cluster::new(1);
+    let model = model(&[r#"bindingType="deployment""#]);
+    let key = deploy(&mut cluster, &[("r.rpa", &script("a")), ("p.bpmn", &model)]);
+    cluster.delete(key);
+    cluster.create(1, "p", json!({}));
+    assert_eq!(links(&mut cluster, 1), json!([]));
+}
