@@ -13,10 +13,10 @@ use super::{GatewayClient, cpu, rss_mb};
 use crate::cache;
 use crate::gateway::{Backend, Gateway};
 
-const CLIENTS: usize = 1000;
-const TYPES: usize = 50;
+const CLIENTS: usize = 10_000;
+const TYPES: usize = 100;
 /// Number of calls per connection.
-const CALLS_PER_CONNECTION: usize = 50;
+const CALLS_PER_CONNECTION: usize = 100;
 /// Long enough for three probes of each type and one verification of each stream.
 const MEASURE: Duration = Duration::from_secs(30);
 const SETTLE: Duration = Duration::from_secs(5);

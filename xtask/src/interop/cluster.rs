@@ -50,7 +50,7 @@ fn check_membership(cluster: &Cluster) -> Result<()> {
     for node in 0..cluster.shape.brokers {
         let log = std::fs::read_to_string(cluster.broker_log(node))?;
         // The gateway in the same process also logs membership changes.
-        let of_broker = |line: &&str| line.contains("broker::member]");
+        let of_broker = |line: &&str| line.contains("broker::cluster::member]");
         let count = |event: &str| {
             let text = format!("event={event} id={MEMBER} ");
             log.lines().filter(of_broker).filter(|line| line.contains(&text)).count()
