@@ -2,6 +2,7 @@
 
 /// Zeebe's API, from `gateway.proto`.
 #[allow(missing_docs, clippy::all, clippy::pedantic, reason = "generated code")]
+#[allow(rustdoc::invalid_html_tags, reason = "the comments of the definition are not Markdown")]
 pub mod gateway {
     include!("generated/gateway_protocol.rs");
 

@@ -109,7 +109,7 @@ impl Gateway {
         Self::start_on(Ports::free()?, environment, binary, behind, more, log)
     }
 
-    /// Like [`Gateway::start_in`], on the given ports.
+    /// Like [`Gateway::start_with_env`], on the given ports.
     pub fn start_on(
         ports: Ports,
         environment: &[(&str, &str)],
