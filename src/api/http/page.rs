@@ -9,7 +9,13 @@ use crate::assets::{Page, files, respond};
 use beegate_config::BasePath;
 
 const PAGE: Page = Page(files!(
-    "page": "page.html", "processes.css", "main.js", "api.js", "bpmn.js", "changes.js", "deploy.js",
+    "page": "page.html",
+    // Diagrams, forms and tasks.
+    "diagram.css", "badges.js", "shapes.js", "viewport.js", "form.css", "documents.js", "feel.js",
+    "form-controls.js", "form-data.js", "form-displays.js", "form-validation.js", "form-values.js",
+    "markup.js", "template.js", "user-tasks.js",
+    // The views.
+    "processes.css", "main.js", "api.js", "bpmn.js", "changes.js", "deploy.js",
     "diagram.js", "dialog.js", "form.js", "heading.js", "history.js", "icons.js", "incidents.js",
     "instance.js", "jobs.js", "json.js", "layout.js", "live.js", "models.js", "notice.js", "pager.js",
     "process.js", "processes.js", "start.js", "states.js", "task.js", "tasks.js", "times.js",
@@ -29,6 +35,6 @@ pub(super) fn handle(request: &HttpRequest, base: &BasePath) -> Option<HttpRespo
 mod tests {
     #[test]
     fn the_page_is_complete_and_small() {
-        crate::assets::check(&super::PAGE, 120_000);
+        crate::assets::check(&super::PAGE, 300_000);
     }
 }

@@ -1,5 +1,8 @@
 // The diagram: renders a model and marks the state of its instances.
 
+import './badges.js';
+import './shapes.js';
+import './viewport.js';
 import { make, text } from './dom.js';
 import { count } from './format.js';
 import { ICONS } from './icons.js';

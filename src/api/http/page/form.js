@@ -1,6 +1,16 @@
 // Renders the linked form of a task or start event from its form-js schema. Components without a
 // simple HTML control are edited as JSON.
 
+import './documents.js';
+import './feel.js';
+import './form-controls.js';
+import './form-data.js';
+import './form-displays.js';
+import './form-validation.js';
+import './form-values.js';
+import './markup.js';
+import './template.js';
+import './user-tasks.js';
 import { make } from './dom.js';
 import { jsonField } from './json.js';
 

@@ -1,0 +1,1 @@
+// The badges that count the instances at an element.

@@ -1,0 +1,1 @@
+// The input components of a form.

@@ -1,0 +1,1 @@
+// The shapes and flows of a diagram.

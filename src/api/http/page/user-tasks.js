@@ -1,0 +1,1 @@
+// Both kinds of user task.

@@ -1,0 +1,1 @@
+// Fitting, zooming and panning of a diagram.
