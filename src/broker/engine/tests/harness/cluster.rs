@@ -4,17 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 
+use super::records::{deployment, done, partition_of};
 use crate::{
     CommandInput, Engine, EngineConfig, EventBatch, Input, Output, PartitionMessage, RequestId,
     Response, Restoration, StreamId, Tenants, write_history,
 };
-use beegate_model::{CommandKind, Key, Millis, PartitionId, RejectionType};
-use beegate_wire::msgpack::{Reader, Writer};
-use beegate_wire::record::{
-    DeploymentRecord, DeploymentResource, Document, JobBatchRecord, JobRecord, JobResult,
-    MessageRecord, ProcessInstanceCreationRecord, ProcessInstanceResultRecord, Property, Record,
-    property_bytes, with_properties,
-};
+use beegate_model::{CommandKind, Key, Millis, PartitionId};
+use beegate_wire::record::{DeploymentRecord, JobRecord, Record};
 
 /// How the network between partitions behaves.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -200,113 +196,6 @@ impl Cluster {
         self.replies.remove(&request).unwrap_or_else(|| panic!("no reply to {kind:?}"))
     }
 
-    pub fn deploy(&mut self, xml: &str) -> DeploymentRecord {
-        self.deploy_as("process.bpmn", xml)
-    }
-
-    pub fn deploy_as(&mut self, name: &str, xml: &str) -> DeploymentRecord {
-        let response = self.call(1, CommandKind::Deploy, Key::NONE, &deployment(&[(name, xml)]));
-        done(&response).1
-    }
-
-    pub fn create(
-        &mut self,
-        partition: u16,
-        process_id: &str,
-        variables: serde_json::Value,
-    ) -> Key {
-        let record = creation(process_id, variables);
-        let kind = CommandKind::CreateProcessInstance;
-        let created: ProcessInstanceCreationRecord =
-            done(&self.call(partition, kind, Key::NONE, &record)).1;
-        Key(created.process_instance_key)
-    }
-
-    /// Starts an instance whose result is awaited.
-    pub fn start(
-        &mut self,
-        partition: u16,
-        process_id: &str,
-        variables: serde_json::Value,
-    ) -> RequestId {
-        let record = creation(process_id, variables);
-        let kind = CommandKind::CreateProcessInstanceWithResult;
-        self.send(partition, kind, Key::NONE, record.to_bytes())
-    }
-
-    /// The variables of an instance that ended and was awaited.
-    pub fn result(&mut self, request: RequestId) -> serde_json::Value {
-        let response = self.replies.remove(&request).expect("the instance has ended");
-        json(&done::<ProcessInstanceResultRecord>(&response).1.variables)
-    }
-
-    pub fn activate(&mut self, partition: u16, job_type: &str, max: i32) -> Vec<(Key, JobRecord)> {
-        let batch = JobBatchRecord {
-            job_type: job_type.to_owned(),
-            worker: "worker".to_owned(),
-            timeout: 60_000,
-            max_jobs_to_activate: max,
-            ..JobBatchRecord::default()
-        };
-        let response = self.call(partition, CommandKind::ActivateJobs, Key::NONE, &batch);
-        let batch: JobBatchRecord = done(&response).1;
-        batch.job_keys.into_iter().map(Key).zip(batch.jobs).collect()
-    }
-
-    /// Activates the only job of a type.
-    pub fn take(&mut self, partition: u16, job_type: &str) -> (Key, JobRecord) {
-        let mut jobs = self.activate(partition, job_type, 10);
-        assert_eq!(jobs.len(), 1, "jobs of type {job_type}");
-        jobs.remove(0)
-    }
-
-    pub fn complete(&mut self, job: Key, variables: serde_json::Value) -> Response {
-        let record = JobRecord { variables: document(variables), ..JobRecord::default() };
-        self.call(partition_of(job), CommandKind::CompleteJob, job, &record)
-    }
-
-    /// Completes a job with further properties besides variables.
-    pub fn complete_with(
-        &mut self,
-        job: Key,
-        variables: serde_json::Value,
-        result: &JobResult,
-    ) -> Response {
-        let record = JobRecord { variables: document(variables), ..JobRecord::default() };
-        let value = with_properties(&record.to_bytes(), &[("result", property_bytes(result))]);
-        let value = value.expect("a record");
-        let request = self.send(partition_of(job), CommandKind::CompleteJob, job, value);
-        self.replies.remove(&request).expect("a reply")
-    }
-
-    pub fn fail(&mut self, job: Key, retries: i32, backoff: i64) -> Response {
-        let record = JobRecord {
-            retries,
-            retry_backoff: backoff,
-            error_message: "boom".to_owned(),
-            ..JobRecord::default()
-        };
-        self.call(partition_of(job), CommandKind::FailJob, job, &record)
-    }
-
-    pub fn publish(
-        &mut self,
-        partition: u16,
-        name: &str,
-        correlation_key: &str,
-        ttl: i64,
-        variables: serde_json::Value,
-    ) -> Response {
-        let record = MessageRecord {
-            name: name.to_owned(),
-            correlation_key: correlation_key.to_owned(),
-            time_to_live: ttl,
-            variables: document(variables),
-            ..MessageRecord::default()
-        };
-        self.call(partition, CommandKind::PublishMessage, Key::NONE, &record)
-    }
-
     /// Running process instances in the whole cluster.
     pub fn running(&self) -> usize {
         self.engines.iter().map(|engine| engine.observe().process_instances).sum()
@@ -401,165 +290,6 @@ impl Drop for Cluster {
     }
 }
 
-pub fn partition_of(key: Key) -> u16 {
-    u16::try_from(key.partition_number()).expect("a key of this cluster")
-}
-
-pub fn deployment(resources: &[(&str, &str)]) -> DeploymentRecord {
-    let resource = |(name, content): &(&str, &str)| DeploymentResource {
-        resource_name: (*name).to_owned(),
-        resource: beegate_wire::record::Binary(Bytes::copy_from_slice(content.as_bytes())),
-    };
-    DeploymentRecord {
-        resources: resources.iter().map(resource).collect(),
-        ..DeploymentRecord::default()
-    }
-}
-
-pub fn creation(process_id: &str, variables: serde_json::Value) -> ProcessInstanceCreationRecord {
-    ProcessInstanceCreationRecord {
-        bpmn_process_id: process_id.to_owned(),
-        variables: document(variables),
-        ..ProcessInstanceCreationRecord::default()
-    }
-}
-
-/// Key and record of a success reply.
-#[track_caller]
-pub fn done<R: Record>(response: &Response) -> (Key, R) {
-    match response {
-        Response::Event { key, value, .. } => {
-            (*key, R::from_bytes(value).expect("a readable record"))
-        }
-        other => panic!("not done: {other:?}"),
-    }
-}
-
-/// Type and reason of a rejection.
-#[track_caller]
-pub fn rejected(response: &Response) -> (RejectionType, &str) {
-    match response {
-        Response::Rejection { rejection, reason, .. } => (*rejection, reason),
-        other => panic!("not rejected: {other:?}"),
-    }
-}
-
-pub fn document(value: serde_json::Value) -> Document {
-    let mut out = Writer::default();
-    write(&value, &mut out);
-    Document::from_msgpack(out.finish()).expect("an object")
-}
-
-fn write(value: &serde_json::Value, out: &mut Writer) {
-    use serde_json::Value;
-    match value {
-        Value::Null => out.nil(),
-        Value::Bool(value) => out.bool(*value),
-        Value::Number(number) => match number.as_i64() {
-            Some(int) => out.int(int),
-            None => out.f64(number.as_f64().expect("a number")),
-        },
-        Value::String(text) => out.str(text),
-        Value::Array(items) => {
-            out.array(items.len());
-            items.iter().for_each(|item| write(item, out));
-        }
-        Value::Object(entries) => {
-            out.map(entries.len());
-            for (name, value) in entries {
-                out.str(name);
-                write(value, out);
-            }
-        }
-    }
-}
-
-/// A document as JSON.
-pub fn json(document: &Document) -> serde_json::Value {
-    read(&mut Reader::new(document.as_msgpack()))
-}
-
-fn read(input: &mut Reader<'_>) -> serde_json::Value {
-    use beegate_wire::msgpack::Kind;
-    use serde_json::Value;
-    match input.kind().expect("a value") {
-        Kind::Nil => input.nil().map(|()| Value::Null).expect("nil"),
-        Kind::Bool => input.bool().expect("a boolean").into(),
-        Kind::Int => input.int().expect("an integer").into(),
-        Kind::Float => input.f64().expect("a float").into(),
-        Kind::Str => input.str().expect("text").into(),
-        Kind::Array => {
-            let len = input.array().expect("an array");
-            Value::Array((0..len).map(|_| read(input)).collect())
-        }
-        Kind::Map => {
-            let len = input.map().expect("a map");
-            let entry = |_| (input.str().expect("text").to_owned(), read(input));
-            Value::Object((0..len).map(entry).collect())
-        }
-        other => panic!("no JSON for {other:?}"),
-    }
-}
-
-impl Cluster {
-    pub fn set_variables(
-        &mut self,
-        scope: Key,
-        variables: serde_json::Value,
-        local: bool,
-    ) -> Response {
-        let record = beegate_wire::record::VariableDocumentRecord {
-            scope_key: scope.0,
-            update_semantics: if local { "LOCAL" } else { "PROPAGATE" }.into(),
-            variables: document(variables),
-        };
-        self.call(partition_of(scope), CommandKind::SetVariables, Key::NONE, &record)
-    }
-
-    pub fn resolve(&mut self, incident: Key) -> Response {
-        let record = beegate_wire::record::IncidentRecord::default();
-        self.call(partition_of(incident), CommandKind::ResolveIncident, incident, &record)
-    }
-
-    pub fn suspend(&mut self, instance: Key) -> Response {
-        let record = beegate_wire::record::ProcessInstanceRecord::default();
-        let kind = CommandKind::SuspendProcessInstance;
-        self.call(partition_of(instance), kind, instance, &record)
-    }
-
-    pub fn resume(&mut self, instance: Key) -> Response {
-        let record = beegate_wire::record::ProcessInstanceRecord::default();
-        let kind = CommandKind::ResumeProcessInstance;
-        self.call(partition_of(instance), kind, instance, &record)
-    }
-
-    pub fn cancel(&mut self, instance: Key) -> Response {
-        let record = beegate_wire::record::ProcessInstanceRecord::default();
-        let kind = CommandKind::CancelProcessInstance;
-        self.call(partition_of(instance), kind, instance, &record)
-    }
-
-    pub fn throw(&mut self, job: Key, code: &str, variables: serde_json::Value) -> Response {
-        let record = JobRecord {
-            error_code: code.to_owned(),
-            variables: document(variables),
-            ..JobRecord::default()
-        };
-        self.call(partition_of(job), CommandKind::ThrowError, job, &record)
-    }
-}
-
-impl Cluster {
-    pub fn delete(&mut self, resource: Key) -> Response {
-        let record = beegate_wire::record::ResourceDeletionRecord {
-            resource_key: resource.0,
-            tenant_id: String::new(),
-            ..Default::default()
-        };
-        self.call(partition_of(resource), CommandKind::DeleteResource, resource, &record)
-    }
-}
-
 /// Helpers that do not wait for the cluster to become idle, which an endless loop never does.
 impl Cluster {
     pub fn tick(&mut self, partition: u16) {
@@ -591,9 +321,4 @@ impl Cluster {
         let request = self.send_raw(1, CommandKind::Deploy, &deployment(&[("p.bpmn", xml)]));
         done::<DeploymentRecord>(&self.replies.remove(&request).expect("a reply"));
     }
-}
-
-/// Encodes a record with one more property.
-pub fn with_property(record: &impl Record, name: &str, value: &impl Property) -> bytes::Bytes {
-    with_properties(&record.to_bytes(), &[(name, property_bytes(value))]).expect("a record")
 }
