@@ -84,6 +84,12 @@ impl Engine {
         self.records.clear();
     }
 
+    /// The number of events that were ever applied, which is the position of the last one.
+    #[must_use]
+    pub const fn position(&self) -> u64 {
+        self.state.position
+    }
+
     /// When the next [`Input::Tick`] is due by the caller's clock; `None` if nothing is scheduled.
     /// Work that is due immediately has the minimum time.
     #[must_use]

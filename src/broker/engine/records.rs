@@ -13,7 +13,7 @@ use super::task_records::TaskStep;
 use super::trigger_records::TriggerStep;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Trigger};
 use beegate_model::{Key, Millis};
-use beegate_wire::record::DecisionEvaluationRecord;
+use beegate_wire::record::{DecisionEvaluationRecord, Record as _};
 
 /// A change with its position and time.
 #[derive(Clone, Debug)]
@@ -326,6 +326,10 @@ fn collection_set(state: &State, key: Key, is_new: bool) -> Option<Change> {
 fn change(state: &State, event: &Event) -> Option<Change> {
     Some(match event {
         Event::DefinitionAdded { definition } => Change::ProcessDeployed(definition.clone()),
+        Event::DecisionEvaluated { key, record } => {
+            let record = Box::new(DecisionEvaluationRecord::from_bytes(record).ok()?);
+            Change::DecisionEvaluated { key: *key, record }
+        }
         Event::DefinitionDeleted { key } => Change::ProcessDeleted(*key),
         Event::ResourceAdded { resource } => Change::ResourceDeployed(resource.clone()),
         Event::ResourceDeleted { key } => Change::ResourceDeleted(*key),

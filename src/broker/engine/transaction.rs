@@ -4,12 +4,12 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 
 use super::api::{EngineConfig, Output, Response, StreamId};
-use super::records::{self, Change, Record};
+use super::records::{self, Record};
 use super::request::RequestId;
 use super::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use super::streams::Streams;
 use beegate_model::{Key, Millis, PartitionId};
-use beegate_wire::record::{DecisionEvaluationRecord, JobRecord};
+use beegate_wire::record::{DecisionEvaluationRecord, JobRecord, Record as _};
 
 /// Number of expression evaluation steps that cost as much as one engine step.
 const EVALUATION_STEPS_PER_STEP: usize = 256;
@@ -34,7 +34,7 @@ pub struct Transaction<'a> {
     left: Cell<usize>,
     events: Vec<Event>,
     records: &'a mut Vec<Record>,
-    evaluated: RefCell<Vec<(Key, DecisionEvaluationRecord)>>,
+    evaluated: RefCell<Vec<Event>>,
     out: &'a mut Vec<Output>,
     available: BTreeSet<String>,
     /// How many random numbers were drawn.
@@ -109,7 +109,9 @@ impl<'a> Transaction<'a> {
     /// Records a decision evaluation. It does not change the state.
     pub fn evaluated(&self, key: Key, record: &DecisionEvaluationRecord) {
         if self.config.keep_records {
-            self.evaluated.borrow_mut().push((key, record.clone()));
+            self.evaluated
+                .borrow_mut()
+                .push(Event::DecisionEvaluated { key, record: record.to_bytes() });
         }
     }
 
@@ -188,12 +190,8 @@ impl<'a> Transaction<'a> {
         if !steps.is_empty() {
             self.emit(Event::StepsPostponed { steps });
         }
-        let Self { available, out, now, events, records, evaluated, state, .. } = self;
-        records.extend(evaluated.into_inner().into_iter().map(|(key, record)| Record {
-            position: state.position,
-            at: now,
-            change: Change::DecisionEvaluated { key, record: Box::new(record) },
-        }));
+        self.evaluated.take().into_iter().for_each(|event| self.emit(event));
+        let Self { available, out, now, events, .. } = self;
         out.extend(available.into_iter().map(|job_type| Output::JobsAvailable { job_type }));
         EventBatch { at: now, events }
     }

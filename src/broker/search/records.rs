@@ -66,9 +66,9 @@ fn end_state(completed: bool) -> &'static str {
 type Ends = BTreeMap<Key, (Millis, &'static str)>;
 
 /// Indexes the records of a partition.
-pub fn write(database: &Connection, partition: PartitionId, records: Vec<Record>) -> Written {
+pub fn write(database: &Connection, partition: PartitionId, records: &[Record]) -> Written {
     let mut ends = Ends::new();
-    for record in &records {
+    for record in records {
         match &record.change {
             Change::ElementBegan(element_ref) => {
                 ends.insert(element_ref.key, (record.at, ""));
@@ -86,71 +86,71 @@ pub fn write(database: &Connection, partition: PartitionId, records: Vec<Record>
         }
     }
     ends.retain(|_, (_, state)| !state.is_empty());
-    records.into_iter().try_for_each(|record| write_one(database, partition, record, &ends))
+    records.iter().try_for_each(|record| write_one(database, partition, record, &ends))
 }
 
 fn write_one(
     database: &Connection,
     partition: PartitionId,
-    record: Record,
+    record: &Record,
     ends: &Ends,
 ) -> Written {
-    let Record { at, change, .. } = record;
-    match change {
-        Change::ProcessDeployed(definition) => process(database, &definition),
+    let at = record.at;
+    match &record.change {
+        Change::ProcessDeployed(definition) => process(database, definition),
         Change::ProcessDeleted(key) => {
-            Row::new(&PROCESS_DEFINITIONS, key).set("state", "DELETED").change(database)
+            Row::new(&PROCESS_DEFINITIONS, *key).set("state", "DELETED").change(database)
         }
-        Change::ResourceDeployed(it) => resource(database, &it),
+        Change::ResourceDeployed(it) => resource(database, it),
         Change::ResourceDeleted(_) => Ok(()),
         Change::ElementStepped { element_ref, intent } => match element_ref.element().kind {
-            ElementKind::IntermediateCatchEvent(_) if intent != "ELEMENT_ACTIVATED" => {
+            ElementKind::IntermediateCatchEvent(_) if *intent != "ELEMENT_ACTIVATED" => {
                 waits::remove(database, element_ref.key)
             }
             _ => Ok(()),
         },
-        Change::Awaited { element_ref, what } => waits::insert(database, &element_ref, &what),
+        Change::Awaited { element_ref, what } => waits::insert(database, element_ref, what),
         Change::ElementBegan(element_ref) => {
-            element_began(database, at, &element_ref, ends.get(&element_ref.key).copied())
+            element_began(database, at, element_ref, ends.get(&element_ref.key).copied())
         }
         Change::ElementEnded { element_ref, .. } if ends.contains_key(&element_ref.key) => Ok(()),
         Change::ElementEnded { element_ref, completed } => {
-            let state = end_state(completed);
+            let state = end_state(*completed);
             let table =
                 if element_ref.scope.is_none() { &PROCESS_INSTANCES } else { &ELEMENT_INSTANCES };
             Row::new(table, element_ref.key).set("endDate", at).set("state", state).change(database)
         }
-        Change::ElementMigrated(element_ref) => migrated(database, &element_ref),
+        Change::ElementMigrated(element_ref) => migrated(database, element_ref),
         Change::BusinessIdAssigned(element_ref) => Row::new(&PROCESS_INSTANCES, element_ref.key)
             .set("businessId", element_ref.names.as_deref().map(|names| &*names.business_id))
             .change(database),
         Change::Suspended { element_ref, resumed } => {
-            suspended(database, at, element_ref.key, resumed)
+            suspended(database, at, element_ref.key, *resumed)
         }
         Change::FlowTaken { scope, flow } => {
-            let id = &scope.definition.process.flow(flow).id;
+            let id = &scope.definition.process.flow(*flow).id;
             Row::new(&SEQUENCE_FLOWS, format!("{}_{id}", scope.process_instance))
-                .at(&scope)
+                .at(scope)
                 .set("elementId", &**id)
                 .put(database)
         }
-        Change::VariablesSet { scope, entries, .. } => variables(database, &scope, &entries),
-        Change::Job { job, step, .. } => job_changed(database, at, &job, step),
-        Change::Trigger(step) => started_by_message(database, partition, at, &step),
-        Change::UserTask(step) => user_task(database, at, &step),
+        Change::VariablesSet { scope, entries, .. } => variables(database, scope, entries),
+        Change::Job { job, step, .. } => job_changed(database, at, job, *step),
+        Change::Trigger(step) => started_by_message(database, partition, at, step),
+        Change::UserTask(step) => user_task(database, at, step),
         Change::Incident { incident, element_ref, resolved } => {
-            incident_changed(database, at, &incident, &element_ref, resolved)
+            incident_changed(database, at, incident, element_ref, *resolved)
         }
         Change::MessageAwaited { element_ref, wait } => {
-            message_awaited(database, &element_ref, &wait)
+            message_awaited(database, element_ref, wait)
         }
         Change::Subscription { subscription, state, message } => {
-            subscribed(database, at, &subscription, state)?;
+            subscribed(database, at, subscription, state)?;
             message.map_or(Ok(()), |message| {
-                correlated(database, partition, at, &subscription, message)
+                correlated(database, partition, at, subscription, message)
             })
         }
-        Change::DecisionEvaluated { key, record } => evaluated(database, key, at, &record),
+        Change::DecisionEvaluated { key, record } => evaluated(database, *key, at, record),
     }
 }
 

@@ -162,7 +162,7 @@ impl Writer {
             change.prepare_cached(position_sql)?.execute(params![partition.0, last])?;
             self.ended += records.iter().filter(|one| records::ends_instance(one)).count();
             self.elements += records.iter().filter(|one| records::ends_element(one)).count();
-            records::write(&change, partition, records)?;
+            records::write(&change, partition, &records)?;
         }
         change.commit()
     }

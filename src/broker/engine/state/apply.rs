@@ -14,7 +14,7 @@ impl State {
     pub fn apply(&mut self, event: Event) {
         self.position += 1;
         match event {
-            Event::KeyUsed { key } => self.keys.used(key),
+            Event::KeyUsed { key } | Event::DecisionEvaluated { key, .. } => self.keys.used(key),
             Event::ClockSet { key, pinned } => {
                 self.keys.used(key);
                 self.pinned_clock = pinned;

@@ -43,6 +43,13 @@ pub struct EventBatch {
 pub enum Event {
     /// A key was assigned that no entity stores.
     KeyUsed { key: Key },
+    /// Decisions were evaluated. The state stays as it is; searches and exporters need the result.
+    DecisionEvaluated {
+        /// The evaluation's key.
+        key: Key,
+        /// The encoded `DecisionEvaluationRecord`.
+        record: Bytes,
+    },
     /// The clock was pinned or reset.
     ClockSet {
         key: Key,
