@@ -113,6 +113,8 @@ command_kinds! {
     PinClock = Clock, clock::PIN, Progress since V8_6;
     /// Reset the brokers' clock to the system time.
     ResetClock = Clock, clock::RESET, Progress since V8_6;
+    /// Fire a timer before it is due. Only the embedded broker accepts this from clients.
+    TriggerTimer = Timer, timer::TRIGGER, Progress;
     /// Suspend a process instance.
     SuspendProcessInstance = ProcessInstance, process_instance::SUSPEND, Progress since V8_10;
     /// Resume a process instance.

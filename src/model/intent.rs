@@ -54,6 +54,8 @@ intents! {
     }
     /// CLOCK.
     clock { PIN = 0, PINNED = 1, RESET = 2, RESETTED = 3, }
+    /// TIMER.
+    timer { TRIGGER = 1, TRIGGERED = 2, }
     /// USER.
     user { DELETE = 4, }
     /// AUTHORIZATION.

@@ -25,6 +25,7 @@ mod deletion;
 mod element;
 mod engine;
 mod executor;
+mod explanation;
 mod incident;
 mod jobs;
 mod message;
@@ -54,12 +55,14 @@ pub use cluster_variables::ClusterVariables;
 pub use cluster_wide::{ClusterWide, TaskListener};
 pub use codec::{CodecError, Restoration, write as write_history};
 pub use engine::Engine;
+pub use explanation::{Cause, FlowChoice, Origin, Read, Trace};
 pub use message::partition_of_correlation_key;
 pub use records::{Awaited, Change, ElementRef, JobStep, Record};
 pub use request::RequestId;
 pub use state::{
-    Definition, Entries, Event, EventBatch, Incident, Job, JobState, ListenerEvent, MessageWait,
-    Name, PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription, UserTask,
+    Definition, Entries, Event, EventBatch, Incident, Job, JobState, ListenerEvent, Message,
+    MessageWait, Name, PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription,
+    UserTask,
 };
 pub use task_records::TaskStep;
 pub use trigger_records::TriggerStep;

@@ -5,9 +5,11 @@
 
 use std::sync::Arc;
 
+use super::explanation::{FlowChoice, Origin};
 use super::state::{
     ConditionWait, Definition, ElementInstance, Entity, Entries, Event, Incident, Job, JobState,
-    Labels, MessageWait, Part, Phase, Repetition, Resource, SignalWait, State, Subscription, Timer,
+    Labels, Message, MessageWait, Part, Phase, Repetition, Resource, SignalWait, State,
+    Subscription, Timer,
 };
 use super::task_records::TaskStep;
 use super::trigger_records::TriggerStep;
@@ -149,7 +151,18 @@ pub enum Change {
         entries: Entries,
         /// For each entry, whether it is new in the scope.
         are_new: Vec<bool>,
+        /// Where they come from.
+        origin: Box<Origin>,
     },
+    /// An exclusive or inclusive gateway evaluated its conditions.
+    GatewayEvaluated {
+        /// The gateway's instance.
+        element_ref: ElementRef,
+        /// Its outgoing flows.
+        choices: Vec<FlowChoice>,
+    },
+    /// A message that had to be correlated at once was rejected, because nothing waited for it.
+    MessageRejected(Box<Message>),
     /// A job changed.
     Job {
         /// The job.
@@ -238,7 +251,13 @@ impl State {
         }
     }
 
-    fn element_ref_of(&self, key: Key) -> Option<ElementRef> {
+    /// The origin of variables that are set now, as far as the state knows it.
+    fn origin(&self) -> Box<Origin> {
+        let next_key = Some(self.keys.key(self.keys.next_counter()));
+        Box::new(Origin { next_key, ..Origin::default() })
+    }
+
+    pub(crate) fn element_ref_of(&self, key: Key) -> Option<ElementRef> {
         Some(self.element_ref(self.elements.get(key)?))
     }
 
@@ -320,7 +339,8 @@ fn changed_collection(state: &State, event: &Event) -> Option<(Key, bool)> {
 fn collection_set(state: &State, key: Key, is_new: bool) -> Option<Change> {
     let (name, value) = state.loops.get(key)?.output()?;
     let entries = vec![(name.clone(), value)];
-    Some(Change::VariablesSet { scope: state.element_ref_of(key)?, entries, are_new: vec![is_new] })
+    let scope = state.element_ref_of(key)?;
+    Some(Change::VariablesSet { scope, entries, are_new: vec![is_new], origin: state.origin() })
 }
 
 fn change(state: &State, event: &Event) -> Option<Change> {
@@ -367,6 +387,7 @@ fn change(state: &State, event: &Event) -> Option<Change> {
                 scope: state.element_ref_of(*scope)?,
                 entries: entries.clone(),
                 are_new: entries.iter().map(is_new).collect(),
+                origin: state.origin(),
             }
         }
         Event::UserTaskCreated { .. }
@@ -504,7 +525,8 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
             Entity::Element(it) => Change::ElementBegan(state.element_ref(&it)),
             Entity::Variables(scope, entries) => {
                 let are_new = vec![true; entries.len()];
-                Change::VariablesSet { scope: state.element_ref_of(scope)?, entries, are_new }
+                let scope = state.element_ref_of(scope)?;
+                Change::VariablesSet { scope, entries, are_new, origin: Box::default() }
             }
             Entity::Loop(key, _) => collection_set(state, key, true)?,
             Entity::Job(job) => state.job_step(job, JobStep::Created),
@@ -533,6 +555,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
         })
     };
     let position = state.position;
-    let changes = state.entities().filter_map(change);
+    let triggers = TriggerStep::pending(state).map(|step| Change::Trigger(Box::new(step)));
+    let changes = state.entities().filter_map(change).chain(triggers);
     records.extend(changes.map(|change| Record { position, at, change }));
 }

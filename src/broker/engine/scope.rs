@@ -58,27 +58,32 @@ pub fn update(tx: &mut Transaction<'_>, scope: Key, update: VariableUpdate, entr
 
 /// Sets local variables of a scope.
 pub fn set_local(tx: &mut Transaction<'_>, scope: Key, entries: Entries) {
-    let affected = set(tx, scope, entries);
+    let affected = set(tx, scope, scope, entries);
     condition::check(tx, affected);
 }
 
 /// Sets each variable in the innermost enclosing scope that defines it, or else in the process.
-pub fn propagate(tx: &mut Transaction<'_>, scope: Key, mut entries: Entries) {
+pub fn propagate(tx: &mut Transaction<'_>, scope: Key, entries: Entries) {
+    propagate_from(tx, scope, scope, entries);
+}
+
+/// Like [`propagate`], for variables that the element instance `by` passes to a scope.
+pub fn propagate_from(tx: &mut Transaction<'_>, by: Key, scope: Key, mut entries: Entries) {
     let mut current = scope;
     let mut affected = Vec::new();
     while let Some(parent) = tx.state.elements.get(current).and_then(|element| element.scope) {
         let (here, above) =
             entries.into_iter().partition(|(name, _)| tx.state.has_local(current, name));
-        affected.extend(set(tx, current, here));
+        affected.extend(set(tx, by, current, here));
         entries = above;
         current = parent;
     }
-    affected.extend(set(tx, current, entries));
+    affected.extend(set(tx, by, current, entries));
     condition::check(tx, affected);
 }
 
 /// Stores the values that differ from the current ones, and returns the conditions that read them.
-fn set(tx: &mut Transaction<'_>, scope: Key, mut entries: Entries) -> Vec<ConditionWait> {
+fn set(tx: &mut Transaction<'_>, by: Key, scope: Key, mut entries: Entries) -> Vec<ConditionWait> {
     let is_unchanged =
         |(name, value): &(Name, Bytes)| own(tx.state, scope, name).as_ref() == Some(value);
     if entries.iter().any(is_unchanged) {
@@ -91,7 +96,7 @@ fn set(tx: &mut Transaction<'_>, scope: Key, mut entries: Entries) -> Vec<Condit
     }
     let names = entries.iter().map(|(name, _)| (name, tx.state.has_local(scope, name)));
     let affected = condition::affected(tx, scope, names);
-    tx.emit(Event::VariablesSet { scope, entries });
+    tx.emit_variables(by, Event::VariablesSet { scope, entries });
     affected
 }
 
@@ -99,6 +104,6 @@ fn set(tx: &mut Transaction<'_>, scope: Key, mut entries: Entries) -> Vec<Condit
 pub fn collect_output(tx: &mut Transaction<'_>, key: Key, index: usize, value: Bytes) {
     let name = tx.state.loops.get(key).and_then(|found| found.output_name());
     let affected = condition::affected(tx, key, name.map(|name| (name, true)).into_iter());
-    tx.emit(Event::LoopCollected { key, index, value });
+    tx.emit_variables(key, Event::LoopCollected { key, index, value });
     condition::check(tx, affected);
 }

@@ -4,11 +4,12 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 
 use super::api::{EngineConfig, Output, Response, StreamId};
-use super::records::{self, Record};
+use super::explanation::Cause;
+use super::records::{self, Change, Record};
 use super::request::RequestId;
 use super::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use super::streams::Streams;
-use beegate_model::{Key, Millis, PartitionId};
+use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{DecisionEvaluationRecord, JobRecord, Record as _};
 
 /// Number of expression evaluation steps that cost as much as one engine step.
@@ -24,6 +25,8 @@ pub struct Transaction<'a> {
     pub streams: &'a mut Streams,
     /// The time, possibly pinned.
     pub now: Millis,
+    /// The command, until its processor returns.
+    pub cause: Option<Cause>,
     next_counter: u64,
     steps: VecDeque<Step>,
     /// How many postponed steps this transaction may run before its own; `resumed` counts those it
@@ -35,6 +38,8 @@ pub struct Transaction<'a> {
     events: Vec<Event>,
     records: &'a mut Vec<Record>,
     evaluated: RefCell<Vec<Event>>,
+    /// The records that no event stands for.
+    explained: RefCell<Vec<Change>>,
     out: &'a mut Vec<Output>,
     available: BTreeSet<String>,
     /// How many random numbers were drawn.
@@ -58,6 +63,7 @@ impl<'a> Transaction<'a> {
             state,
             streams,
             now,
+            cause: None,
             next_counter,
             steps: VecDeque::new(),
             resuming: 0,
@@ -66,6 +72,7 @@ impl<'a> Transaction<'a> {
             events: Vec::new(),
             records,
             evaluated: RefCell::default(),
+            explained: RefCell::default(),
             out,
             available: BTreeSet::new(),
             draws: Cell::new(0),
@@ -112,6 +119,26 @@ impl<'a> Transaction<'a> {
             self.evaluated
                 .borrow_mut()
                 .push(Event::DecisionEvaluated { key, record: record.to_bytes() });
+        }
+    }
+
+    /// Adds a record that no event stands for.
+    pub fn explain(&self, change: impl FnOnce(&State) -> Option<Change>) {
+        if self.config.keep_records {
+            self.explained.borrow_mut().extend(change(self.state));
+        }
+    }
+
+    /// Emits an event that sets variables, and names the element instance `by` and the current
+    /// command as their origin.
+    pub fn emit_variables(&mut self, by: Key, event: Event) {
+        let first = self.records.len();
+        self.emit(event);
+        for record in &mut self.records[first..] {
+            if let Change::VariablesSet { origin, .. } = &mut record.change {
+                origin.element = setter(self.state, by, self.cause.as_ref());
+                origin.cause.clone_from(&self.cause);
+            }
         }
     }
 
@@ -191,8 +218,24 @@ impl<'a> Transaction<'a> {
             self.emit(Event::StepsPostponed { steps });
         }
         self.evaluated.take().into_iter().for_each(|event| self.emit(event));
-        let Self { available, out, now, events, .. } = self;
+        let Self { available, out, now, events, records, explained, state, .. } = self;
+        let record = |change| Record { position: state.position, at: now, change };
+        records.extend(explained.into_inner().into_iter().map(record));
         out.extend(available.into_iter().map(|job_type| Output::JobsAvailable { job_type }));
         EventBatch { at: now, events }
     }
+}
+
+/// The id of the element that sets variables. For a called process it is the call activity. A
+/// caller who sets variables directly does so without any element.
+fn setter(state: &State, by: Key, cause: Option<&Cause>) -> Option<String> {
+    let direct = [CommandKind::SetVariables, CommandKind::ModifyProcessInstance];
+    if cause.is_some_and(|cause| direct.contains(&cause.command)) {
+        return None;
+    }
+    let mut instance = state.elements.get(by)?;
+    if instance.scope.is_none() {
+        instance = state.elements.get(instance.caller?)?;
+    }
+    Some(instance.definition.process.element(instance.element).id.clone())
 }

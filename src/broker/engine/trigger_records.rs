@@ -66,6 +66,13 @@ impl TriggerStep {
         }
     }
 
+    /// The steps that created the pending timers and the buffered messages.
+    pub(crate) fn pending(state: &State) -> impl Iterator<Item = Self> {
+        let timers = state.timers.iter().filter_map(|timer| Self::timer(state, timer, "CREATED"));
+        let published = |it: &Message| Self::Message { intent: "PUBLISHED", message: it.clone() };
+        timers.chain(state.messages.iter().map(published))
+    }
+
     fn timer(state: &State, timer: &Timer, intent: &'static str) -> Option<Self> {
         let (definition, process_instance) = match state.elements.get(timer.owner) {
             Some(owner) => (&owner.definition, Some(owner.process_instance)),

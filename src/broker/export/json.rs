@@ -86,7 +86,7 @@ fn content(partition: PartitionId, at: Millis, change: &Change) -> Vec<Content> 
             value["flowScopeKey"] = scope.key.0.into();
             (value_type, intent, key, value)
         }
-        Change::VariablesSet { scope, entries, are_new } => {
+        Change::VariablesSet { scope, entries, are_new, .. } => {
             let variable = |((name, value), is_new): (&(Name, bytes::Bytes), &bool)| {
                 let key = variable_key(partition, scope.key, name);
                 let value = json!({
@@ -114,6 +114,8 @@ fn content(partition: PartitionId, at: Millis, change: &Change) -> Vec<Content> 
         Change::DecisionEvaluated { key, record } => decision(*key, record),
         Change::ProcessDeleted(_)
         | Change::ResourceDeleted(_)
+        | Change::GatewayEvaluated { .. }
+        | Change::MessageRejected(_)
         | Change::MessageAwaited { .. }
         | Change::Awaited { .. } => {
             return Vec::new();

@@ -16,6 +16,7 @@ mod change;
 mod cluster_variables;
 mod columns;
 mod directory;
+mod explain;
 mod filter;
 mod handle;
 mod http;

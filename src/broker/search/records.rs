@@ -6,6 +6,7 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 
 use beegate_bpmn::ElementKind;
 
+use super::explain::{gateways, messages, timers, variables};
 use super::row::Row;
 use super::tables::{
     CORRELATED_MESSAGES, DECISION_DEFINITIONS, DECISION_INSTANCES, DECISION_REQUIREMENTS,
@@ -14,7 +15,7 @@ use super::tables::{
 };
 use super::waits;
 use beegate_engine::{
-    Change, Definition, ElementRef, Entries, Incident, Job, JobState, JobStep, MessageWait, Record,
+    Change, Definition, ElementRef, Incident, Job, JobState, JobStep, MessageWait, Record,
     Resource, ResourceKind, Subscription, TaskStep, TriggerStep,
 };
 use beegate_feel::{Value, parse_due_date};
@@ -134,9 +135,19 @@ fn write_one(
                 .set("elementId", &**id)
                 .put(database)
         }
-        Change::VariablesSet { scope, entries, .. } => variables(database, scope, entries),
+        Change::VariablesSet { scope, entries, are_new, origin } => {
+            variables::write(database, at, scope, (entries, are_new), origin)
+        }
+        Change::GatewayEvaluated { element_ref, choices } => {
+            gateways::write(database, at, element_ref, choices)
+        }
+        Change::MessageRejected(message) => messages::rejected(database, at, message),
         Change::Job { job, step, .. } => job_changed(database, at, job, *step),
-        Change::Trigger(step) => started_by_message(database, partition, at, step),
+        Change::Trigger(step) => {
+            timers::write(database, step)?;
+            messages::write(database, at, step)?;
+            started_by_message(database, partition, at, step)
+        }
         Change::UserTask(step) => user_task(database, at, step),
         Change::Incident { incident, element_ref, resolved } => {
             incident_changed(database, at, incident, element_ref, *resolved)
@@ -147,6 +158,7 @@ fn write_one(
         Change::Subscription { subscription, state, message } => {
             subscribed(database, at, subscription, state)?;
             message.map_or(Ok(()), |message| {
+                messages::reached(database, message, subscription.process_instance)?;
                 correlated(database, partition, at, subscription, message)
             })
         }
@@ -329,24 +341,6 @@ fn suspended(database: &Connection, at: Millis, instance: Key, resumed: bool) ->
         .set("state", if resumed { "ACTIVE" } else { "SUSPENDED" })
         .set("suspendedDate", (!resumed).then_some(at))
         .change(database)
-}
-
-fn variables(database: &Connection, scope: &ElementRef, entries: &Entries) -> Written {
-    let mut insert = database.prepare_cached(
-        "INSERT INTO variables (scopeKey, name, value, processInstanceKey, tenantId) \
-         VALUES (?, ?, ?, ?, ?) ON CONFLICT (scopeKey, name) DO UPDATE SET value = excluded.value",
-    )?;
-    for (name, value) in entries {
-        let (scope_key, instance) = (scope.key.0, scope.process_instance.0);
-        insert.execute(params![
-            scope_key,
-            &*name.0,
-            json(value),
-            instance,
-            &*scope.definition.tenant
-        ])?;
-    }
-    Ok(())
 }
 
 fn job_changed(database: &Connection, at: Millis, job: &Job, step: JobStep) -> Written {

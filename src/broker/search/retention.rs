@@ -7,7 +7,9 @@ use super::tables::{ALL, AUXILIARY, of_instances};
 type Written = rusqlite::Result<()>;
 
 /// The tables with rows of an element instance, each with its key column. The elements come last.
-const OF_ELEMENTS: [(&str, &str); 9] = [
+const OF_ELEMENTS: [(&str, &str); 11] = [
+    ("gateway-evaluations", "elementInstanceKey"),
+    ("earlier-values", "scopeKey"),
     ("jobs", "elementInstanceKey"),
     ("incidents", "elementInstanceKey"),
     ("user-tasks", "elementInstanceKey"),

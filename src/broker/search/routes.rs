@@ -4,6 +4,7 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params};
 use serde_json::{Value as Json, json};
 
+use super::explain::{self, instance};
 use super::paging::{self, Rows};
 use super::query::{Condition, Failure, QueryResult};
 use super::request::{ApiRequest, ApiResponse};
@@ -63,6 +64,13 @@ fn search(database: &Connection, request: &ApiRequest, path: &[&str]) -> QueryRe
             found["authorizationsEnabled"] = false.into();
             return Ok(Some(found));
         }
+        ["published-messages", "search"] => {
+            return instance::messages(database, &request.body, None).map(Some);
+        }
+        ["process-instances", process, "missed-messages", "search"] => {
+            return instance::messages(database, &request.body, Some(key(process)?)).map(Some);
+        }
+        ["variable-changes", "search"] => explain::variables::changes(),
         [name, "search"] => match ALL.into_iter().find(|table| table.name == name) {
             Some(table) => Rows::of(table, Condition::new("1", [])),
             None => return Ok(None),
@@ -176,6 +184,12 @@ fn lookup(
         }
         ["process-instances", _, "statistics", "wait-states"] => {
             Some(ApiResponse::Json(waits::counts(database, number)?))
+        }
+        ["process-instances", _, "explanation"] => {
+            instance::explanation(database, number)?.map(ApiResponse::Json)
+        }
+        ["element-instances", _, "visible-variables"] => {
+            instance::variables_seen(database, number)?.map(ApiResponse::Json)
         }
         ["process-instances", _, "call-hierarchy"] => Some(ApiResponse::Json(callers(database, number)?)),
         _ => None,

@@ -1,6 +1,7 @@
 //! The search tables: one per collection of the REST API, with the API's names.
 
 use super::columns::{Column, Table, Visibility, date, flag, json, key, number, text};
+use super::explain::tables::{EARLIER_VALUES, GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
 use super::incidents;
 
 /// The root instance of a row's process instance.
@@ -116,6 +117,12 @@ pub static VARIABLES: Table = Table {
         key("processInstanceKey"),
         ROOT,
         text("tenantId"),
+        number("revision").visibility(Visibility::Never),
+        date("setDate").visibility(Visibility::Never),
+        text("setByElementId").visibility(Visibility::Never),
+        text("setByCommand").visibility(Visibility::Never),
+        text("setByCaller").visibility(Visibility::Never),
+        key("setBeforeKey").visibility(Visibility::Never),
     ],
     indices: &["processInstanceKey"],
 };
@@ -247,7 +254,7 @@ pub static MESSAGE_SUBSCRIPTIONS: Table = Table {
         text("inboundConnectorType").computed("NULL"),
         text("tenantId"),
     ],
-    indices: &["processInstanceKey", "elementInstanceKey"],
+    indices: &["processInstanceKey", "elementInstanceKey", "messageName, correlationKey"],
 };
 
 /// Correlated messages.
@@ -516,7 +523,7 @@ pub static MEMBERS: Table = Table {
 };
 
 /// All collections.
-pub static ALL: [&Table; 25] = [
+pub static ALL: [&Table; 28] = [
     &PROCESS_DEFINITIONS,
     &PROCESS_INSTANCES,
     &ELEMENT_INSTANCES,
@@ -542,11 +549,15 @@ pub static ALL: [&Table; 25] = [
     &TASK_LISTENERS,
     &CLUSTER_VARIABLES,
     &MEMBERS,
+    &GATEWAY_EVALUATIONS,
+    &TIMERS,
+    &MESSAGES,
 ];
 
 /// The auxiliary tables with their schemas: waits for timers, signals and conditions, waits for
-/// messages, and job failures.
-pub const AUXILIARY: [(&str, &str); 3] = [
+/// messages, job failures and earlier values of variables.
+pub const AUXILIARY: [(&str, &str); 4] = [
+    EARLIER_VALUES,
     (
         "awaited",
         "CREATE TABLE IF NOT EXISTS awaited (elementInstanceKey INTEGER PRIMARY KEY, processInstanceKey INTEGER,

@@ -149,6 +149,8 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         content(Kind::EvaluateConditional, conditionals::evaluate, conditionals::evaluated)),
     extra(Method::POST, "/v2/expression/evaluation", Body::Required,
         content(Kind::EvaluateExpression, expressions::evaluate, expressions::evaluated)),
+    extra(Method::POST, "/v2/timers/{timerKey}/trigger", Body::None,
+        Action::Plain(Plain::new(Kind::TriggerTimer, Target::Key))),
     extra(Method::GET, "/v2/resources/{resourceKey}", Body::None, resources::GET),
     extra(Method::GET, "/v2/resources/{resourceKey}/content", Body::None,
         Action::Content { binary: false }),

@@ -6,7 +6,8 @@ use super::outcome::{Outcome, Processed, check_size, event, reject};
 use crate::api::CommandInput;
 use crate::correlation;
 use crate::element;
-use crate::state::{Address, Message, entries};
+use crate::records::Change;
+use crate::state::{Address, Event, Message, entries};
 use crate::transaction::Transaction;
 use beegate_model::intent::message;
 use beegate_model::{Millis, RejectionType, ValueType};
@@ -60,12 +61,6 @@ pub fn correlate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed 
         name: record.name.as_str().into(),
         correlation_key: record.correlation_key.as_str().into(),
     };
-    let none_correlated = BTreeSet::new();
-    if correlation::candidates(tx, &address, &none_correlated).is_empty()
-        && element::ready_start_subscriptions(tx, &address, &none_correlated).is_empty()
-    {
-        return reject(RejectionType::NotFound, correlation::no_subscription(&address));
-    }
     let message = Message {
         key: tx.new_key(),
         address,
@@ -77,6 +72,16 @@ pub fn correlate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed 
         request: Some(command.request),
         business_id: BusinessIdRecord::from_bytes(&command.value)?.business_id,
     };
+    let (address, none) = (&message.address, &message.correlated);
+    if correlation::candidates(tx, address, none).is_empty()
+        && element::ready_start_subscriptions(tx, address, none).is_empty()
+    {
+        let reason = correlation::no_subscription(address);
+        // Its record needs a key.
+        tx.emit(Event::KeyUsed { key: message.key });
+        tx.explain(|_| Some(Change::MessageRejected(Box::new(message))));
+        return reject(RejectionType::NotFound, reason);
+    }
     correlation::publish(tx, message);
     Ok(Outcome::Held)
 }

@@ -25,6 +25,7 @@ mod resource;
 mod resource_files;
 mod signal;
 mod suspension;
+mod timer;
 mod user_task;
 mod variable;
 mod variables_scope;
@@ -32,6 +33,7 @@ mod variables_scope;
 use outcome::{Outcome, Processed, Refusal, reject};
 
 use super::api::{CommandInput, Response};
+use super::explanation::Cause;
 use super::overload;
 use super::transaction::Transaction;
 use beegate_model::{CommandKind, ErrorCode, RejectionType, ValueType};
@@ -39,7 +41,9 @@ use beegate_model::{CommandKind, ErrorCode, RejectionType, ValueType};
 /// Executes a command and responds to it.
 pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
     let request = command.request;
-    let response = match dispatch(tx, &command) {
+    let processed = dispatch(tx, &command);
+    tx.cause = None;
+    let response = match processed {
         Ok(Outcome::Held) => return,
         Ok(Outcome::Done(response)) => response,
         Err(refusal) => refused(command, refusal),
@@ -107,6 +111,7 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     if let Some(refusal) = overload::refuses(tx, *kind) {
         return Ok(Outcome::Done(refusal));
     }
+    tx.cause = Some(Cause { command: *kind, caller: None });
     match kind {
         CommandKind::Deploy => deployment::create(tx, command),
         CommandKind::FetchResource => resource::fetch(tx, command),
@@ -141,6 +146,7 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         CommandKind::SuspendProcessInstance => suspension::suspend(tx, command),
         CommandKind::ResumeProcessInstance => suspension::resume(tx, command),
         CommandKind::AssignBusinessId => business_id::assign(tx, command),
+        CommandKind::TriggerTimer => timer::fire(tx, command),
         // The engine has no identities, history or batch operations.
         newer => {
             let reason = format!(

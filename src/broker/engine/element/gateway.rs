@@ -1,7 +1,9 @@
 //! Selection of outgoing flows, forks and parallel joins.
 
 use super::context::{Context, Failure};
-use super::expression;
+use super::trace;
+use crate::explanation::FlowChoice;
+use crate::records::Change;
 use crate::state::{ElementInstance, IncidentKind};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Branching, Element, ElementKind, FlowIndex};
@@ -23,69 +25,84 @@ pub fn flows_to_take(tx: &Transaction<'_>, context: &Context) -> Result<Vec<Flow
     match &element.kind {
         // Like any element without outgoing flows, a gateway then ends its path.
         _ if element.outgoing.is_empty() => Ok(Vec::new()),
-        ElementKind::ExclusiveGateway(branching) => Ok(vec![first(tx, context, *branching)?]),
-        ElementKind::InclusiveGateway(branching) => every(tx, context, *branching),
+        ElementKind::ExclusiveGateway(branching) => choose(tx, context, *branching, first),
+        ElementKind::InclusiveGateway(branching) => choose(tx, context, *branching, every),
         // The triggered event was activated instead of the gateway's flows.
         ElementKind::EventBasedGateway => Ok(Vec::new()),
         _ => Ok(element.outgoing.clone()),
     }
 }
 
-/// Whether the condition of a flow is true; `None` without a condition. A non-boolean counts as
-/// false.
-fn holds(
-    tx: &Transaction<'_>,
-    context: &Context,
-    flow: FlowIndex,
-) -> Result<Option<bool>, Failure> {
-    match &context.definition.process.flow(flow).condition {
-        Some(condition) => {
-            let value = expression::value_after(tx, context.key, &[], condition)?;
-            Ok(Some(value.as_bool() == Some(true)))
-        }
-        None => Ok(None),
-    }
-}
-
-/// The first flow whose condition is true, or else the default flow. A flow without a condition is
-/// taken only if it is the only one.
-fn first(
+/// Evaluates the conditions of a gateway, selects its flows and records the choice. An exclusive
+/// gateway needs no condition after the first true one; they are evaluated for the record.
+fn choose(
     tx: &Transaction<'_>,
     context: &Context,
     branching: Branching,
-) -> Result<FlowIndex, Failure> {
-    let outgoing = &context.element().outgoing;
-    if let [only] = outgoing.as_slice()
-        && context.definition.process.flow(*only).condition.is_none()
-    {
-        return Ok(*only);
-    }
-    for flow in outgoing.iter().copied().filter(|flow| Some(*flow) != branching.default) {
-        if holds(tx, context, flow)? == Some(true) {
-            return Ok(flow);
-        }
-    }
-    branching.default.ok_or_else(no_flow)
-}
-
-/// All flows whose condition is true, or else the default flow.
-fn every(
-    tx: &Transaction<'_>,
-    context: &Context,
-    branching: Branching,
+    select: fn(&[Candidate]) -> Result<Vec<FlowIndex>, Failure>,
 ) -> Result<Vec<FlowIndex>, Failure> {
-    let outgoing = &context.element().outgoing;
-    let mut flows = Vec::new();
-    for flow in outgoing.iter().copied().filter(|flow| Some(*flow) != branching.default) {
-        if holds(tx, context, flow)?.unwrap_or(true) {
-            flows.push(flow);
+    let candidate = |flow: &FlowIndex| {
+        let is_default = Some(*flow) == branching.default;
+        let condition = context.definition.process.flow(*flow).condition.as_ref();
+        let evaluated = condition.filter(|_| !is_default);
+        let (is_true, trace) = evaluated.map(|it| trace::condition(tx, context.key, it)).unzip();
+        Candidate {
+            is_true,
+            choice: FlowChoice { flow: *flow, is_default, is_taken: false, trace },
+        }
+    };
+    let candidates: Vec<Candidate> = context.element().outgoing.iter().map(candidate).collect();
+    let taken = select(&candidates).and_then(|flows| match flows.is_empty() {
+        true => branching.default.map(|default| vec![default]).ok_or_else(no_flow),
+        false => Ok(flows),
+    });
+    let is_taken = |flow| taken.as_ref().is_ok_and(|taken| taken.contains(&flow));
+    let choices = candidates
+        .into_iter()
+        .map(|Candidate { choice, .. }| FlowChoice { is_taken: is_taken(choice.flow), ..choice });
+    tx.explain(|state| {
+        let element_ref = state.element_ref_of(context.key)?;
+        Some(Change::GatewayEvaluated { element_ref, choices: choices.collect() })
+    });
+    taken
+}
+
+/// An outgoing flow with its evaluated condition.
+struct Candidate {
+    choice: FlowChoice,
+    is_true: Option<bool>,
+}
+
+impl Candidate {
+    /// Whether its condition is true; `None` without one. A non-boolean counts as false.
+    fn holds(&self) -> Result<Option<bool>, Failure> {
+        match self.choice.trace.as_ref().map(|trace| &trace.result) {
+            Some(Err(failure)) => Err(Failure::new(IncidentKind::ExtractValue, failure.clone())),
+            _ => Ok(self.is_true),
         }
     }
-    match (flows.is_empty(), branching.default) {
-        (false, _) => Ok(flows),
-        (true, Some(default)) => Ok(vec![default]),
-        (true, None) => Err(no_flow()),
+}
+
+/// The first flow whose condition is true. A flow without a condition is taken only if it is the
+/// only one.
+fn first(candidates: &[Candidate]) -> Result<Vec<FlowIndex>, Failure> {
+    for candidate in candidates {
+        if candidate.holds()?.unwrap_or(candidates.len() == 1) {
+            return Ok(vec![candidate.choice.flow]);
+        }
     }
+    Ok(Vec::new())
+}
+
+/// All flows whose condition is true or absent, except the default flow.
+fn every(candidates: &[Candidate]) -> Result<Vec<FlowIndex>, Failure> {
+    let mut flows = Vec::new();
+    for candidate in candidates {
+        if candidate.holds()?.unwrap_or(!candidate.choice.is_default) {
+            flows.push(candidate.choice.flow);
+        }
+    }
+    Ok(flows)
 }
 
 fn no_flow() -> Failure {

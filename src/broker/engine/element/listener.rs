@@ -52,7 +52,7 @@ pub fn completed(tx: &mut Transaction<'_>, key: Key, event: ListenerEvent, varia
     match event {
         ListenerEvent::Start | ListenerEvent::BeforeAll => scope::set_local(tx, key, variables),
         ListenerEvent::End | ListenerEvent::Cancel | ListenerEvent::Task(_) => {
-            scope::propagate(tx, outside.unwrap_or(key), variables)
+            scope::propagate_from(tx, key, outside.unwrap_or(key), variables)
         }
     }
     match phase {

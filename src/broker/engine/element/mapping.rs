@@ -38,7 +38,7 @@ pub fn apply_outputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), 
         Value::from_msgpack(&mut Reader::new(&bytes)).ok()
     };
     let entries = evaluate(tx, context.key, outputs, existing)?;
-    scope::propagate(tx, target, entries);
+    scope::propagate_from(tx, context.key, target, entries);
     Ok(())
 }
 
@@ -54,7 +54,7 @@ pub fn store_results(tx: &mut Transaction<'_>, context: &Context, variables: Ent
         let carried = tx.state.variables.local(context.key);
         let carried: Entries = carried.map(|(n, v)| (n.clone(), v.clone())).collect();
         if let Some(target) = context.scope {
-            scope::propagate(tx, target, carried);
+            scope::propagate_from(tx, context.key, target, carried);
         }
     }
     scope::propagate(tx, context.key, variables);

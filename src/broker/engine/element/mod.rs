@@ -27,6 +27,7 @@ mod subscriptions;
 mod task_listener;
 mod throw_event;
 mod time;
+mod trace;
 mod user_task;
 mod user_task_migration;
 

@@ -161,6 +161,6 @@ pub fn propagate_output(tx: &mut Transaction<'_>, context: &Context) {
     };
     let name = name.clone();
     if let Some(value) = scope::own(tx.state, context.key, &name) {
-        scope::propagate(tx, target, vec![(name, value)]);
+        scope::propagate_from(tx, context.key, target, vec![(name, value)]);
     }
 }

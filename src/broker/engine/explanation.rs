@@ -1,0 +1,62 @@
+//! The facts that explain the engine's work to a developer. They are part of records only: they
+//! change no state and are not in the log, so replayed records lack them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use beegate_bpmn::FlowIndex;
+use beegate_model::{CommandKind, Key};
+
+/// The command that a transaction is executing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cause {
+    /// Its kind.
+    pub command: CommandKind,
+    /// The name of its caller, if authenticated.
+    pub caller: Option<Arc<str>>,
+}
+
+/// The origin of a variable's value.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Origin {
+    /// The id of the element that set it.
+    pub element: Option<String>,
+    /// The command that set it, or that made the element do so.
+    pub cause: Option<Cause>,
+    /// The partition's next key at that moment. Element instances from this key on started later.
+    pub next_key: Option<Key>,
+}
+
+/// An outgoing flow of an exclusive or inclusive gateway.
+#[derive(Clone, Debug)]
+pub struct FlowChoice {
+    /// The flow.
+    pub flow: FlowIndex,
+    /// Whether it is the gateway's default flow.
+    pub is_default: bool,
+    /// Whether the gateway took it.
+    pub is_taken: bool,
+    /// The evaluation of its condition, if it has one.
+    pub trace: Option<Trace>,
+}
+
+/// The evaluation of an expression.
+#[derive(Clone, Debug)]
+pub struct Trace {
+    /// The result as MsgPack, or the reason why the evaluation failed.
+    pub result: Result<Bytes, String>,
+    /// The variables that it read, in order.
+    pub reads: Vec<Read>,
+    /// FEEL's warnings.
+    pub warnings: Vec<String>,
+}
+
+/// A variable that an expression read.
+#[derive(Clone, Debug)]
+pub struct Read {
+    /// Its name.
+    pub name: String,
+    /// Its value as MsgPack; `None` if there is no such variable.
+    pub value: Option<Bytes>,
+}

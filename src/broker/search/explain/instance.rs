@@ -1,0 +1,99 @@
+//! The responses with explanations: all those of one process instance, and messages with reasons.
+
+use rusqlite::Connection;
+use rusqlite::types::Value;
+use serde_json::{Value as Json, json};
+
+use super::tables::{GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
+use super::{reasons, variables};
+use crate::search::paging::{self, Rows};
+use crate::search::query::{Condition, QueryResult};
+use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
+
+/// Maximum number of items of each kind in the explanation of an instance.
+const ITEMS_MAX: usize = 200;
+
+/// A message that reached nobody, and that shares its name or its correlation key with a
+/// subscription of the instance. With only the name in common, it must not predate the instance.
+const MISSED: &str = "t.reachedInstanceKey IS NULL AND EXISTS (\
+    SELECT 1 FROM \"message-subscriptions\" s JOIN \"process-instances\" p USING (processInstanceKey) \
+    WHERE s.processInstanceKey = ? AND s.tenantId = t.tenantId AND (s.correlationKey = t.correlationKey \
+      OR s.messageName = t.messageName AND s.messageSubscriptionState <> 'CORRELATED' \
+        AND t.publishDate BETWEEN p.startDate AND coalesce(p.endDate, t.publishDate)))";
+
+/// Searches published messages; with `process_instance`, those that it may have missed.
+///
+/// # Errors
+/// The request is invalid.
+pub fn messages(
+    database: &Connection,
+    body: &[u8],
+    process_instance: Option<i64>,
+) -> QueryResult<Json> {
+    let within = match process_instance {
+        Some(key) => Condition::new(MISSED, [Value::Integer(key)]),
+        None => Condition::new("1", []),
+    };
+    let rows = Rows::of(&MESSAGES, within);
+    let mut found = paging::search(database, paging::request(body)?, rows, false)?;
+    if let Json::Array(items) = &mut found["items"] {
+        reasons::add(database, items)?;
+    }
+    Ok(found)
+}
+
+/// All explanations of a process instance, oldest first; `None` if there is no such instance.
+///
+/// # Errors
+/// A database error.
+pub fn explanation(database: &Connection, key: i64) -> QueryResult<Option<Json>> {
+    if paging::one(database, &PROCESS_INSTANCES, Value::Integer(key))?.is_none() {
+        return Ok(None);
+    }
+    let newest = |fields: &[&str]| {
+        let sort = fields.iter().map(|field| json!({"field": field, "order": "DESC"}));
+        json!({"sort": Json::from_iter(sort), "page": {"limit": ITEMS_MAX}}).to_string()
+    };
+    let own = |rows: Rows<'_>, order: &[&str]| {
+        let within = Condition::new("t.processInstanceKey = ?", [Value::Integer(key)]);
+        let request = paging::request(newest(order).as_bytes())?;
+        paging::search(database, request, Rows { within, ..rows }, false).map(oldest_first)
+    };
+    let all = |table| Rows::of(table, Condition::new("1", []));
+    let by_evaluation = ["decisionEvaluationKey", "decisionEvaluationInstanceKey"];
+    let mut decisions = own(all(&DECISION_INSTANCES), &by_evaluation)?;
+    for item in decisions["items"].as_array_mut().into_iter().flatten() {
+        // Only a lookup has the inputs and rules.
+        let id = item["decisionEvaluationInstanceKey"].as_str().unwrap_or_default().to_owned();
+        *item = paging::one(database, &DECISION_INSTANCES, Value::Text(id))?.unwrap_or_default();
+    }
+    let missed = messages(database, newest(&["publishDate", "messageKey"]).as_bytes(), Some(key))?;
+    Ok(Some(json!({
+        "processInstanceKey": key.to_string(),
+        "gateways": own(all(&GATEWAY_EVALUATIONS), &["elementInstanceKey"])?,
+        "decisions": decisions,
+        "missedMessages": oldest_first(missed),
+        "timers": own(all(&TIMERS), &["dueDate"])?,
+        "variableChanges": own(variables::changes(), &["setDate", "revision", "variableKey"])?,
+    })))
+}
+
+/// The variables that an element instance saw; `None` if there is no such instance.
+///
+/// # Errors
+/// A database error.
+pub fn variables_seen(database: &Connection, key: i64) -> QueryResult<Option<Json>> {
+    for table in [&ELEMENT_INSTANCES, &PROCESS_INSTANCES] {
+        if paging::one(database, table, Value::Integer(key))?.is_some() {
+            return Ok(Some(variables::seen_by(database, key)?));
+        }
+    }
+    Ok(None)
+}
+
+/// Reverses a page of the newest items, and replaces its cursors with the total.
+fn oldest_first(mut page: Json) -> Json {
+    let mut items = page["items"].take();
+    items.as_array_mut().into_iter().for_each(|items| items.reverse());
+    json!({"items": items, "totalItems": page["page"]["totalItems"]})
+}

@@ -1,0 +1,198 @@
+//! The reason why a message reached no process instance. It is derived when it is requested,
+//! because a subscription that opens later changes it.
+//!
+//! A message and the subscriptions with its correlation key get their keys from one partition, so
+//! the keys order them in time.
+
+use std::collections::{BTreeSet, HashMap};
+
+use rusqlite::{Connection, OptionalExtension as _, Params, params};
+use serde_json::{Value as Json, json};
+
+use super::text;
+
+/// Maximum number of other correlation keys that a reason lists.
+const KEYS_MAX: i64 = 5;
+
+/// A message that reached nobody.
+struct Missed {
+    key: i64,
+    name: String,
+    correlation_key: String,
+    tenant: String,
+    published: i64,
+    had_time_to_live: bool,
+    is_buffered: bool,
+}
+
+/// The code of a reason, and its sentence.
+type Reason = (&'static str, String);
+
+/// Adds `reason` and `explanation` to items of `published-messages`. Both are null for a message
+/// that reached an instance.
+///
+/// # Errors
+/// A database error.
+pub fn add(database: &Connection, items: &mut [Json]) -> rusqlite::Result<()> {
+    let mut models = Models { database, names: HashMap::new() };
+    for item in items {
+        let key = item["messageKey"].as_str().and_then(|key| key.parse::<i64>().ok());
+        let reason = missed(database, key)?.map(|it| reason(&mut models, &it)).transpose()?;
+        let (code, sentence) = reason.unzip();
+        (item["reason"], item["explanation"]) = (json!(code), json!(sentence));
+    }
+    Ok(())
+}
+
+fn missed(database: &Connection, key: Option<i64>) -> rusqlite::Result<Option<Missed>> {
+    let sql = "SELECT messageKey, messageName, correlationKey, tenantId, publishDate, \
+        expiryDate IS NOT NULL, endOrder IS NULL FROM \"published-messages\" \
+        WHERE messageKey = ? AND reachedInstanceKey IS NULL";
+    let read = |row: &rusqlite::Row<'_>| {
+        Ok(Missed {
+            key: row.get(0)?,
+            name: row.get(1)?,
+            correlation_key: row.get(2)?,
+            tenant: row.get(3)?,
+            published: row.get(4)?,
+            had_time_to_live: row.get(5)?,
+            is_buffered: row.get(6)?,
+        })
+    };
+    database.prepare_cached(sql)?.query_row(params![key], read).optional()
+}
+
+fn reason(models: &mut Models<'_>, it: &Missed) -> rusqlite::Result<Reason> {
+    let database = models.database;
+    if let Some(reason) = by_same_key(database, it)? {
+        return Ok(reason);
+    }
+    let Missed { name, correlation_key, tenant, .. } = it;
+    let others = "SELECT DISTINCT correlationKey FROM \"message-subscriptions\" WHERE messageName = ? \
+        AND tenantId = ? AND correlationKey <> ? AND processInstanceKey IS NOT NULL \
+        AND (messageSubscriptionState = 'CREATED' OR lastUpdatedDate >= ?) LIMIT ?";
+    let keys =
+        texts(database, others, params![name, tenant, correlation_key, it.published, KEYS_MAX])?;
+    if !keys.is_empty() {
+        let keys = keys.iter().map(|key| format!("'{key}'")).collect::<Vec<_>>().join(", ");
+        let sentence = format!(
+            "No instance waits for '{name}' with the correlation key '{correlation_key}'. \
+             Instances have waited for it with other keys, such as {keys}."
+        );
+        return Ok(("OTHER_KEY", sentence));
+    }
+    let names = models.message_names(tenant)?;
+    if !names.contains(name) {
+        let similar = text::similar(name, names.iter().map(String::as_str));
+        let hint = similar.map(|other| format!(" Did you mean '{other}'?")).unwrap_or_default();
+        return Ok((
+            "NO_SUCH_NAME",
+            format!("No deployed process has a message named '{name}'.{hint}"),
+        ));
+    }
+    let waiting = format!("for '{name}' with the correlation key '{correlation_key}'");
+    Ok(match (it.is_buffered, it.had_time_to_live) {
+        (true, _) => {
+            ("BUFFERED", format!("No instance waits {waiting} yet. The message is buffered."))
+        }
+        (false, true) => {
+            ("EXPIRED", format!("The message expired before any instance waited {waiting}."))
+        }
+        (false, false) => (
+            "TOO_EARLY",
+            format!("No instance waited {waiting} yet, and the message had no time to live."),
+        ),
+    })
+}
+
+/// The reason that an instance with the message's name and correlation key gives, if there is one.
+fn by_same_key(database: &Connection, it: &Missed) -> rusqlite::Result<Option<Reason>> {
+    let instance = |sql: &str| {
+        let values = params![it.name, it.correlation_key, it.tenant, it.key, it.published];
+        let mut select = database.prepare_cached(sql)?;
+        let used = &values[..select.parameter_count()];
+        select.query_row(used, |row| row.get::<_, i64>(0)).optional()
+    };
+    let subscription = |rest: &str| {
+        instance(&format!(
+            "SELECT processInstanceKey FROM \"message-subscriptions\" s WHERE messageName = ?1 AND \
+             correlationKey = ?2 AND tenantId = ?3 AND processInstanceKey IS NOT NULL AND {rest}"
+        ))
+    };
+    let started = "SELECT c.processInstanceKey FROM \"correlated-message-subscriptions\" c \
+        JOIN \"process-instances\" p ON p.processInstanceKey = c.processInstanceKey \
+        WHERE c.messageName = ?1 AND c.correlationKey = ?2 AND c.correlationKey <> '' AND c.tenantId = ?3 \
+        AND c.elementInstanceKey IS NULL AND c.messageKey < ?4 AND coalesce(p.endDate, ?5) >= ?5";
+    if let Some(running) = instance(started)? {
+        let sentence = format!(
+            "The instance {running}, which a message with this correlation key started, was still \
+             running. A process has only one such instance at a time."
+        );
+        return Ok(Some(("ALREADY_RUNNING", sentence)));
+    }
+    let suspended = "messageSubscriptionKey < ?4 AND EXISTS (SELECT 1 FROM \"process-instances\" p \
+        WHERE p.processInstanceKey = s.processInstanceKey AND p.suspendedDate <= ?5)";
+    if let Some(key) = subscription(suspended)? {
+        return Ok(Some((
+            "SUSPENDED",
+            format!("The instance {key} waits for it, but is suspended."),
+        )));
+    }
+    if let Some(later) =
+        subscription("messageSubscriptionKey > ?4 ORDER BY messageSubscriptionKey")?
+        && !it.is_buffered
+    {
+        let (code, problem) = match it.had_time_to_live {
+            true => ("EXPIRED", "The message expired before"),
+            false => ("TOO_EARLY", "The message had no time to live, and was published before"),
+        };
+        return Ok(Some((code, format!("{problem} the instance {later} began to wait for it."))));
+    }
+    let earlier = subscription("messageSubscriptionKey < ?4 ORDER BY messageSubscriptionKey DESC")?;
+    Ok(earlier.map(|key| {
+        (
+            "TOO_LATE",
+            format!("The instance {key} had waited for such a message, but no longer did."),
+        )
+    }))
+}
+
+fn texts(database: &Connection, sql: &str, values: impl Params) -> rusqlite::Result<Vec<String>> {
+    database.prepare_cached(sql)?.query_map(values, |row| row.get(0))?.collect()
+}
+
+/// The message names of each tenant, read at most once per request.
+struct Models<'a> {
+    database: &'a Connection,
+    names: HashMap<String, BTreeSet<String>>,
+}
+
+impl Models<'_> {
+    /// The names in deployed processes, and those that expressions have produced.
+    fn message_names(&mut self, tenant: &str) -> rusqlite::Result<&BTreeSet<String>> {
+        if !self.names.contains_key(tenant) {
+            let subscribed =
+                "SELECT DISTINCT messageName FROM \"message-subscriptions\" WHERE tenantId = ?";
+            let mut names = BTreeSet::from_iter(texts(self.database, subscribed, [tenant])?);
+            // Older versions matter only while they have instances.
+            let models = "SELECT xml FROM \"process-definitions\" d WHERE tenantId = ?1 \
+                AND state = 'ACTIVE' AND instr(xml, 'messageRef') AND (processDefinitionKey IN \
+                  (SELECT max(processDefinitionKey) FROM \"process-definitions\" WHERE tenantId = ?1 \
+                   GROUP BY processDefinitionId) \
+                OR EXISTS (SELECT 1 FROM \"process-instances\" p \
+                  WHERE p.processDefinitionKey = d.processDefinitionKey AND p.state = 'ACTIVE'))";
+            for model in texts(self.database, models, [tenant])? {
+                names.extend(declared_names(&model).unwrap_or_default());
+            }
+            self.names.insert(tenant.to_owned(), names);
+        }
+        Ok(&self.names[tenant])
+    }
+}
+
+fn declared_names(model: &str) -> Option<Vec<String>> {
+    let document = beegate_xml::parse(model).ok()?;
+    let messages =
+        document.root_element().children().filter(|it| it.tag_name().name() == "message");
+    Some(messages.filter_map(|it| it.attribute("name")).map(str::to_owned).collect())
+}

@@ -1,0 +1,70 @@
+//! The tables of explanations.
+
+use crate::search::columns::{Table, Visibility, date, flag, json, key, number, text};
+
+/// The choice that each instance of an exclusive or inclusive gateway made.
+pub static GATEWAY_EVALUATIONS: Table = Table {
+    name: "gateway-evaluations",
+    key: "elementInstanceKey",
+    columns: &[
+        key("elementInstanceKey"),
+        key("processInstanceKey"),
+        key("processDefinitionKey"),
+        text("processDefinitionId"),
+        text("elementId"),
+        text("elementName"),
+        date("evaluationDate"),
+        json("flows"),
+        text("tenantId"),
+    ],
+    indices: &["processInstanceKey"],
+};
+
+/// Pending timers. That of a process's start event has no process instance.
+pub static TIMERS: Table = Table {
+    name: "timers",
+    key: "timerKey",
+    columns: &[
+        key("timerKey"),
+        key("processInstanceKey"),
+        key("elementInstanceKey"),
+        key("processDefinitionKey"),
+        text("processDefinitionId"),
+        text("elementId"),
+        text("elementName"),
+        date("dueDate"),
+        number("repetitions"),
+        text("tenantId"),
+    ],
+    indices: &["processInstanceKey"],
+};
+
+/// Buffered and recent messages.
+pub static MESSAGES: Table = Table {
+    name: "published-messages",
+    key: "messageKey",
+    columns: &[
+        key("messageKey"),
+        text("messageName"),
+        text("correlationKey"),
+        text("messageId"),
+        text("variables"),
+        date("publishDate"),
+        date("expiryDate"),
+        flag("isBuffered").computed("t.endOrder IS NULL"),
+        key("reachedInstanceKey"),
+        text("tenantId"),
+        number("endOrder").visibility(Visibility::Never),
+    ],
+    indices: &["endOrder"],
+};
+
+/// The values that variables had before their current one.
+pub const EARLIER_VALUES: (&str, &str) = (
+    "earlier-values",
+    "CREATE TABLE IF NOT EXISTS \"earlier-values\" (variableKey INTEGER, revision INTEGER,
+         scopeKey INTEGER, processInstanceKey INTEGER, value TEXT, isTruncated INTEGER, setDate INTEGER,
+         setByElementId TEXT, setByCommand TEXT, setByCaller TEXT, setBeforeKey INTEGER,
+         PRIMARY KEY (variableKey, revision)) STRICT;
+     CREATE INDEX IF NOT EXISTS \"earlier-values by instance\" ON \"earlier-values\" (processInstanceKey);",
+);
