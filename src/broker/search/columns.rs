@@ -5,8 +5,12 @@
 pub enum Kind {
     /// A key: a number that is a string in JSON.
     Key,
+    /// A key that the API defines as any string, so that one which is not a number is valid.
+    OpaqueKey,
     /// A string.
     Text,
+    /// A constant of an enumeration.
+    Constant(Constants),
     /// A number.
     Number,
     /// A boolean.
@@ -15,6 +19,26 @@ pub enum Kind {
     Date,
     /// A list or an object, stored as JSON.
     Json,
+}
+
+/// The constants of an enumeration, separated by spaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Constants(pub &'static str);
+
+impl Constants {
+    /// All constants.
+    pub fn all(self) -> impl Iterator<Item = &'static str> {
+        self.0.split(' ')
+    }
+
+    /// The constant with this name. Requests may write it in any case.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn parse(self, name: &str) -> Result<&'static str, String> {
+        let found = self.all().find(|constant| constant.eq_ignore_ascii_case(name));
+        found.ok_or_else(|| format!("'{name}' is not one of [{}]", self.0.replace(' ', ", ")))
+    }
 }
 
 /// The responses in which a column appears.
@@ -57,6 +81,16 @@ pub const fn text(name: &'static str) -> Column {
     column(Kind::Text, name)
 }
 
+/// A column for the key of a batch operation.
+pub const fn opaque_key(name: &'static str) -> Column {
+    column(Kind::OpaqueKey, name)
+}
+
+/// A column for the constants of an enumeration.
+pub const fn constant(name: &'static str, constants: Constants) -> Column {
+    column(Kind::Constant(constants), name)
+}
+
 /// A number column.
 pub const fn number(name: &'static str) -> Column {
     column(Kind::Number, name)
@@ -94,8 +128,8 @@ impl Column {
     #[must_use]
     pub fn schema(&self) -> String {
         let kind = match self.kind {
-            Kind::Text | Kind::Json => "TEXT",
-            Kind::Key | Kind::Number | Kind::Flag | Kind::Date => "INTEGER",
+            Kind::Text | Kind::Constant(_) | Kind::Json => "TEXT",
+            Kind::Key | Kind::OpaqueKey | Kind::Number | Kind::Flag | Kind::Date => "INTEGER",
         };
         format!("\"{}\" {kind}", self.name)
     }
@@ -125,6 +159,14 @@ impl Table {
     #[must_use]
     pub fn column(&self, name: &str) -> Option<&'static Column> {
         self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// The column for a sort field, which requests may write in any case. `key` is the table's key.
+    #[must_use]
+    pub fn sortable(&self, field: &str) -> Option<&'static Column> {
+        let field = if field.eq_ignore_ascii_case("key") { self.key } else { field };
+        let mut columns = self.columns.iter().filter(|it| it.visibility != Visibility::Never);
+        columns.find(|column| column.name.eq_ignore_ascii_case(field))
     }
 
     /// The columns that are not computed.

@@ -4,8 +4,13 @@ use rusqlite::types::Value;
 use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Kind, Table};
+use super::constants::{ELEMENT_STATE, TASK_EVENT};
 use super::incidents;
 use super::query::{Condition, Invalid, property};
+
+/// The operators that compare numbers, with their SQL.
+const SIGNS: [(&str, &str); 5] =
+    [("$eq", "="), ("$gt", ">"), ("$gte", ">="), ("$lt", "<"), ("$lte", "<=")];
 
 /// The condition for a filter.
 ///
@@ -39,9 +44,16 @@ pub fn required<'a>(filter: &'a Map<String, Json>, name: &str) -> Result<&'a Jso
 }
 
 fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid> {
-    if let ("tags", Json::Array(tags)) = (name, requested) {
-        let all = tags.iter().map(|tag| listed("t.tags", tag)).collect::<Result<Vec<_>, _>>()?;
-        return Ok(Condition::and(all));
+    if let ("tags", Json::Array(tags)) = (name, requested)
+        && table.column(name).is_some()
+    {
+        let all = tags.iter().map(|tag| listed("t.tags", Kind::Text, tag));
+        return Ok(Condition::and(all.collect::<Result<Vec<_>, _>>()?));
+    }
+    match (table.name, name) {
+        ("global-task-listeners", "eventTypes") => return event_types(requested),
+        ("cluster-variables", "metadata") => return metadata(requested),
+        _ => {}
     }
     if let Some(column) = table.column(name) {
         return property(&column.sql(), column.kind, requested);
@@ -50,8 +62,8 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         ("process-instances", "variables") => variables("t.processInstanceKey", requested),
         ("user-tasks", "processInstanceVariables") => variables("t.processInstanceKey", requested),
         ("user-tasks", "localVariables") => variables("t.elementInstanceKey", requested),
-        ("user-tasks", "candidateGroup") => listed("t.candidateGroups", requested),
-        ("user-tasks", "candidateUser") => listed("t.candidateUsers", requested),
+        ("user-tasks", "candidateGroup") => listed("t.candidateGroups", Kind::Text, requested),
+        ("user-tasks", "candidateUser") => listed("t.candidateUsers", Kind::Text, requested),
         (
             "process-instances",
             "elementId" | "elementInstanceState" | "hasElementInstanceIncident",
@@ -67,7 +79,7 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
             Ok(exists("jobs j", "j.processInstanceKey = t.processInstanceKey", left))
         }
         ("process-instances", "batchOperationId" | "batchOperationKey") => {
-            let operation = property("b.batchOperationKey", Kind::Key, requested)?;
+            let operation = property("b.batchOperationKey", Kind::OpaqueKey, requested)?;
             let joined = "b.processInstanceKey = t.processInstanceKey";
             Ok(exists("\"batch-operation-items\" b", joined, operation))
         }
@@ -80,6 +92,12 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         }
         ("decision-definitions", "isLatestVersion") => {
             latest(table, "decisionDefinitionId", requested)
+        }
+        ("authorizations", "resourceIds") => {
+            property("t.resourceId", Kind::Text, &json!({"$in": requested}))
+        }
+        ("authorizations", "resourcePropertyNames") => {
+            property("t.resourcePropertyName", Kind::Text, &json!({"$in": requested}))
         }
         _ => Err("there is no such property".to_owned()),
     }
@@ -98,7 +116,7 @@ fn of_one_element(table: &Table, filter: &Map<String, Json>) -> Result<Option<Co
     let incident = format!("({})", incidents::OF_ELEMENT);
     let names = [
         ("elementId", "t.elementId", Kind::Text),
-        ("elementInstanceState", "t.state", Kind::Text),
+        ("elementInstanceState", "t.state", Kind::Constant(ELEMENT_STATE)),
         ("hasElementInstanceIncident", &incident, Kind::Flag),
     ];
     let requested = names.into_iter().filter_map(|(name, sql, kind)| {
@@ -134,11 +152,60 @@ fn variables(scope: &str, requested: &Json) -> Result<Condition, Invalid> {
     Ok(Condition::and(all.iter().map(one).collect::<Result<Vec<_>, Invalid>>()?))
 }
 
+/// The condition that a listener has an event type for each of these filters.
+fn event_types(requested: &Json) -> Result<Condition, Invalid> {
+    let all = requested.as_array().ok_or("event types must be a list")?;
+    let all = all.iter().map(|one| listed("t.eventTypes", Kind::Constant(TASK_EVENT), one));
+    Ok(Condition::and(all.collect::<Result<Vec<_>, _>>()?))
+}
+
+/// The condition that the entries of a cluster variable's metadata match their filters. Values are
+/// strings or numbers, and a comparison holds only between values of one type.
+fn metadata(requested: &Json) -> Result<Condition, Invalid> {
+    let compare = |operator: &str, operand: &Json| {
+        let (test, value) = match (operator, operand) {
+            ("$eq", Json::String(text)) => ("m.value = ?".to_owned(), Value::Text(text.clone())),
+            (_, Json::Number(number)) => {
+                let sign = SIGNS.iter().find(|(name, _)| *name == operator);
+                let (_, sign) = sign.ok_or_else(|| format!("`{operator}` takes no number"))?;
+                let test = format!("m.type <> 'text' AND m.value {sign} ?");
+                (test, Value::Real(number.as_f64().unwrap_or_default()))
+            }
+            ("$like", _) => return property("m.value", Kind::Text, &json!({operator: operand})),
+            _ => return Err(format!("`{operator}` does not take the value {operand}")),
+        };
+        Ok(Condition::new(test, [value]))
+    };
+    let one = |name: &String, operator: &str, operand: &Json| {
+        let (negated, test) = match (operator, operand) {
+            ("$exists", Json::Bool(exists)) => (!exists, Condition::new("1", [])),
+            ("$neq", _) => (true, compare("$eq", operand)?),
+            ("$in", Json::Array(items)) if items.is_empty() => return Ok(Condition::new("1", [])),
+            ("$in", Json::Array(items)) => {
+                let any = items.iter().map(|item| compare("$eq", item));
+                (false, Condition::or(any.collect::<Result<Vec<_>, Invalid>>()?))
+            }
+            _ => (false, compare(operator, operand)?),
+        };
+        let named = Condition::new("m.key = ?", [Value::Text(name.clone())]);
+        let found = exists("json_each(t.metadataJson) m", "1", Condition::and([named, test]));
+        let not = if negated { "NOT " } else { "" };
+        Ok::<_, Invalid>(Condition::new(format!("{not}{}", found.sql), found.values))
+    };
+    let mut all = Vec::new();
+    for (name, filter) in requested.as_object().ok_or("metadata must be an object")? {
+        for (operator, operand) in filter.as_object().ok_or("an entry requires operators")? {
+            all.push(one(name, operator, operand)?);
+        }
+    }
+    Ok(Condition::and(all))
+}
+
 /// The condition that a list contains a matching item. The negative operators hold if no item
 /// matches their opposite, and so also for an empty list.
-fn listed(list: &str, requested: &Json) -> Result<Condition, Invalid> {
+fn listed(list: &str, kind: Kind, requested: &Json) -> Result<Condition, Invalid> {
     let any = |requested: &Json| {
-        let item = property("l.value", Kind::Text, requested)?;
+        let item = property("l.value", kind, requested)?;
         Ok::<_, Invalid>(exists(&format!("json_each({list}) l"), "1", item))
     };
     let Json::Object(operators) = requested else { return any(requested) };

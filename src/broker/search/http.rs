@@ -64,8 +64,10 @@ async fn respond(
 ) -> Response<Full<Bytes>> {
     let path = request.uri().path().strip_prefix(secret);
     let Some(path) = path.and_then(|path| path.strip_prefix("/v2/")).map(str::to_owned) else {
-        return problem(404, "NOT_FOUND", "There is no such path");
+        return problem_at("/", 404, "NOT_FOUND", "There is no such path");
     };
+    let instance = format!("/v2/{path}");
+    let problem = |status, title: &str, detail: &str| problem_at(&instance, status, title, detail);
     let query = request.uri().query().unwrap_or_default();
     let query = query.split('&').filter_map(|one| one.split_once('='));
     let query = query.map(|(name, value)| (name.to_owned(), decode_parameter(value))).collect();
@@ -92,7 +94,7 @@ async fn respond(
         Some(ApiResponse::Json(json)) => response(200, "application/json", json.to_string()),
         Some(ApiResponse::Created(json)) => response(201, "application/json", json.to_string()),
         Some(ApiResponse::Xml(xml)) => response(200, "text/xml", xml),
-        Some(ApiResponse::Nothing) => response(204, "application/json", String::new()),
+        Some(ApiResponse::Nothing) => no_content(),
         Some(ApiResponse::Problem(status, title, detail)) => problem(status, title, &detail),
         None => problem(503, "UNAVAILABLE", "The embedded broker is shutting down"),
     }
@@ -103,14 +105,22 @@ fn decode_parameter(value: &str) -> String {
     percent_decode_str(&value.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
-fn problem(status: u16, title: &str, detail: &str) -> Response<Full<Bytes>> {
+fn problem_at(path: &str, status: u16, title: &str, detail: &str) -> Response<Full<Bytes>> {
     let body = serde_json::json!({
         "type": "about:blank",
         "title": title,
         "status": status,
         "detail": detail,
+        "instance": path,
     });
     response(status, "application/problem+json", body.to_string())
+}
+
+/// A 204. It has no media type, because clients would parse the empty body as that type.
+fn no_content() -> Response<Full<Bytes>> {
+    let mut response = Response::default();
+    *response.status_mut() = http::StatusCode::NO_CONTENT;
+    response
 }
 
 fn response(status: u16, kind: &'static str, body: String) -> Response<Full<Bytes>> {

@@ -10,12 +10,15 @@
 //! acknowledged before it began. With a data directory the tables are in `search.db`. A partition
 //! that is missing from that file publishes its whole state at startup.
 
+mod addressed;
 mod batches;
 mod caller;
 mod change;
 mod cluster_variables;
 mod columns;
+mod constants;
 mod directory;
+mod directory_tables;
 mod explain;
 mod filter;
 mod handle;

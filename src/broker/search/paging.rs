@@ -174,7 +174,7 @@ fn page(
 fn to_json(kind: Kind, value: Value) -> Json {
     match (kind, value) {
         (_, Value::Null | Value::Real(_) | Value::Blob(_)) => Json::Null,
-        (Kind::Key, Value::Integer(key)) => key.to_string().into(),
+        (Kind::Key | Kind::OpaqueKey, Value::Integer(key)) => key.to_string().into(),
         (Kind::Flag, Value::Integer(is)) => (is != 0).into(),
         (Kind::Date, Value::Integer(at)) => {
             jiff::Timestamp::from_millisecond(at).map_or(Json::Null, |at| format!("{at:.3}").into())

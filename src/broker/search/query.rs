@@ -6,7 +6,7 @@ use rusqlite::types::Value;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
-use super::columns::{Kind, Table, Visibility};
+use super::columns::{Kind, Table};
 
 /// The default page size.
 const PAGE: i64 = 100;
@@ -119,10 +119,16 @@ impl Condition {
 fn value(kind: Kind, json: &Json) -> Result<Value, Invalid> {
     let invalid = || format!("the value {json} has the wrong type");
     Ok(match (kind, json) {
-        (Kind::Key | Kind::Number, Json::Number(number)) => {
+        (Kind::Key | Kind::OpaqueKey | Kind::Number, Json::Number(number)) => {
             Value::Integer(number.as_i64().ok_or_else(invalid)?)
         }
         (Kind::Key, Json::String(text)) => Value::Integer(text.parse().map_err(|_| invalid())?),
+        (Kind::OpaqueKey, Json::String(text)) => {
+            text.parse().map_or_else(|_| Value::Text(text.clone()), Value::Integer)
+        }
+        (Kind::Constant(constants), Json::String(name)) => {
+            Value::Text(constants.parse(name)?.to_owned())
+        }
         (Kind::Text | Kind::Json, Json::String(text)) => Value::Text(text.clone()),
         (Kind::Flag, Json::Bool(is)) => Value::Integer((*is).into()),
         (Kind::Date, Json::String(text)) => {
@@ -225,11 +231,10 @@ impl SearchRequest {
         let mut columns = Vec::new();
         for Sort { field, order } in self.sort.take().unwrap_or_default() {
             let column =
-                table.column(&field).filter(|column| column.visibility != Visibility::Never);
-            let column = column.ok_or_else(|| format!("cannot sort by `{field}`"))?;
+                table.sortable(&field).ok_or_else(|| format!("cannot sort by `{field}`"))?;
             let descending = match order.as_deref().unwrap_or("ASC") {
-                "ASC" | "asc" => false,
-                "DESC" | "desc" => true,
+                order if order.eq_ignore_ascii_case("ASC") => false,
+                order if order.eq_ignore_ascii_case("DESC") => true,
                 other => return Err(format!("the order must be ASC or DESC, not `{other}`")),
             };
             columns.push((column.sql(), descending));

@@ -1,9 +1,11 @@
 //! Routing of REST requests to queries on the search tables.
 
+use percent_encoding::percent_decode_str;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params};
 use serde_json::{Value as Json, json};
 
+use super::addressed::Addressed;
 use super::explain::{self, instance};
 use super::paging::{self, Rows};
 use super::query::{Condition, Failure, QueryResult};
@@ -37,15 +39,23 @@ pub fn respond(database: &Connection, request: &ApiRequest) -> ApiResponse {
 }
 
 fn route(database: &Connection, request: &ApiRequest) -> QueryResult<Option<ApiResponse>> {
-    let path: Vec<&str> = request.path.split('/').collect();
-    match (request.is_write, path.last()) {
+    let decode = |segment| percent_decode_str(segment).decode_utf8_lossy();
+    let segments: Vec<_> = request.path.split('/').map(decode).collect();
+    let path: Vec<&str> = segments.iter().map(AsRef::as_ref).collect();
+    let addressed = Addressed::parse(&path, request.is_write)?;
+    let response = match (request.is_write, path.last()) {
         (false, _) => lookup(database, request, &path),
         (true, Some(&"search")) => Ok(search(database, request, &path)?.map(ApiResponse::Json)),
         (true, _) if path.contains(&"statistics") => {
             Ok(statistics::respond(database, request, &path)?.map(ApiResponse::Json))
         }
         (true, _) => change(database, request, &path),
-    }
+    }?;
+    let Some(addressed) = addressed else { return Ok(response) };
+    Ok(Some(match response {
+        Some(response) if !addressed.is_missing(database, &response)? => response,
+        _ => ApiResponse::Problem(404, "NOT_FOUND", addressed.not_found()),
+    }))
 }
 
 fn key(text: &str) -> Result<i64, String> {

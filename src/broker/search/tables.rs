@@ -1,8 +1,15 @@
 //! The search tables: one per collection of the REST API, with the API's names.
 
-use super::columns::{Column, Table, Visibility, date, flag, json, key, number, text};
+use super::columns::{
+    Column, Table, Visibility, constant, date, flag, json, key, number, opaque_key, text,
+};
 use super::explain::tables::{EARLIER_VALUES, GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
-use super::incidents;
+use super::{constants, incidents};
+
+pub use super::directory_tables::{
+    AUTHORIZATIONS, CLUSTER_VARIABLES, GROUPS, MAPPING_RULES, MEMBERS, ROLES, TASK_LISTENERS,
+    TENANTS, USERS,
+};
 
 /// The root instance of a row's process instance.
 pub const ROOT: Column = key("rootProcessInstanceKey").computed(
@@ -39,7 +46,7 @@ pub static PROCESS_DEFINITIONS: Table = Table {
         text("versionTag"),
         text("tenantId"),
         flag("hasStartForm"),
-        text("state"),
+        constant("state", constants::DEFINITION_STATE),
         text("startForm").visibility(Visibility::Never),
         text("xml").visibility(Visibility::Never),
     ],
@@ -59,7 +66,7 @@ pub static PROCESS_INSTANCES: Table = Table {
         key("processDefinitionKey"),
         date("startDate"),
         date("endDate"),
-        text("state"),
+        constant("state", constants::INSTANCE_STATE),
         flag("hasIncident").computed(incidents::OF_PROCESS),
         text("tenantId"),
         key("parentProcessInstanceKey"),
@@ -91,8 +98,8 @@ pub static ELEMENT_INSTANCES: Table = Table {
         date("endDate"),
         text("elementId"),
         text("elementName"),
-        text("type"),
-        text("state"),
+        constant("type", constants::ELEMENT_TYPE),
+        constant("state", constants::ELEMENT_STATE),
         flag("hasIncident").computed(incidents::OF_ELEMENT),
         key("incidentKey").computed(
             "SELECT i.incidentKey FROM incidents i WHERE i.state = 'ACTIVE' AND \
@@ -135,9 +142,9 @@ pub static JOBS: Table = Table {
         key("jobKey"),
         text("type"),
         text("worker"),
-        text("state"),
-        text("kind"),
-        text("listenerEventType"),
+        constant("state", constants::JOB_STATE),
+        constant("kind", constants::JOB_KIND),
+        constant("listenerEventType", constants::LISTENER_EVENT),
         number("retries"),
         flag("isDenied"),
         text("deniedReason"),
@@ -170,10 +177,10 @@ pub static INCIDENTS: Table = Table {
     key: "incidentKey",
     columns: &[
         key("incidentKey"),
-        text("errorType"),
+        constant("errorType", constants::ERROR_TYPE),
         text("errorMessage"),
         date("creationTime"),
-        text("state"),
+        constant("state", constants::INCIDENT_STATE),
         text("processDefinitionId"),
         key("processDefinitionKey"),
         key("processInstanceKey"),
@@ -194,7 +201,7 @@ pub static USER_TASKS: Table = Table {
     columns: &[
         key("userTaskKey"),
         text("name"),
-        text("state"),
+        constant("state", constants::TASK_STATE),
         text("assignee"),
         text("elementId"),
         key("elementInstanceKey"),
@@ -233,12 +240,13 @@ pub static MESSAGE_SUBSCRIPTIONS: Table = Table {
         ROOT,
         AWAITED_BY,
         key("elementInstanceKey"),
-        text("messageSubscriptionState"),
+        constant("messageSubscriptionState", constants::SUBSCRIPTION_STATE),
         date("lastUpdatedDate"),
         text("messageName"),
         text("correlationKey"),
         BUSINESS_ID,
-        text("messageSubscriptionType").computed("'PROCESS_EVENT'"),
+        constant("messageSubscriptionType", constants::SUBSCRIPTION_TYPE)
+            .computed("'PROCESS_EVENT'"),
         text("processDefinitionName").computed(
             "SELECT p.processDefinitionName FROM \"process-instances\" p \
              WHERE p.processInstanceKey = t.processInstanceKey",
@@ -322,13 +330,13 @@ pub static DECISION_INSTANCES: Table = Table {
     columns: &[
         text("decisionEvaluationInstanceKey"),
         key("decisionEvaluationKey"),
-        text("state"),
+        constant("state", constants::DECISION_STATE),
         date("evaluationDate"),
         text("evaluationFailure"),
         text("decisionDefinitionId"),
         text("decisionDefinitionName"),
         number("decisionDefinitionVersion"),
-        text("decisionDefinitionType"),
+        constant("decisionDefinitionType", constants::DECISION_TYPE),
         text("result"),
         key("decisionDefinitionKey"),
         key("rootDecisionDefinitionKey"),
@@ -374,15 +382,16 @@ pub static BATCH_OPERATIONS: Table = Table {
     name: "batch-operations",
     key: "batchOperationKey",
     columns: &[
-        key("batchOperationKey"),
-        text("state"),
-        text("batchOperationType"),
-        text("operationType")
+        opaque_key("batchOperationKey"),
+        constant("state", constants::BATCH_STATE),
+        constant("batchOperationType", constants::BATCH_TYPE),
+        constant("operationType", constants::BATCH_TYPE)
             .computed("t.batchOperationType")
             .visibility(Visibility::SortAndFilter),
         date("startDate"),
         date("endDate"),
-        text("actorType").computed("iif(t.actorId IS NULL, 'UNKNOWN', 'USER')"),
+        constant("actorType", constants::ACTOR_TYPE)
+            .computed("iif(t.actorId IS NULL, 'UNKNOWN', 'USER')"),
         text("actorId"),
         number("operationsTotalCount"),
         number("operationsFailedCount").computed(
@@ -406,120 +415,16 @@ pub static BATCH_OPERATION_ITEMS: Table = Table {
     key: "place",
     columns: &[
         text("place").visibility(Visibility::Never),
-        text("operationType"),
-        key("batchOperationKey"),
+        constant("operationType", constants::BATCH_TYPE),
+        opaque_key("batchOperationKey"),
         key("itemKey"),
         key("processInstanceKey"),
         key("rootProcessInstanceKey"),
-        text("state"),
+        constant("state", constants::BATCH_ITEM_STATE),
         date("processedDate"),
         text("errorMessage"),
     ],
     indices: &["batchOperationKey, state", "processInstanceKey"],
-};
-
-/// Users.
-pub static USERS: Table = Table {
-    name: "users",
-    key: "username",
-    columns: &[text("username"), text("name"), text("email")],
-    indices: &[],
-};
-
-/// Groups.
-pub static GROUPS: Table = Table {
-    name: "groups",
-    key: "groupId",
-    columns: &[text("groupId"), text("name"), text("description")],
-    indices: &[],
-};
-
-/// Roles.
-pub static ROLES: Table = Table {
-    name: "roles",
-    key: "roleId",
-    columns: &[text("roleId"), text("name"), text("description")],
-    indices: &[],
-};
-
-/// Tenants.
-pub static TENANTS: Table = Table {
-    name: "tenants",
-    key: "tenantId",
-    columns: &[text("tenantId"), text("name"), text("description")],
-    indices: &[],
-};
-
-/// Mapping rules.
-pub static MAPPING_RULES: Table = Table {
-    name: "mapping-rules",
-    key: "mappingRuleId",
-    columns: &[text("mappingRuleId"), text("claimName"), text("claimValue"), text("name")],
-    indices: &[],
-};
-
-/// Authorizations.
-pub static AUTHORIZATIONS: Table = Table {
-    name: "authorizations",
-    key: "authorizationKey",
-    columns: &[
-        key("authorizationKey"),
-        text("ownerId"),
-        text("ownerType"),
-        text("resourceType"),
-        text("resourceId"),
-        text("resourcePropertyName"),
-        json("permissionTypes"),
-    ],
-    indices: &["ownerId"],
-};
-
-/// Global task listeners.
-pub static TASK_LISTENERS: Table = Table {
-    name: "global-task-listeners",
-    key: "id",
-    columns: &[
-        text("id"),
-        text("type"),
-        number("retries"),
-        json("eventTypes"),
-        flag("afterNonGlobal"),
-        number("priority"),
-        text("source"),
-    ],
-    indices: &[],
-};
-
-/// Global and tenant-scoped cluster variables.
-pub static CLUSTER_VARIABLES: Table = Table {
-    name: "cluster-variables",
-    key: "place",
-    columns: &[
-        text("place").visibility(Visibility::Never),
-        text("name"),
-        text("value"),
-        flag("isTruncated").computed("length(t.value) > 8191"),
-        text("scope"),
-        text("tenantId"),
-        text("kind").computed("'JSON'"),
-        text("metadataJson").visibility(Visibility::Never),
-        json("metadata").computed("coalesce(t.metadataJson, '{}')"),
-    ],
-    indices: &[],
-};
-
-/// Memberships in groups, roles and tenants.
-pub static MEMBERS: Table = Table {
-    name: "members",
-    key: "place",
-    columns: &[
-        text("place"),
-        text("ownerType"),
-        text("ownerId"),
-        text("entityType"),
-        text("entityId"),
-    ],
-    indices: &["ownerType, ownerId", "entityType, entityId"],
 };
 
 /// All collections.

@@ -5,7 +5,8 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, params};
 use serde_json::{Value as Json, json};
 
-use super::columns::{Table, Visibility, derived, json as list, key, text};
+use super::columns::{Table, Visibility, constant, derived, json as list, key, text};
+use super::constants::{ELEMENT_TYPE, WAIT_TYPE};
 use super::paging::Rows;
 use super::query::{Condition, QueryResult};
 use super::tables::ROOT;
@@ -16,12 +17,12 @@ static WAIT_STATES: Table = derived(
     "place",
     &[
         text("place").visibility(Visibility::Never),
-        text("waitStateType").visibility(Visibility::Never),
+        constant("waitStateType", WAIT_TYPE).visibility(Visibility::Never),
         ROOT,
         key("processInstanceKey"),
         key("elementInstanceKey"),
         text("elementId"),
-        text("elementType"),
+        constant("elementType", ELEMENT_TYPE),
         text("tenantId"),
         text("bpmnProcessId"),
         list("details"),

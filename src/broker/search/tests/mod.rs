@@ -2,6 +2,7 @@
 
 mod batches;
 mod combinations;
+mod requests;
 mod statistics;
 mod tenants;
 mod waits;
@@ -263,10 +264,13 @@ fn every_search_and_filter_produces_valid_sql() {
     for table in tables::ALL {
         for column in table.columns {
             let wanted = match column.kind {
-                columns::Kind::Key | columns::Kind::Number => json!({"$in": [1, 2], "$gte": 1}),
+                columns::Kind::Key | columns::Kind::OpaqueKey | columns::Kind::Number => {
+                    json!({"$in": [1, 2], "$gte": 1})
+                }
                 columns::Kind::Text => json!({"$like": "a*", "$notIn": ["b"]}),
                 columns::Kind::Flag => json!(true),
                 columns::Kind::Date => json!({"$lt": "2027-01-15T08:00:03Z", "$exists": true}),
+                columns::Kind::Constant(constants) => json!(constants.all().next()),
                 columns::Kind::Json => continue,
             };
             let sort: Json = match column.visibility {
