@@ -18,6 +18,7 @@ use super::input::Input;
 use super::jobs_body::JobsBody;
 use super::json::{Object, Style, object};
 use super::library;
+use super::markdown;
 use super::media::{self, ResponseFormat};
 use super::multipart::Part;
 use super::plain::Plain;
@@ -148,6 +149,13 @@ impl Call<'_> {
             Action::OpenApi => {
                 let document = self.frontend.openapi.clone();
                 Ok(HttpResponse::Ok().content_type(media::JSON).body(document))
+            }
+            Action::Markdown => {
+                let html = markdown::to_html(&self.body)?;
+                self.json(|fields| {
+                    fields.string("html", &html);
+                    Ok(())
+                })
             }
             Action::Status => {
                 let healthy = v2::topology::any_healthy_leader(&self.gateway().view());

@@ -82,6 +82,8 @@ pub(super) enum Action {
     Fleet,
     /// Returns the OpenAPI document.
     OpenApi,
+    /// Converts Markdown to HTML for the web page.
+    Markdown,
     /// Forwards the request to the cluster's REST API.
     Forward { changes: bool },
     /// Always fails as a bad request with this detail, as the JVM gateway does.
@@ -131,6 +133,7 @@ impl Endpoint {
             | Action::CurrentUser
             | Action::Fleet
             | Action::OpenApi
+            | Action::Markdown
             | Action::Refuse(_) => CallKind::State,
         }
     }
@@ -139,7 +142,11 @@ impl Endpoint {
     pub(super) fn is_per_physical_tenant(&self) -> bool {
         let of_default = matches!(
             self.action,
-            Action::Documents(_) | Action::Status | Action::Fleet | Action::OpenApi
+            Action::Documents(_)
+                | Action::Status
+                | Action::Fleet
+                | Action::OpenApi
+                | Action::Markdown
         );
         !of_default
     }

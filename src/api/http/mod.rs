@@ -29,6 +29,7 @@ mod input;
 mod jobs_body;
 mod json;
 mod library;
+mod markdown;
 mod media;
 mod multipart;
 mod openapi;

@@ -67,6 +67,7 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
     extra(Method::GET, "/cluster/gateways", Body::None, Action::Fleet),
     extra(Method::GET, "/v2/authentication/me", Body::None, Action::CurrentUser),
     extra(Method::GET, "/v2/openapi.json", Body::None, Action::OpenApi),
+    extra(Method::POST, "/page/markdown", Body::Required, Action::Markdown),
     row(Method::POST, "/v2/process-instances", Body::Required,
         content(Kind::CreateProcessInstance, process_instances::create,
             process_instances::created)),

@@ -1,0 +1,58 @@
+//! `POST /page/markdown`: converts the Markdown of a form's text views to HTML for the web page.
+//!
+//! The result is not sanitised. The page copies only harmless elements from it.
+
+use pulldown_cmark::{Event, Options, Parser, html};
+use serde::Deserialize;
+
+use super::problem::Problem;
+
+/// Bounds the time that a conversion takes on a data thread.
+const BYTES_MAX: usize = 128 * 1024;
+
+#[derive(Deserialize)]
+struct Request {
+    markdown: String,
+}
+
+/// Converts the Markdown in a request body. The dialect is that of Camunda Forms: GitHub's, where
+/// every line break is kept.
+pub(super) fn to_html(body: &[u8]) -> Result<String, Problem> {
+    let Request { markdown } = serde_json::from_slice(body)
+        .map_err(|error| Problem::bad_request(format!("Failed to read request: {error}")))?;
+    if markdown.len() > BYTES_MAX {
+        return Err(Problem::bad_request(format!("The text has more than {BYTES_MAX} bytes")));
+    }
+    let options = Options::ENABLE_TABLES | Options::ENABLE_STRIKETHROUGH;
+    let events = Parser::new_ext(&markdown, options).map(|event| match event {
+        Event::SoftBreak => Event::HardBreak,
+        other => other,
+    });
+    let mut converted = String::new();
+    html::push_html(&mut converted, events);
+    Ok(converted)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::{BYTES_MAX, to_html};
+
+    fn convert(markdown: &str) -> Option<String> {
+        to_html(json!({"markdown": markdown}).to_string().as_bytes()).ok()
+    }
+
+    #[test]
+    fn line_breaks_and_tables_are_kept() {
+        assert_eq!(convert("**a**\nb").as_deref(), Some("<p><strong>a</strong><br />\nb</p>\n"));
+        assert!(convert("|a|\n|-|\n|b|").is_some_and(|html| html.contains("<td>b</td>")));
+    }
+
+    #[test]
+    fn a_missing_or_oversized_text_is_rejected() {
+        assert!(to_html(b"{}").is_err());
+        assert!(convert(&"a".repeat(BYTES_MAX)).is_some());
+        assert_eq!(convert(&"a".repeat(BYTES_MAX + 1)), None);
+    }
+}
